@@ -3,9 +3,14 @@
 //! `cargo bench --bench decision` prints for each body: `decide` (bytes in, answer out), `parse` (the same bytes
 //! into a tree that borrows from them, and nothing else) and `skip` (the same bytes checked to be JSON: the
 //! floor). The ratio decide/parse is in `docs/performance.md`.
-#![allow(missing_docs, clippy::unwrap_used, clippy::indexing_slicing, reason = "a benchmark")]
+#![allow(
+    missing_docs,
+    clippy::unwrap_used,
+    clippy::print_stdout,
+    clippy::indexing_slicing,
+    reason = "a benchmark"
+)]
 
-use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use etcd_warden::admission::{Audited, Policy, review};
 use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
@@ -14,6 +19,7 @@ use std::borrow::Cow;
 use std::hint::black_box;
 
 mod bodies;
+mod timing;
 
 /// A JSON value that borrows its strings.
 enum Tree<'a> {
@@ -75,27 +81,19 @@ impl<'de> Deserialize<'de> for Tree<'de> {
     }
 }
 
-fn decision(criterion: &mut Criterion) {
+fn main() {
     let settings = Settings::default();
+    let policy = Policy::new(&settings, Audited::Rejections);
     for (name, body) in bodies::all() {
-        let mut group = criterion.benchmark_group(name);
-        group.throughput(Throughput::Bytes(body.len() as u64));
         let body = body.as_bytes();
-        group.bench_function(BenchmarkId::from_parameter("decide"), |bencher| {
-            bencher.iter(|| {
-                review(Stage::Validate, black_box(body), &Policy::new(&settings, Audited::Rejections))
-                    .unwrap()
-            });
-        });
-        group.bench_function(BenchmarkId::from_parameter("parse"), |bencher| {
-            bencher.iter(|| black_box(serde_json::from_slice::<Tree<'_>>(black_box(body)).unwrap()));
-        });
-        group.bench_function(BenchmarkId::from_parameter("skip"), |bencher| {
-            bencher.iter(|| serde_json::from_slice::<IgnoredAny>(black_box(body)).unwrap());
-        });
-        group.finish();
+        let [decide, parse, skip] = timing::median_times([
+            &|| drop(black_box(review(Stage::Validate, black_box(body), &policy).unwrap())),
+            &|| drop(black_box(serde_json::from_slice::<Tree<'_>>(black_box(body)).unwrap())),
+            &|| assert!(serde_json::from_slice::<IgnoredAny>(black_box(body)).is_ok()),
+        ]);
+        let ratio = decide.div_duration_f64(parse);
+        println!(
+            "{name}: decide {decide:.1?}, parse {parse:.1?}, skip {skip:.1?}; decide ÷ parse {ratio:.2}"
+        );
     }
 }
-
-criterion_group!(benches, decision);
-criterion_main!(benches);

@@ -2,13 +2,13 @@
 //!
 //! `cargo bench --bench lint` prints how long all of them take, and how many that is per second, on one core; beside it
 //! the parser alone, whose events are counted and nothing else.
-#![allow(missing_docs, reason = "a benchmark")]
+#![allow(missing_docs, clippy::indexing_slicing, clippy::print_stdout, reason = "a benchmark")]
 
-use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use etcd_warden::diagnostics::Source;
 use etcd_warden::lint::{Lint, Stored};
 use granit_parser::Parser;
-use std::hint::black_box;
+
+mod timing;
 
 const MANIFESTS: usize = 10_000;
 
@@ -64,29 +64,19 @@ spec:
     )
 }
 
-fn lint(criterion: &mut Criterion) {
+fn main() {
     let texts: Vec<String> = (0..MANIFESTS).map(manifest).collect();
     let (lint, stored) = (Lint::default(), Stored::default());
-    let mut group = criterion.benchmark_group("lint");
-    group.throughput(Throughput::Elements(MANIFESTS as u64)).sample_size(10);
-    group.bench_function("10000 manifests", |bencher| {
-        bencher.iter(|| {
-            let validated = texts.iter().map(|text| lint.text(Source::new("x.yaml", text.as_str()), &stored));
-            let errors: usize = validated.map(|linted| linted.report.findings.len()).sum();
-            assert!(errors >= MANIFESTS / 10);
-            black_box(errors)
-        });
-    });
-    group.bench_function("10000 manifests, events alone", |bencher| {
-        bencher.iter(|| {
-            let events = texts.iter().map(|text| Parser::new_from_str(text).flatten().count());
-            let events: usize = events.sum();
-            assert!(events > 100 * MANIFESTS);
-            black_box(events)
-        });
-    });
-    group.finish();
+    let validate = || {
+        let validated = texts.iter().map(|text| lint.text(Source::new("x.yaml", text.as_str()), &stored));
+        assert!(validated.map(|linted| linted.report.findings.len()).sum::<usize>() >= MANIFESTS / 10);
+    };
+    let parse = || {
+        let events = texts.iter().map(|text| Parser::new_from_str(text).flatten().count());
+        assert!(events.sum::<usize>() > 100 * MANIFESTS);
+    };
+    let [validate, parse] = timing::median_times([&validate, &parse]);
+    let (rate, ratio) =
+        (MANIFESTS as u128 * 1_000_000 / validate.as_micros(), validate.div_duration_f64(parse));
+    println!("{MANIFESTS} manifests: {validate:.0?}, {rate} a second; lint ÷ parser alone {ratio:.1}");
 }
-
-criterion_group!(benches, lint);
-criterion_main!(benches);

@@ -1,7 +1,8 @@
 //! The CPU time that a review of 11 KB costs over TLS: here, in a webhook as one writes it with controller-runtime (`peer/`),
 //! and in two servers on the same stack that show the floor: one parses the review's JSON, and the other doesn't even do that.
 //!
-//! `cargo bench --profile dist --bench review` needs Go for the last one. Its ratios are in `docs/performance.md`.
+//! `cargo bench --bench review` needs Go for the webhook. Its ratios are in `docs/performance.md`.
+//! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds instead, each with the last one.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -80,7 +81,7 @@ impl Validator for Constant {
 
 /// A server in a process of its own.
 struct Server {
-    name: &'static str,
+    name: String,
     https: SocketAddr,
     process: Child,
 }
@@ -94,11 +95,11 @@ impl Drop for Server {
 
 impl Server {
     /// Starts a program that prints the address that it listens on.
-    fn start(name: &'static str, command: &mut Command) -> Self {
+    fn start(name: &str, command: &mut Command) -> Self {
         let mut process = command.stdout(Stdio::piped()).spawn().unwrap();
         let mut line = String::new();
         BufReader::new(process.stdout.take().unwrap()).read_line(&mut line).unwrap();
-        Self { name, https: line.trim().parse().expect("an address"), process }
+        Self { name: name.to_owned(), https: line.trim().parse().expect("an address"), process }
     }
 
     /// Returns the CPU time that the process has used, in seconds.
@@ -175,20 +176,33 @@ async fn main() {
     }
     let directory = tempfile::tempdir().unwrap();
     let at = directory.path();
-    let own = |name, arguments: &[&str]| {
-        let mut process = process::spawn(at, arguments);
+    let own = |name: &str, program: &Path, arguments: &[&str]| {
+        let mut process = process::spawn_program(program, at, arguments);
         let placeholder = Command::new("true").spawn().unwrap();
-        Server { name, https: process.https, process: std::mem::replace(&mut process.child, placeholder) }
+        Server {
+            name: name.to_owned(),
+            https: process.https,
+            process: std::mem::replace(&mut process.child, placeholder),
+        }
     };
     let without_rules =
         |name, argument| Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at));
-    let servers = [
-        own("etcd-warden", &["--audit-log", "audit.log"]),
-        own("etcd-warden --audit off", &["--audit", "off"]),
-        without_rules("parsing, no rules", PARSES),
-        without_rules("no rules", CONSTANT),
-        peer(at),
-    ];
+    let built = Path::new(env!("CARGO_BIN_EXE_etcd-warden"));
+    let servers = match std::env::var_os("PROGRAMS") {
+        Some(programs) => std::env::split_paths(&programs)
+            .enumerate()
+            .map(|(number, path)| {
+                own(&path.to_string_lossy(), &path, &["--audit-log", &format!("{number}.log")])
+            })
+            .collect(),
+        None => vec![
+            own("etcd-warden", built, &["--audit-log", "audit.log"]),
+            own("etcd-warden --audit off", built, &["--audit", "off"]),
+            without_rules("parsing, no rules", PARSES),
+            without_rules("no rules", CONSTANT),
+            peer(at),
+        ],
+    };
     let (ca, accepted, rejected) =
         (at.join("certs/ca.crt"), Arc::from(bodies::accepted()), Arc::from(bodies::rejected()));
     let mut costs = vec![(Vec::new(), Vec::new()); servers.len()];
@@ -209,7 +223,7 @@ async fn main() {
     let (peer_accepted, peer_rejected) = medians[servers.len() - 1];
     println!("{:<26}{:>22}{:>22}", "CPU time of a review", "accepted", "rejected");
     for (server, (accepted, rejected)) in servers.iter().zip(medians) {
-        let cell = |cost: f64, peer: f64| format!("{cost:.0} µs  1/{:.1}", peer / cost);
+        let cell = |cost: f64, peer: f64| format!("{cost:.0} µs  × {:.2}", cost / peer);
         println!(
             "{:<26}{:>22}{:>22}",
             server.name,

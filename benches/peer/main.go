@@ -1,5 +1,5 @@
 // Command peer is an admission webhook as one writes it with controller-runtime: etcd-druid's types and validation, and
-// checks of an Etcd that joins an existing cluster. `cargo bench --profile dist --bench review` compares etcd-warden with it.
+// checks of an Etcd that joins an existing cluster. `cargo bench --bench review` compares etcd-warden with it.
 //
 // It checks less than etcd-warden: some ten of its rules.
 package main

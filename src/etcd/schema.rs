@@ -148,7 +148,7 @@ fn described(mut schema: Value, description: &str) -> Value {
     schema
 }
 
-/// Schemas of Kubernetes' own types, by name. To generate them from the types would make every build longer, so a test does.
+/// Schemas of Kubernetes' own types, by name. A test generates the file from the types.
 static KUBERNETES: LazyLock<Value> = LazyLock::new(|| {
     // A test compares the file with the types.
     serde_json::from_str(include_str!("kubernetes.json")).unwrap_or_default()

@@ -30,10 +30,11 @@ fn clean(mut command: Command, directory: &Path) -> Command {
             command.env_remove(name);
         }
     }
-    // The program's clients must ignore proxies in the environment. A connection to this one would fail.
+    // The program's clients must use no proxy for loopback and for the beds. A connection to this one would fail.
     for name in ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY"] {
         command.env(name, "http://127.0.0.1:1");
     }
+    command.env("NO_PROXY", "10.200.0.0/16").env_remove("no_proxy");
     command.current_dir(directory);
     command
 }
@@ -41,6 +42,11 @@ fn clean(mut command: Command, directory: &Path) -> Command {
 /// Starts the program in `directory` on free ports, and waits until it listens.
 pub fn spawn(directory: &Path, arguments: &[&str]) -> Process {
     listen(command(directory), directory, "127.0.0.1", arguments)
+}
+
+/// Starts another build of the program in the same way.
+pub fn spawn_program(program: &Path, directory: &Path, arguments: &[&str]) -> Process {
+    listen(clean(Command::new(program), directory), directory, "127.0.0.1", arguments)
 }
 
 /// Starts the program on another address of this machine. The process ends together with the thread that starts it,
