@@ -4,21 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 
 use super::call::causes;
+use super::{kubeconfig, oidc};
 
 /// Where the kubelet mounts the service account token.
 const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
 
 /// How long the API server may send nothing while a response is expected: slightly longer than a watch lasts.
 const SILENCE: Duration = Duration::from_secs(305);
-
-/// Placeholder that keeps the library from using a proxy of the environment. It is removed afterwards.
-const NO_PROXY: &str = "http://unused.invalid";
 
 /// A client for a cluster's API server. Creating it sends no request.
 #[derive(Clone)]
@@ -54,8 +49,8 @@ pub enum ConnectError {
         /// Why the first file can't be read.
         cause: String,
     },
-    /// The kubeconfig sets a proxy.
-    #[error("the kubeconfig {path} has a proxy-url, which is not supported: give one that leads to the API server itself", path = .path.display())]
+    /// The cluster's `proxy-url` is invalid. The message omits it, since it can contain a password.
+    #[error("the kubeconfig {path} has an invalid proxy-url: write http://, https:// or socks5://, and HOST:PORT", path = .path.display())]
     Proxy {
         /// The file.
         path: PathBuf,
@@ -144,47 +139,23 @@ fn missing(files: &[PathBuf]) -> ConnectError {
 
 /// Returns the user of a service account token: its claim `sub`. Doesn't verify the token, since the API server does.
 fn subject(token: &str) -> Option<String> {
-    #[derive(serde::Deserialize)]
-    struct Claims {
-        sub: String,
-    }
-    let claims = URL_SAFE_NO_PAD.decode(token.trim().split('.').nth(1)?).ok()?;
-    serde_json::from_slice::<Claims>(&claims).ok().map(|claims| claims.sub)
+    oidc::claim(token, "sub")?.as_str().map(str::to_owned)
 }
 
-/// Merges the files. If several set a value, the first one wins.
 async fn from_files(paths: &[PathBuf], context: Option<&str>) -> Result<Config, ConnectError> {
-    let mut merged = Kubeconfig::default();
-    for path in paths {
-        let read = read(path)?;
-        merged = merged.merge(read).map_err(|error| unusable(path, &error))?;
+    let mut config = kubeconfig::load(paths, context)?;
+    if oidc::needs_refresh(&config.auth_info) && oidc::refresh_with_kubectl(paths, context).await {
+        config = kubeconfig::load(paths, context)?;
     }
-    let options = KubeConfigOptions { context: context.map(str::to_owned), ..KubeConfigOptions::default() };
-    let named = paths.first().cloned().unwrap_or_default();
-    let config = Config::from_custom_kubeconfig(merged, &options).await;
-    let mut config = config.map_err(|error| unusable(&named, &error))?;
-    config.proxy_url = None;
+    oidc::allow_public_client(&mut config.auth_info);
     Ok(config)
-}
-
-fn unusable(path: &Path, error: &dyn std::error::Error) -> ConnectError {
-    ConnectError::Kubeconfig { path: path.to_owned(), cause: causes(error) }
-}
-
-fn read(path: &Path) -> Result<Kubeconfig, ConnectError> {
-    let mut file = Kubeconfig::read_from(path).map_err(|error| unusable(path, &error))?;
-    for cluster in file.clusters.iter_mut().filter_map(|named| named.cluster.as_mut()) {
-        if cluster.proxy_url.as_deref().is_some_and(|proxy| !proxy.is_empty()) {
-            return Err(ConnectError::Proxy { path: path.to_owned() });
-        }
-        // The library falls back to HTTPS_PROXY if the file names no proxy.
-        cluster.proxy_url = Some(NO_PROXY.to_owned());
-    }
-    Ok(file)
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+
     use super::*;
 
     #[test]
@@ -220,10 +191,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_proxy_in_the_kubeconfig_is_rejected() {
-        let (_directory, path) = kubeconfig(", proxy-url: 'http://proxy:3128'");
+    async fn invalid_proxy_url_is_rejected_without_its_password() {
+        let (_directory, path) = kubeconfig(", proxy-url: 'ftp://me:hidden@proxy:3128'");
         let error = from_files(std::slice::from_ref(&path), None).await.unwrap_err().to_string();
-        assert!(error.contains("proxy-url") && error.contains("kubeconfig"), "{error}");
+        assert!(
+            error.contains("proxy-url") && error.contains("kubeconfig") && !error.contains("hidden"),
+            "{error}"
+        );
     }
 
     #[tokio::test]

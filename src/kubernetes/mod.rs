@@ -3,6 +3,7 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `client` | creates a client from a service account token or a kubeconfig |
+//! | `kubeconfig`, `proxy`, `oidc` | the settings of a context, its proxy, and the refresh of its OIDC token |
 //! | `call` | sends a request with a time limit; its error names verb, resource and object |
 //! | `backoff` | how long to wait after consecutive failures |
 //! | `watched` | an Etcd from a watch, reduced to what the rules read |
@@ -13,6 +14,9 @@ mod backoff;
 mod call;
 mod client;
 mod etcds;
+mod kubeconfig;
+mod oidc;
+mod proxy;
 mod watch;
 mod watched;
 

@@ -6,6 +6,8 @@ mod api;
 #[cfg(test)]
 mod certificates;
 #[cfg(test)]
+mod kubeconfigs;
+#[cfg(test)]
 mod program;
 #[cfg(test)]
 mod reconcile;

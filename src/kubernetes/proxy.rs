@@ -1,0 +1,131 @@
+//! Chooses the proxy for the API server of a kubeconfig, as kubectl does.
+
+use std::net::IpAddr;
+
+use hyper::Uri;
+use hyper_util::client::proxy::matcher::Matcher;
+
+/// Where the URL of a proxy is invalid.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum InvalidProxy {
+    Kubeconfig,
+    Variable,
+}
+
+/// The values of `HTTPS_PROXY` and `NO_PROXY`; empty if unset.
+pub(super) struct Environment {
+    https_proxy: String,
+    no_proxy: String,
+}
+
+impl Environment {
+    /// Reads the variables. Upper case takes precedence.
+    pub(super) fn read() -> Self {
+        let first = |names: [&str; 2]| {
+            let mut values = names.into_iter().filter_map(|name| std::env::var(name).ok());
+            values.find(|value| !value.is_empty()).unwrap_or_default()
+        };
+        Self { https_proxy: first(["HTTPS_PROXY", "https_proxy"]), no_proxy: first(["NO_PROXY", "no_proxy"]) }
+    }
+
+    /// Returns the proxy for `server`. The cluster's `proxy-url` overrides both variables.
+    pub(super) fn choose_proxy(
+        &self,
+        server: &Uri,
+        proxy_url: Option<&str>,
+    ) -> Result<Option<Uri>, InvalidProxy> {
+        if let Some(url) = proxy_url.filter(|url| !url.is_empty()) {
+            return parse_proxy(url).map(Some).ok_or(InvalidProxy::Kubeconfig);
+        }
+        if self.https_proxy.is_empty() || server.scheme_str() != Some("https") || self.excludes(server) {
+            return Ok(None);
+        }
+        parse_proxy(&self.https_proxy).map(Some).ok_or(InvalidProxy::Variable)
+    }
+
+    fn excludes(&self, server: &Uri) -> bool {
+        let host = server.host().unwrap_or_default().trim_matches(['[', ']']);
+        if host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback()) {
+            return true;
+        }
+        // The matcher knows domains and networks. Go also accepts ports, `*.example.com`, and `*` for addresses.
+        let port = format!(":{}", server.port_u16().unwrap_or(443));
+        self.no_proxy.split(',').map(str::trim).any(|entry| {
+            let name =
+                entry.strip_suffix(&port).unwrap_or(entry).trim_matches(['[', ']']).trim_start_matches('*');
+            let wants_subdomain =
+                name.strip_prefix('.').is_some_and(|domain| domain.eq_ignore_ascii_case(host));
+            let matcher = Matcher::builder().https("proxy.invalid").no(name).build();
+            entry == "*" || (!wants_subdomain && matcher.intercept(server).is_none())
+        })
+    }
+}
+
+fn parse_proxy(url: &str) -> Option<Uri> {
+    let (scheme, rest) = url.trim().split_once("://").unwrap_or_else(|| ("http", url.trim()));
+    let scheme = match scheme {
+        "http" | "https" => scheme,
+        // The proxy resolves names with either.
+        "socks5" | "socks5h" => "socks5",
+        _ => return None,
+    };
+    format!("{scheme}://{rest}").parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn choose(
+        https_proxy: &str,
+        no_proxy: &str,
+        server: &str,
+        proxy_url: Option<&str>,
+    ) -> Result<String, InvalidProxy> {
+        let environment = Environment { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
+        let proxy = environment.choose_proxy(&server.parse().unwrap(), proxy_url)?;
+        Ok(proxy.map(|proxy| proxy.to_string()).unwrap_or_default())
+    }
+
+    /// The expected results are those of Go's `http.ProxyFromEnvironment`.
+    #[test]
+    fn no_proxy_matches_as_in_go() {
+        for (no_proxy, server, is_direct) in [
+            ("", "https://api.example.com", false),
+            ("", "http://api.example.com", true),
+            ("", "https://localhost:6443", true),
+            ("", "https://127.0.0.2:6443", true),
+            ("", "https://[::1]:6443", true),
+            ("proxy,", "https://api.example.com", false),
+            ("a, Example.com,", "https://api.example.com", true),
+            ("ample.com", "https://api.example.com", false),
+            ("*.example.com", "https://api.example.com", true),
+            (".example.com", "https://example.com", false),
+            ("example.com:6443", "https://example.com:6443", true),
+            ("example.com:6443", "https://example.com", false),
+            ("10.0.0.0/8", "https://10.1.2.3:6443", true),
+            ("10.0.0.0/8", "https://192.0.2.1:6443", false),
+            ("[fd00::1]:6443", "https://[fd00::1]:6443", true),
+            ("*", "https://10.1.2.3", true),
+        ] {
+            let expected = if is_direct { "" } else { "http://proxy:3128/" };
+            assert_eq!(
+                choose("proxy:3128", no_proxy, server, None).unwrap(),
+                expected,
+                "{no_proxy} {server}"
+            );
+        }
+    }
+
+    #[test]
+    fn proxy_url_overrides_the_variables() {
+        let chosen = choose("ftp://other", "*", "https://localhost", Some("socks5://localhost:1080"));
+        assert_eq!(chosen.unwrap(), "socks5://localhost:1080/");
+    }
+
+    #[test]
+    fn invalid_variable_fails_only_where_it_applies() {
+        assert_eq!(choose("ftp://proxy", "", "https://api", None), Err(InvalidProxy::Variable));
+        assert_eq!(choose("ftp://proxy", "api", "https://api", None).unwrap(), "");
+    }
+}
