@@ -1,4 +1,4 @@
-//! Finds out which commit is built, for `--version`.
+//! Finds out which commit is built, for `--version`, and makes name resolution safe in a static program.
 
 use std::path::Path;
 use std::process::Command;
@@ -12,6 +12,22 @@ fn main() {
         None => version.to_owned(),
     };
     println!("cargo:rustc-env=ETCD_WARDEN_VERSION={version}");
+    if links_glibc_statically() {
+        // The linker is called through the C compiler, which compiles the file.
+        let root = std::env::var("CARGO_MANIFEST_DIR").unwrap_or_default();
+        println!("cargo:rerun-if-changed=src/static_nss.c");
+        for argument in ["-fPIE", &format!("{root}/src/static_nss.c"), "-lc"] {
+            println!("cargo:rustc-link-arg-bins={argument}");
+        }
+    }
+}
+
+fn links_glibc_statically() -> bool {
+    let has = |name: &str, value: &str| {
+        std::env::var(format!("CARGO_CFG_TARGET_{name}"))
+            .is_ok_and(|all| all.split(',').any(|one| one == value))
+    };
+    has("OS", "linux") && has("ENV", "gnu") && has("FEATURE", "crt-static")
 }
 
 /// For a build from an archive of the source, or of a tree with changes.

@@ -309,6 +309,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     fn device_is_never_rotated() {
         let mut log = open(Path::new("/dev/null"), ROTATION).unwrap();
         assert!(!append(&mut log, "longer than the rotation allows\n"));

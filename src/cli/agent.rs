@@ -170,6 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     fn copied_program_is_complete_and_executable() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("etcd-warden");

@@ -57,6 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
     #[allow(clippy::zombie_processes, reason = "a zombie is what is wanted")]
     fn zombie_is_reaped_at_the_second_check() {
         let child = Command::new("true").stdin(Stdio::null()).spawn().unwrap();

@@ -136,7 +136,10 @@ impl Volume {
 
     /// Turns a recovered data directory into the member's. It is complete on the disk before it gets its name.
     pub fn adopt(&self, recovered: &Path) -> io::Result<()> {
+        #[cfg(target_os = "linux")]
         rustix::fs::syncfs(File::open(&self.root)?)?;
+        #[cfg(not(target_os = "linux"))]
+        rustix::fs::sync();
         fs::rename(recovered, self.data())?;
         sync_parent(&self.data())?;
         self.end_recovery()
