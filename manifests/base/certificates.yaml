@@ -2,7 +2,7 @@
 # `cert-manager` takes all of this away, by its label.
 #
 # `create` can't be restricted to a name, and whoever may create Secrets may create a token of any ServiceAccount of
-# the namespace. So the Secret and the Lease are made here, empty, and the server fills them. `kubectl apply` never
+# the namespace. So the Secret is made here, empty, and the server fills it. `kubectl apply` never
 # takes out what it didn't put in.
 apiVersion: v1
 kind: Secret
@@ -40,6 +40,10 @@ rules:
   resources: [leases]
   resourceNames: [etcd-warden]
   verbs: [get, update]
+# Argo CD never applies Leases, so a missing one is created. RBAC can't restrict `create` to a name.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

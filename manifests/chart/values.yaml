@@ -6,6 +6,9 @@ nextToDruid: false
 image: etcd-warden:0.1.0
 imagePullSecrets: []
 
+# amd64 or arm64, if the image has only one architecture. Servers, controllers and members then run only on such nodes.
+architecture: ""
+
 # The image of Etcds without spec.etcd.image: any with etcd 3.5, 3.6 or 3.7. A change restarts their members, one at a time.
 etcdImage: gcr.io/etcd-development/etcd:v3.6.16
 

@@ -12,7 +12,7 @@ metadata:
 # Only the controller's pods get its token; they ask for it themselves.
 automountServiceAccountToken: false
 ---
-# The Lease is made here, empty, as `create` can't be restricted to a name.
+# Listed here so that it is removed with the installation.
 apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata:
@@ -30,6 +30,10 @@ rules:
   resources: [leases]
   resourceNames: [etcd-warden-loop]
   verbs: [get, update]
+# Argo CD never applies Leases, so a missing one is created. RBAC can't restrict `create` to a name.
+- apiGroups: [coordination.k8s.io]
+  resources: [leases]
+  verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

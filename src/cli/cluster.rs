@@ -11,12 +11,13 @@ use zeroize::Zeroizing;
 
 use crate::admission::Stored;
 use crate::controller::{self, Controller, render};
-use crate::kubernetes::{self, Cluster, ConnectError, Etcds, Health};
+use crate::kubernetes::{self, Cluster, ConnectError, Etcds};
 use crate::lease::{self, Elector, KubernetesLease, Timing};
 use crate::pki::managed::{self, Access, Keeper, Leaf, Leaves, Status};
-use crate::server::{Attached, CertificateHandle, Condition, Shutdown, State, Work};
+use crate::server::{Attached, CertificateHandle, Shutdown, Work};
 use crate::telemetry;
 
+use super::readiness::{Authority, Cache, LeaseAccess, Watching};
 use super::values::duration;
 
 const CLUSTER: &str = "Cluster";
@@ -73,6 +74,9 @@ pub(super) struct ControllerArgs {
     /// Image of etcd-warden. Members copy their agent from it
     #[arg(long, env = "ETCD_WARDEN_AGENT_IMAGE", hide_env = true, value_name = "IMAGE", help_heading = CONTROLLER)]
     agent_image: Option<String>,
+    /// Architecture of --agent-image, if it has only one. Members then run only on such nodes [default: any node]
+    #[arg(long, env = "ETCD_WARDEN_AGENT_ARCHITECTURE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, value_parser = ["amd64", "arm64"])]
+    agent_architecture: Option<String>,
 }
 
 /// Flags that contradict each other. Every message explains what to do.
@@ -168,6 +172,7 @@ pub(super) struct BackgroundTasks {
     pub(super) held: CertificateHandle,
     /// The user that the controller acts as; `None` if no controller runs here, or if its user isn't known.
     pub(super) controller_user: Option<String>,
+    answers_reviews: bool,
     tasks: Vec<(&'static str, Start)>,
 }
 
@@ -179,7 +184,7 @@ impl BackgroundTasks {
         certificates: Option<&CertificateArgs>,
         controller: Option<&ControllerArgs>,
     ) -> Result<Self, ConnectError> {
-        let mut background = Self::default();
+        let mut background = Self { answers_reviews: true, ..Self::default() };
         background.measure(telemetry::register);
         let Some(cluster) = connect(args).await? else { return Ok(background) };
         background.watch_etcds(&cluster);
@@ -234,6 +239,7 @@ impl BackgroundTasks {
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register(registry));
         self.attached.conditions.push(Arc::new(Authority(status)));
+        self.report_lease("lease", &elector);
         self.start("leaf", move |stop| leaves.run(stop));
         self.start("lease", move |stop| async move {
             elector.run(stop, move |over| keeper.clone().run(over)).await.map_err(io::Error::other)
@@ -252,14 +258,22 @@ impl BackgroundTasks {
             etcd_image: args.etcd_image.clone(),
             agent_image: args.agent_image.clone().unwrap_or_default(),
         };
-        let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health));
+        let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
+            .with_installation(render::Installation { architecture: args.agent_architecture.clone() });
         self.controller_user.clone_from(&cluster.user);
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register_for_loop(registry));
         self.attached.conditions.push(Arc::new(Watching(health)));
+        self.report_lease("controller-lease", &elector);
         self.start("controller", move |stop| async move {
             elector.run(stop, move |over| controller.clone().run(over)).await.map_err(io::Error::other)
         });
+    }
+
+    fn report_lease(&mut self, name: &'static str, elector: &Elector<KubernetesLease>) {
+        let access =
+            LeaseAccess { name, fault: elector.watch_fault(), answers_reviews: self.answers_reviews };
+        self.attached.conditions.push(Arc::new(access));
     }
 
     fn measure(&mut self, register: impl Fn(&mut Registry) + Send + Sync + 'static) {
@@ -296,49 +310,4 @@ fn identity() -> String {
         bytes = since.as_micros().to_be_bytes()[8..].try_into().unwrap_or(bytes);
     }
     format!("{host}_{:016x}", u64::from_be_bytes(bytes))
-}
-
-struct Cache(Arc<Etcds>);
-
-impl Condition for Cache {
-    fn name(&self) -> &'static str {
-        "etcds"
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        match self.0.health() {
-            Health::Good => State::Good,
-            Health::Degraded(why) => State::Degraded(why.into()),
-            Health::Waiting(why) => State::Failed(why.into()),
-        }
-    }
-}
-
-struct Authority(Arc<Status>);
-
-impl Condition for Authority {
-    fn name(&self) -> &'static str {
-        "certificate-authority"
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        match self.0.state() {
-            managed::State::Good => State::Good,
-            managed::State::Degraded(why) => State::Degraded(why.into()),
-            managed::State::Waiting(why) => State::Failed(why.into()),
-        }
-    }
-}
-
-/// Reports a controller that can't watch the cluster as degraded: it waits, but admission still works.
-struct Watching(Arc<controller::Health>);
-
-impl Condition for Watching {
-    fn name(&self) -> &'static str {
-        "controller"
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        self.0.fault().map_or(State::Good, |why| State::Degraded(why.into()))
-    }
 }

@@ -16,6 +16,7 @@ mod lint;
 mod logs;
 mod man;
 mod output;
+mod readiness;
 mod restore;
 mod rules;
 mod serve;

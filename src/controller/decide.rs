@@ -2,6 +2,7 @@
 
 use super::observe::{Facts, Observed};
 use super::plan::{Plan, Step};
+use super::render::Installation;
 use super::status::{EtcdEvent, events, status};
 use crate::etcd::OwnedStatus;
 
@@ -27,11 +28,16 @@ impl Decision {
 
 /// Decides what is to be done about an Etcd.
 pub fn decide(facts: &Facts<'_>) -> Decision {
+    decide_for(&Installation::default(), facts)
+}
+
+/// Decides what an installation does about an Etcd.
+pub(super) fn decide_for(installation: &Installation, facts: &Facts<'_>) -> Decision {
     let before = &facts.etcd.status;
     if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
         return Decision { status: before.clone(), steps: Vec::new(), events: Vec::new() };
     }
-    Observed::with(facts, |observed| {
+    Observed::with(facts, installation, |observed| {
         let plan = Plan::new(observed);
         let status = status(observed, &plan);
         let events = events(observed, &status, &plan);

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use tokio::sync::watch;
 use tokio::task::{JoinError, JoinHandle};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -79,7 +80,8 @@ pub struct Elector<S> {
     metrics: Metrics,
     /// The stored Lease, as far as known; `None` if it must be read first.
     known: Option<Stored>,
-    fault: Option<String>,
+    /// Why the Lease can't be used; `None` after a successful attempt.
+    fault: watch::Sender<Option<String>>,
 }
 
 /// Why a term as leader ended.
@@ -93,7 +95,13 @@ impl<S: Store> Elector<S> {
     /// Creates an elector. `identity` must be unique among all candidates for this Lease, restarts included.
     pub fn new(store: S, identity: String, timing: Timing, metrics: Metrics) -> Self {
         let candidate = Candidate::new(identity, timing);
-        Self { store: Arc::new(store), candidate, timing, metrics, known: None, fault: None }
+        let fault = watch::Sender::new(Some("the Lease hasn't been read yet".to_owned()));
+        Self { store: Arc::new(store), candidate, timing, metrics, known: None, fault }
+    }
+
+    /// Returns a view of why this replica can't read or write the Lease. Another holder is no fault.
+    pub(crate) fn watch_fault(&self) -> watch::Receiver<Option<String>> {
+        self.fault.subscribe()
     }
 
     /// Runs `work` whenever this replica becomes the leader, until `stop` is cancelled. At the end of the term, the
@@ -185,8 +193,8 @@ impl<S: Store> Elector<S> {
     async fn attempt(&mut self) -> Result<bool, StoreError> {
         let attempted = self.try_acquire_or_renew().await;
         match &attempted {
-            Ok(_) => self.fault = None,
-            Err(error) => self.failed(error),
+            Ok(_) | Err(StoreError::Conflict) => drop(self.fault.send_replace(None)),
+            Err(StoreError::Failed(fault)) => self.failed(fault),
         }
         attempted
     }
@@ -207,12 +215,10 @@ impl<S: Store> Elector<S> {
         Ok(true)
     }
 
-    fn failed(&mut self, error: &StoreError) {
-        let StoreError::Failed(fault) = error else { return };
+    fn failed(&self, fault: &str) {
         self.metrics.errors.inc();
-        if self.fault.as_ref() != Some(fault) {
+        if self.fault.send_replace(Some(fault.to_owned())).as_deref() != Some(fault) {
             tracing::warn!(%fault, "leader election goes on trying");
-            self.fault = Some(fault.clone());
         }
     }
 

@@ -106,7 +106,11 @@ impl Store for KubernetesLease {
         } else {
             self.target("update").call(self.api.replace(&self.name, &params, &lease)).await
         };
-        Ok(self.read_record(written?))
+        match written {
+            // The namespace is missing: no other replica will create the Lease either.
+            Err(error) if creates && error.is_not_found() => Err(StoreError::Failed(error.to_string())),
+            written => Ok(self.read_record(written?)),
+        }
     }
 }
 

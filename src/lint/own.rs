@@ -59,8 +59,12 @@ const VARIABLE: &str = "variable";
 
 /// The rules that only `lint` has.
 pub const OWN: &[OwnRule] = &[
-    own!("syntax", Level::Error, "A document is YAML or JSON that kubectl can read."),
-    own!("unreadable", Level::Error, "A file can be read, and is UTF-8; a folder contains manifests."),
+    own!("syntax", Level::Error, "A document isn't YAML or JSON that kubectl can read."),
+    own!(
+        "unreadable",
+        Level::Error,
+        "A file can't be read or isn't UTF-8, or a folder contains no manifests."
+    ),
     own!("left-out", Level::Error, "An object breaks rules at more places than are told one by one."),
     own!("unknown-field", Level::Warning, "A field isn't one of the resource: the API server drops it."),
     own!("duplicate-key", Level::Warning, "A key appears twice in one mapping: the later one counts."),

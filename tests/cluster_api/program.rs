@@ -149,3 +149,16 @@ async fn forbidden_list_of_etcds_is_named_in_readiness() {
     api.allow_all();
     until("it recovers", async || ready(&process).await.contains("[+] etcds: ok")).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn server_stays_ready_without_its_controllers_lease() {
+    let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
+    let kubeconfig = kubeconfig(directory.path(), port.address());
+    port.listen().forbid("create", "leases");
+    let process = start(directory.path(), &kubeconfig, &["--controller", "--agent-image=etcd-warden:test"]);
+    until("it is ready, and names the fault", async || {
+        let ready = ready(&process).await;
+        ready.contains("can't create leases") && ready.ends_with("\nready\n")
+    })
+    .await;
+}

@@ -362,3 +362,18 @@ async fn server_without_controller_flag_writes_nothing() {
     assert_eq!(api.writes(""), 0);
     assert!(!client::plain(process.probes, "/metrics").await.body.contains("etcd_warden_controller"));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn controller_without_its_lease_is_unready_and_says_why() {
+    for verb in ["get", "create", "update"] {
+        let bed = Bed::start(|api| api.forbid(verb, "leases"));
+        let why =
+            format!("[-] controller-lease: can't {verb} leases.coordination.k8s.io \"etcd-warden-loop\"");
+        let ready = async || client::plain(bed.process.probes, "/readyz?verbose").await;
+        until(&why, async || ready().await.body.contains(&why)).await;
+        assert_eq!(ready().await.status, 503);
+        bed.api.allow_all();
+        until("it is ready", async || ready().await.status == 200).await;
+        assert!(bed.api.get(LEASE).is_some());
+    }
+}

@@ -93,7 +93,7 @@ fn server_may_read_etcds() {
     assert_eq!(rights("base/identity.yaml"), expected(&table));
 }
 
-/// Only events have no fixed name, so the server can't create any other object.
+/// The server can create nothing but events, and Leases in its own namespace.
 #[test]
 fn server_may_write_its_own_objects_by_name() {
     let (replace, follow): (&'static [&'static str], &'static [&'static str]) =
@@ -102,6 +102,7 @@ fn server_may_write_its_own_objects_by_name() {
     let table = [
         (NAME, "", "secrets", Some("etcd-warden-ca"), replace),
         (NAME, "coordination.k8s.io", "leases", Some(NAME), replace),
+        (NAME, "coordination.k8s.io", "leases", None, &["create"]),
         ("default", "events.k8s.io", "events", None, &["create"]),
         ("cluster", registration, "mutatingwebhookconfigurations", Some(NAME), follow),
         ("cluster", registration, "validatingwebhookconfigurations", Some(NAME), follow),
@@ -116,6 +117,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
     let (druid, rbac) = ("druid.gardener.cloud", "rbac.authorization.k8s.io");
     let table = [
         (NAME, "coordination.k8s.io", "leases", Some("etcd-warden-loop"), &["get", "update"] as &[_]),
+        (NAME, "coordination.k8s.io", "leases", None, &["create"]),
         ("cluster", druid, "etcds", None, &["get", "list", "watch", "patch"]),
         ("cluster", druid, "etcds/status", None, &["patch"]),
         ("cluster", druid, "etcds/finalizers", None, &["update"]),
@@ -205,7 +207,7 @@ fn each_role_is_bound_to_the_account_of_its_pods() {
     }
 }
 
-/// The server may only write these objects by name and can't create them. So the manifests contain them, under the
+/// The server may only change these objects by name. So the manifests contain them, under the
 /// names that are the flags' defaults.
 #[test]
 fn objects_written_by_name_exist_in_the_manifests() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
+use etcd_warden::controller::status::why_ignored;
 use etcd_warden::etcd::crd::{self, BOUNDS, Strength, cel::validations};
 use serde_json::{Map, Value};
 
@@ -63,6 +64,8 @@ fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>)
     let field = below.map_or_else(|| format!("`{name}`"), |below| format!("[`{name}`](#{})", anchor(&below)));
     let description = schema["description"].as_str().unwrap_or_default();
     let description = escaped(description.split(" Default: ").next().unwrap_or_default());
+    let ignored = why_ignored(&path).map(|why| format!(" **Not supported by the controller:** {why}."));
+    let description = description + &ignored.unwrap_or_default();
     let kind = if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
     let default = schema.get("default").map(|default| format!("`{default}`")).unwrap_or_default();
     let rules: Vec<String> = rules(&path)

@@ -30,6 +30,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- $_ := set $container "env" $env -}}
 {{- $_ := set $container "image" .root.Values.image -}}
 {{- $_ := set $deployment.spec "replicas" .settings.replicas -}}
+{{- with .root.Values.architecture }}{{ $_ := set $pod "nodeSelector" (dict "kubernetes.io/arch" .) }}{{ end -}}
 {{- with .root.Values.imagePullSecrets }}{{ $_ := set $pod "imagePullSecrets" . }}{{ end -}}
 {{- $_ := set $deployment.spec.template "spec" (mergeOverwrite $pod .settings.pod) -}}
 {{- end -}}

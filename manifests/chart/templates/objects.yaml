@@ -13,6 +13,7 @@
 {{- include "etcd-warden.deployment" (dict "root" $ "object" $object "settings" $.Values.server "variables" $variables) }}
 {{- else }}
 {{- $variables := dict "ETCD_WARDEN_AGENT_IMAGE" $.Values.image "ETCD_WARDEN_ETCD_IMAGE" $.Values.etcdImage }}
+{{- with $.Values.architecture }}{{ $_ := set $variables "ETCD_WARDEN_AGENT_ARCHITECTURE" . }}{{ end }}
 {{- include "etcd-warden.deployment" (dict "root" $ "object" $object "settings" $.Values.controller "variables" $variables) }}
 {{- end }}
 {{- else if and $.Values.warnOnly (eq $object.kind "ValidatingWebhookConfiguration") }}

@@ -33,7 +33,7 @@ use kube::runtime::controller::{Config, applier};
 use kube::runtime::events::Reporter;
 use tokio_util::sync::CancellationToken;
 
-use super::render::{MANAGER, Settings};
+use super::render::{Installation, MANAGER, Settings};
 use reconciler::Reconciler;
 use recorder::EventRecorder;
 
@@ -51,6 +51,7 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 pub struct Controller {
     client: Client,
     settings: Settings,
+    installation: Installation,
     recorder: EventRecorder,
     health: Arc<Health>,
 }
@@ -59,16 +60,27 @@ impl Controller {
     /// Creates a controller. `identity` names this replica in events.
     pub fn new(client: Client, settings: Settings, identity: String, health: Arc<Health>) -> Self {
         let reporter = Reporter { controller: MANAGER.to_owned(), instance: Some(identity) };
-        Self { recorder: EventRecorder::new(client.clone(), reporter), client, settings, health }
+        Self {
+            recorder: EventRecorder::new(client.clone(), reporter),
+            client,
+            settings,
+            installation: Installation::default(),
+            health,
+        }
+    }
+
+    /// Sets the administrator's further settings.
+    pub(crate) fn with_installation(self, installation: Installation) -> Self {
+        Self { installation, ..self }
     }
 
     /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a version, or is the same
     /// whichever replica makes it.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { client, settings, recorder, health } = self;
+        let Self { client, settings, installation, recorder, health } = self;
         let (watches, changes) = watches::start(&client, &health);
         let store = watches.etcds.clone();
-        let reconciler = Arc::new(Reconciler::new(client, settings, recorder, health, watches));
+        let reconciler = Arc::new(Reconciler::new(client, settings, installation, recorder, health, watches));
         let config = Config::default().debounce(DEBOUNCE).concurrency(CONCURRENCY);
         let reconcile = |etcd: Arc<DynamicObject>, reconciler: Arc<Reconciler>| {
             Box::pin(async move { Box::pin(reconciler.reconcile(&etcd)).await })

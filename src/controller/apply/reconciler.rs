@@ -12,11 +12,11 @@ use tokio::sync::Mutex as AsyncMutex;
 use super::health::Health;
 use super::recorder::EventRecorder;
 use super::watches::Watches;
-use crate::controller::decide::{Decision, decide};
+use crate::controller::decide::{Decision, decide_for};
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::plan::Step;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::Settings;
+use crate::controller::render::{Installation, Settings};
 use crate::etcd::BOOTSTRAPPED;
 use crate::kubernetes::{Backoff, CallError};
 
@@ -56,6 +56,7 @@ pub(super) enum ReconcileError {
 pub(super) struct Reconciler {
     pub(super) client: Client,
     pub(super) settings: Settings,
+    installation: Installation,
     pub(super) recorder: EventRecorder,
     pub(super) health: Arc<Health>,
     pub(super) watches: Watches,
@@ -82,12 +83,13 @@ impl Reconciler {
     pub(super) fn new(
         client: Client,
         settings: Settings,
+        installation: Installation,
         recorder: EventRecorder,
         health: Arc<Health>,
         watches: Watches,
     ) -> Self {
         let (memory, disruption) = (Mutex::default(), AsyncMutex::new(()));
-        Self { client, settings, recorder, health, watches, memory, disruption }
+        Self { client, settings, installation, recorder, health, watches, memory, disruption }
     }
 
     /// Reconciles one Etcd.
@@ -187,7 +189,7 @@ impl Reconciler {
         is_fresh: bool,
     ) -> Result<Decision, ReconcileError> {
         let collected = self.collect(etcd, is_fresh).await?;
-        Ok(decide(&collected.facts(etcd, &self.settings, failures)))
+        Ok(decide_for(&self.installation, &collected.facts(etcd, &self.settings, failures)))
     }
 }
 

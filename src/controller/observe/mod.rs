@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use super::kind::Kind;
-use super::render::{Frozen, RenderInputs, source_endpoints, storage};
+use super::render::{Frozen, Installation, RenderInputs, source_endpoints, storage};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
 
@@ -46,6 +46,7 @@ pub(in crate::controller) use snapshot_first::{SnapshotFirst, snapshot_time};
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Observed<'a> {
     facts: Facts<'a>,
+    pub(in crate::controller) installation: &'a Installation,
     /// How many members the spec wants. While others have to leave, the Etcd counts these too.
     pub(in crate::controller) wanted: u32,
     /// The recorded cluster: none before there is one, and an error if the record can't be read.
@@ -78,7 +79,11 @@ impl<'a> Deref for Observed<'a> {
 impl<'a> Observed<'a> {
     /// Derives everything that a plan and a status are made from. While members have to leave, the Etcd is observed as if it
     /// still wanted them: everything else stays as it was.
-    pub(in crate::controller) fn with<T>(facts: &Facts<'_>, then: impl FnOnce(&Observed<'_>) -> T) -> T {
+    pub(in crate::controller) fn with<T>(
+        facts: &Facts<'_>,
+        installation: &Installation,
+        then: impl FnOnce(&Observed<'_>) -> T,
+    ) -> T {
         let first = SnapshotFirst::of(facts);
         let wanted = facts.etcd.spec.replicas;
         let (needed, wanted) = match first.as_ref().filter(|first| first.is_awaited).map(|first| first.change)
@@ -91,14 +96,19 @@ impl<'a> Observed<'a> {
             },
         };
         if needed == facts.etcd.spec.replicas {
-            return then(&Observed::new(facts, wanted, first));
+            return then(&Observed::new(facts, installation, wanted, first));
         }
         let mut etcd = facts.etcd.clone();
         etcd.spec.replicas = needed;
-        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, wanted, first))
+        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, installation, wanted, first))
     }
 
-    fn new(facts: &Facts<'a>, wanted: u32, snapshot_first: Option<SnapshotFirst>) -> Self {
+    fn new(
+        facts: &Facts<'a>,
+        installation: &'a Installation,
+        wanted: u32,
+        snapshot_first: Option<SnapshotFirst>,
+    ) -> Self {
         let (record, starts) = (read_record(facts), starts(facts));
         let has_started = starts.has_any();
         let has_members = record.is_some() || has_started || shows_members(facts);
@@ -131,6 +141,7 @@ impl<'a> Observed<'a> {
         let join = facts.etcd.spec.source().map(|source| join::join(facts, source));
         Self {
             facts: *facts,
+            installation,
             wanted,
             record,
             has_started,

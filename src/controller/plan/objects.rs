@@ -8,7 +8,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
-    MANAGED_BY, MANAGER, PART_OF, POD_HASH, RenderInputs, Rendered, can_restore, members_service, render,
+    MANAGED_BY, MANAGER, PART_OF, POD_HASH, RenderInputs, Rendered, can_restore, members_service, render_for,
     selector, source_endpoints,
 };
 
@@ -19,7 +19,7 @@ pub(super) fn wanted(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> 
     }
     let inputs = &observed.render_inputs;
     let rendered = |inputs: &RenderInputs| {
-        render(observed.etcd, observed.settings, inputs)
+        render_for(observed.installation, observed.etcd, observed.settings, inputs)
             .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
     };
     let Some(live) = observed.stateful_set().map(|set| &set.object) else { return rendered(inputs) };

@@ -70,6 +70,13 @@ impl Settings {
     }
 }
 
+/// Further settings of the administrator. [`Settings`] can't get new fields, since other crates construct it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Installation {
+    /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
+    pub(crate) architecture: Option<String>,
+}
+
 /// An object in its desired state.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Rendered {
@@ -102,6 +109,7 @@ pub enum RenderError {
 pub(super) struct Render<'a> {
     pub(super) etcd: &'a Etcd,
     pub(super) settings: &'a Settings,
+    pub(super) installation: &'a Installation,
     pub(super) inputs: &'a RenderInputs,
     pub(super) config: &'a Config,
 }
@@ -137,8 +145,18 @@ pub fn render(
     settings: &Settings,
     render_inputs: &RenderInputs,
 ) -> Result<Vec<Rendered>, RenderError> {
+    render_for(&Installation::default(), etcd, settings, render_inputs)
+}
+
+/// Renders every object of an Etcd for an installation.
+pub(super) fn render_for(
+    installation: &Installation,
+    etcd: &Etcd,
+    settings: &Settings,
+    render_inputs: &RenderInputs,
+) -> Result<Vec<Rendered>, RenderError> {
     let config = config(etcd, render_inputs)?;
-    let render = Render { etcd, settings, inputs: render_inputs, config: &config };
+    let render = Render { etcd, settings, installation, inputs: render_inputs, config: &config };
     PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect()
 }
 

@@ -34,6 +34,10 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         "volumes": volumes(render),
     });
     let optional = [
+        (
+            "nodeSelector",
+            render.installation.architecture.as_ref().map(|name| json!({"kubernetes.io/arch": name})),
+        ),
         ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity))),
         ("priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class))),
         (

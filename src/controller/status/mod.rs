@@ -31,6 +31,7 @@ pub(super) use events::events;
 pub(super) use phase::phases;
 #[cfg(test)]
 pub(super) use unsupported::is_named;
+pub use unsupported::why_ignored;
 
 /// Longest message, in characters: escaped, it stays below 8 KiB.
 const MESSAGE_MAX: usize = 2000;

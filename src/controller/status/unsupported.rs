@@ -34,6 +34,11 @@ const NOT_ACTED_ON: &[(&str, &str)] = &[
     ("spec.selector", "pods are selected by labels of the controller's own"),
 ];
 
+/// Returns why the controller ignores a field, such as `spec.backup.port`; `None` if it acts on it.
+pub fn why_ignored(path: &str) -> Option<&'static str> {
+    NOT_ACTED_ON.iter().find(|(field, _)| covers(field, path)).map(|(_, why)| *why)
+}
+
 /// Namespaces of references to Secrets: a pod mounts those of its own namespace, which is all that admission lets pass.
 #[cfg(test)]
 const OWN_NAMESPACE: &str = "ecretRef.namespace";
@@ -41,10 +46,9 @@ const OWN_NAMESPACE: &str = "ecretRef.namespace";
 /// Whether a field is named as not acted on.
 #[cfg(test)]
 pub(in crate::controller) fn is_named(path: &str) -> bool {
-    path.ends_with(OWN_NAMESPACE) || NOT_ACTED_ON.iter().any(|(field, _)| covers(field, path))
+    path.ends_with(OWN_NAMESPACE) || why_ignored(path).is_some()
 }
 
-#[cfg(test)]
 fn covers(field: &str, path: &str) -> bool {
     path.strip_prefix(field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }

@@ -192,7 +192,9 @@ impl World {
     /// Replaces the objects with those that the controller renders now. Keeps the record of the cluster.
     fn make(&mut self) {
         let (etcd, inputs) =
-            Observed::with(&self.facts(), |observed| (observed.etcd.clone(), observed.render_inputs.clone()));
+            Observed::with(&self.facts(), &super::render::Installation::default(), |observed| {
+                (observed.etcd.clone(), observed.render_inputs.clone())
+            });
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
         self.objects = render(&etcd, &settings(), &inputs)
