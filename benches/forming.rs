@@ -41,7 +41,7 @@ struct Times {
 }
 
 fn main() {
-    let Some(installed) = Installed::start_with_controller() else { return };
+    let installed = Installed::start_with_controller();
     // The images' first start is nobody's.
     plain(&installed);
     by_etcd(&installed);

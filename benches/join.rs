@@ -49,7 +49,7 @@ type Times = Vec<Duration>;
 
 fn main() {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut ratios = Vec::new();
     for run in 1..=RUNS {
         let by_hand = runtime.block_on(by_hand(&binary));

@@ -311,19 +311,15 @@ mod tests {
     }
 
     /// Returns what bash completes for these words, of which the last one is incomplete. Sets up completion as the
-    /// documentation shows it. Returns `None` if bash isn't installed.
-    fn completed(words: &[&str]) -> Option<Vec<String>> {
-        let ask = r#"source <("$0" completions bash); COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
+    /// documentation shows it.
+    fn completed(words: &[&str]) -> Vec<String> {
+        let ask = r#"eval "$("$0" completions bash)"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1))
             function=$(complete -p etcd-warden | sed 's/.* -F \([^ ]*\) .*/\1/')
             "$function" "$1" "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD - 1]}"
             printf '%s\n' "${COMPREPLY[@]}""#;
         let mut bash = std::process::Command::new("bash");
-        let Ok(output) = bash.args(["-c", ask, env!("CARGO_BIN_EXE_etcd-warden")]).args(words).output()
-        else {
-            println!("no bash here: what it completes is not tried");
-            return None;
-        };
-        Some(String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect())
+        let output = bash.args(["-c", ask, env!("CARGO_BIN_EXE_etcd-warden")]).args(words).output().unwrap();
+        String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
     }
 
     #[test]
@@ -340,9 +336,8 @@ mod tests {
             ),
             (&["etcd-warden", "audit", "list", "--decision", "war"], "warned"),
         ] {
-            if let Some(offered) = completed(words) {
-                assert!(offered.iter().any(|word| word == expected), "{words:?}: {offered:?}");
-            }
+            let offered = completed(words);
+            assert!(offered.iter().any(|word| word == expected), "{words:?}: {offered:?}");
         }
     }
 
@@ -356,6 +351,20 @@ mod tests {
             let body = fs::read_to_string(path("fixtures/bootstrap-peer-url-scheme").join(fixture)).unwrap();
             let answer = client::post(server.addresses.https, &server.ca, "/validate", &body).await;
             check_part("docs/server.md", name, &format!("```json\n{}\n```\n", answer.body));
+        }
+    }
+
+    /// The README's `curl` command sends the broken example, which is rejected and recorded.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn review_of_the_readme_is_rejected_and_recorded() {
+        let read = |file: &str| fs::read_to_string(path(file)).unwrap();
+        let body = read(read("README.md").split_once("-d @").unwrap().1.split_whitespace().next().unwrap());
+        let example: Value = serde_saphyr::from_str(&read("examples/join-broken.yaml")).unwrap();
+        assert_eq!(serde_json::from_str::<Value>(&body).unwrap()["request"]["object"], example);
+        let server = start(|_| {});
+        assert!(!client::post(server.addresses.https, &server.ca, "/validate", &body).await.allowed());
+        for rule in ["bootstrap-peer-url-scheme", "bootstrap-peer-url-host"] {
+            assert!(server.audit().contains(rule), "{}", server.audit());
         }
     }
 

@@ -1,11 +1,5 @@
-//! Tests compatibility with etcd-druid's own definition and example manifests, if its data is available.
-#![allow(
-    clippy::expect_used,
-    clippy::indexing_slicing,
-    clippy::panic,
-    clippy::print_stderr,
-    reason = "a test"
-)]
+//! Tests compatibility with etcd-druid's own definition and example manifests.
+#![allow(clippy::expect_used, clippy::indexing_slicing, clippy::panic, reason = "a test")]
 
 use etcd_warden::admission::{Audited, Policy, review};
 use etcd_warden::audit::Stage;
@@ -13,27 +7,20 @@ use etcd_warden::etcd::crd::{self, Strength};
 use etcd_warden::rules::Settings;
 use serde_json::{Value, json};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 #[path = "support/reviews.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]
 mod reviews;
 
-/// Returns etcd-druid's examples, if they are next to the project.
-fn examples() -> Option<Vec<PathBuf>> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/data/druid/examples");
-    let mut files: Vec<PathBuf> =
-        fs::read_dir(folder).ok()?.filter_map(|entry| Some(entry.ok()?.path())).collect();
-    files.sort();
-    Some(files)
-}
+#[path = "support/druid.rs"]
+mod druid;
 
 #[test]
+#[ignore = "needs etcd-druid's files: tests/run druid"]
 fn druids_examples_are_accepted_unchanged() {
-    let Some(files) = examples() else {
-        eprintln!("skipped: etcd-druid's examples are not at hand");
-        return;
-    };
+    let examples = fs::read_dir(druid::data().join("examples")).expect("examples");
+    let files: Vec<PathBuf> = examples.map(|entry| entry.expect("an entry").path()).collect();
     assert!(files.len() >= 4, "{files:?}");
     for file in files {
         let text = fs::read_to_string(&file).expect("an example");
@@ -79,12 +66,9 @@ const REASONS: [(&str, &str, &str); 12] = [
 ];
 
 #[test]
+#[ignore = "needs etcd-druid's files: tests/run druid"]
 fn differences_from_druids_definition_are_documented() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../shared/data/druid/crd-etcds.yaml");
-    let Ok(text) = fs::read_to_string(file) else {
-        eprintln!("skipped: etcd-druid's definition is not at hand");
-        return;
-    };
+    let text = fs::read_to_string(druid::data().join("crd-etcds.yaml")).expect("a CRD");
     let druid: Value = serde_saphyr::from_str(&text).expect("YAML");
     let here = crd::definition(Strength::Full, true).expect("a definition");
     let documentation = include_str!("../docs/compatibility.md");

@@ -9,9 +9,10 @@ use rustix::process::Signal;
 use super::shop::{Shop, etcd};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn one_member_forms_a_cluster_and_serves_with_each_minor() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(1, &binary).await;
         let cluster = shop.form().await;
         let report = shop.report(0).unwrap();
@@ -28,8 +29,9 @@ async fn one_member_forms_a_cluster_and_serves_with_each_minor() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn three_members_form_one_cluster() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     let cluster = shop.form().await;
     let clusters = (0..3).map(|ordinal| shop.report(ordinal).unwrap().cluster.unwrap());
@@ -41,9 +43,10 @@ async fn three_members_form_one_cluster() {
 /// A pod that has waited for long checks for the permit rarely. By then the other members may have started, or be a
 /// cluster already.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn late_bootstrap_permit_leads_to_the_same_cluster() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(3, &binary).await;
         (0..3).for_each(|ordinal| shop.start(ordinal));
         shop.until_empty().await;
@@ -64,8 +67,9 @@ async fn late_bootstrap_permit_leads_to_the_same_cluster() {
 
 /// etcd reports 3.0 as the cluster's version until every member has published its own version.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_member_restarts_before_the_cluster_has_agreed_on_a_version() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     (0..3).for_each(|ordinal| shop.start(ordinal));
     shop.until_empty().await;
@@ -78,8 +82,9 @@ async fn a_member_restarts_before_the_cluster_has_agreed_on_a_version() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn agent_without_bootstrap_permit_waits() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.start(0);
     let waits = |report: &etcd_warden::member::Report| {
@@ -92,8 +97,9 @@ async fn agent_without_bootstrap_permit_waits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn used_bootstrap_permit_is_not_used_again() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     let permit = shop.api.annotation("main-0", BOOTSTRAP_PERMIT).unwrap();
@@ -112,8 +118,9 @@ async fn used_bootstrap_permit_is_not_used_again() {
 /// Some requests fail, and others are performed without a response. Every member must get the controller's permit
 /// nevertheless, and join the same cluster.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_cluster_forms_whichever_requests_fail() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     for (failing, seed) in [(2, 0), (2, 1), (3, 0), (3, 1), (3, 2)] {
         let mut shop = Shop::open(3, &binary).await;
         (0..3).for_each(|ordinal| shop.start(ordinal));
@@ -136,8 +143,9 @@ async fn a_cluster_forms_whichever_requests_fail() {
 
 /// etcd ends before it has written a log, and then the agent ends. The permit must not be lost with them.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_first_start_that_left_no_log_is_repeated_by_another_agent() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     let taken = std::net::TcpListener::bind((shop.address(0), 2379)).unwrap();
     shop.start(0);

@@ -12,9 +12,10 @@ async fn is_ready(shop: &Shop, ordinal: u32) -> bool {
 
 /// A documented command of etcd enables authentication. For clients with a password, the cluster stays the same.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn members_stay_ready_when_authentication_is_enabled() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(3, &binary).await;
         shop.form().await;
         let url = shop.client_url(0);
@@ -42,8 +43,9 @@ async fn members_stay_ready_when_authentication_is_enabled() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_full_database_is_reported() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.config.etcd.quota_bytes = 1 << 20;
     shop.render();
@@ -62,8 +64,9 @@ async fn a_full_database_is_reported() {
 
 /// The usual cause is a lack of memory, and another volume would not help.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_killed_etcd_is_not_blamed_on_its_data() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     for _ in 0..3 {

@@ -14,9 +14,10 @@ use super::writer::{Writer, until};
 
 /// etcd asks one peer for the member list. A peer that lags behind still lists a member that was removed a moment ago.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_lost_disk_is_replaced_while_a_follower_lags() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(3, &binary).await;
         shop.connect(0).await;
         shop.form().await;
@@ -37,8 +38,9 @@ async fn a_lost_disk_is_replaced_while_a_follower_lags() {
 
 /// The Service may be an `ExternalName` Service that was kept for clients.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_cluster_at_the_own_service_is_not_joined_without_a_source() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(1, &binary).await;
     shop.config.source = None;
@@ -57,8 +59,9 @@ async fn a_cluster_at_the_own_service_is_not_joined_without_a_source() {
 
 /// The same manifest is applied in two Kubernetes clusters, with one source. Names and URLs are the same in both.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let (mut first, mut second) = (Shop::open(1, &binary).await, Shop::open(1, &binary).await);
     first.source(3, &binary).await;
     "uid-2".clone_into(&mut second.config.owner.uid);
@@ -76,8 +79,9 @@ async fn a_namesake_in_another_kubernetes_cluster_loses_nothing() {
 
 /// The learner's promotion needs one more voter than there are, so the lost member must not wait for the learner.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn lost_disk_during_another_join_blocks_neither_member() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.form().await;
     shop.config.replicas = 4;
@@ -98,18 +102,20 @@ async fn lost_disk_during_another_join_blocks_neither_member() {
 
 /// The pods keep the endpoints of their source for ever.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn new_cluster_at_a_former_source_address_is_ignored() {
     at_the_address_of_a_source(Traits { token: Some("another"), ..Traits::default() }).await;
 }
 
 /// etcd computes ids from names, URLs and a token, so a source that is created again has the same id as before.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn recreated_source_is_not_mistaken_for_the_old_cluster() {
     at_the_address_of_a_source(Traits::default()).await;
 }
 
 async fn at_the_address_of_a_source(traits: Traits) {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.source(1, &binary).await;
     (0..3).for_each(|ordinal| shop.start(ordinal));
@@ -142,8 +148,9 @@ async fn at_the_address_of_a_source(traits: Traits) {
 /// Both objects are created again with intact volumes, for example from Git or a backup. Neither side has a quorum
 /// alone.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_joined_etcd_that_is_created_again_comes_back_with_its_source() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.source(3, &binary).await;
     let writer = Writer::to_source(&shop, 3);

@@ -10,8 +10,9 @@ use super::source::Traits;
 use super::writer::Writer;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn an_agent_that_is_killed_while_it_joins_completes() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(1, &binary).await;
     // Before the member is added, once it has an id, and while it catches up.
@@ -32,8 +33,9 @@ async fn an_agent_that_is_killed_while_it_joins_completes() {
 
 /// If the volume is lost right after the first start, only the report shows to which member the entry belongs.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn an_id_is_reported_before_etcd_starts_with_it() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(1, &binary).await;
     shop.start(0);
@@ -55,8 +57,9 @@ fn moments() -> impl Iterator<Item = u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn agent_killed_at_random_moments_completes_its_join() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(3, &binary).await;
     let writer = Writer::to_source(&shop, 3);
@@ -74,8 +77,9 @@ async fn agent_killed_at_random_moments_completes_its_join() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn killed_source_member_only_delays_a_join() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(3, &binary).await;
     let writer = Writer::to_source(&shop, 3);
@@ -90,8 +94,9 @@ async fn killed_source_member_only_delays_a_join() {
 
 /// With `kubectl delete pod --force`, the next pod may start before the last one has ended.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn agent_waits_while_another_one_uses_its_volume() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(1, &binary).await;
     std::fs::create_dir_all(shop.volume(0)).unwrap();

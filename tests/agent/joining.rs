@@ -30,26 +30,30 @@ async fn three_join_three(old: &Path, new: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn three_targets_join_three_sources_over_3_5() {
-    let Some(binary) = etcd("3.5") else { return };
+    let binary = etcd("3.5");
     three_join_three(&binary, &binary).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn three_targets_join_three_sources_over_3_6() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     three_join_three(&binary, &binary).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn three_targets_join_three_sources_that_are_a_minor_older() {
-    let (Some(old), Some(new)) = (etcd("3.5"), etcd("3.6")) else { return };
+    let (old, new) = (etcd("3.5"), etcd("3.6"));
     three_join_three(&old, &new).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn more_targets_than_sources_join_one_source() {
-    let Some(binary) = etcd("3.7") else { return };
+    let binary = etcd("3.7");
     let mut shop = Shop::open(2, &binary).await;
     shop.source(1, &binary).await;
     let writer = Writer::to_source(&shop, 1);
@@ -62,8 +66,9 @@ async fn more_targets_than_sources_join_one_source() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn source_unreachable_at_first_start_then_reachable() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.config.source = Some(shop.source_spec(1));
     shop.render();
@@ -77,8 +82,9 @@ async fn source_unreachable_at_first_start_then_reachable() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_source_whose_client_urls_are_private_is_joined() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.odd_source(3, &binary, Traits { private_clients: true, ..Traits::default() }).await;
     // The target only knows one endpoint, such as a load balancer.
@@ -94,8 +100,9 @@ async fn a_source_whose_client_urls_are_private_is_joined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn scaling_out_is_a_join_against_oneself() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     let cluster = shop.form().await;
     shop.config.replicas = 3;
@@ -110,8 +117,9 @@ async fn scaling_out_is_a_join_against_oneself() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn two_targets_join_one_source_at_the_same_time() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let (mut shop, mut spare) = (Shop::open(2, &binary).await, Shop::open(2, &binary).await);
     "spare".clone_into(&mut spare.config.owner.name);
     "uid-2".clone_into(&mut spare.config.owner.uid);
@@ -144,8 +152,9 @@ async fn two_targets_join_one_source_at_the_same_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn etcds_of_one_name_join_one_source_with_a_prefix() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let (mut shop, mut other) = (Shop::open(1, &binary).await, Shop::open(1, &binary).await);
     "other".clone_into(&mut other.config.owner.namespace);
     "uid-2".clone_into(&mut other.config.owner.uid);

@@ -19,6 +19,7 @@ exec sleep 300
 "#;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn unread_log_stops_neither_agent_nor_etcd() {
     let directory = tempfile::tempdir().unwrap();
     let (all_read, etcd) = (directory.path().join("said-all"), directory.path().join("etcd"));

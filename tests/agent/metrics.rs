@@ -15,11 +15,12 @@ fn used(file: &str) -> BTreeSet<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn every_metric_of_alerts_and_dashboard_exists() {
     let used: BTreeSet<String> = [used("alerts.yaml"), used("etcd.json")].into_iter().flatten().collect();
     assert!(used.len() > 10, "{used:?}");
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(1, &binary).await;
         shop.form().await;
         let metrics = shop.metrics(0).await;

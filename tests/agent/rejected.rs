@@ -8,11 +8,11 @@ use super::source::Traits;
 use super::writer::{Writer, until};
 
 /// Prepares a target that hasn't started, and a source with so many members.
-async fn with_source(count: u8) -> Option<Shop> {
-    let binary = etcd("3.6")?;
+async fn with_source(count: u8) -> Shop {
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(count, &binary).await;
-    Some(shop)
+    shop
 }
 
 /// Checks that the target has changed neither the source nor its own volume.
@@ -24,8 +24,9 @@ fn nothing_happened(shop: &Shop, count: u8) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_source_member_that_the_spec_leaves_out_is_named() {
-    let Some(mut shop) = with_source(3).await else { return };
+    let mut shop = with_source(3).await;
     let whole = shop.config.source.clone();
     shop.config.source.as_mut().unwrap().members.remove("source-2");
     shop.render();
@@ -38,8 +39,9 @@ async fn a_source_member_that_the_spec_leaves_out_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_name_that_differs_is_named() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     let members = &mut shop.config.source.as_mut().unwrap().members;
     let urls = members.remove("source-1").unwrap();
     members.insert("source-one".to_owned(), urls);
@@ -50,8 +52,9 @@ async fn a_name_that_differs_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn endpoints_of_another_cluster_are_named_and_not_joined() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     let meant = shop.source_spec(3).members.split_off("source-2");
     shop.config.source.as_mut().unwrap().members = meant;
     shop.render();
@@ -62,8 +65,9 @@ async fn endpoints_of_another_cluster_are_named_and_not_joined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn peer_url_as_client_endpoint_is_named() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     let url = shop.source_peer_url(1);
     shop.config.source.as_mut().unwrap().client_endpoints = vec![url.clone()];
     shop.render();
@@ -75,8 +79,9 @@ async fn peer_url_as_client_endpoint_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn an_unhealthy_voter_is_named_and_waited_for() {
-    let Some(mut shop) = with_source(3).await else { return };
+    let mut shop = with_source(3).await;
     let binary = shop.etcd.clone();
     let writer = Writer::to_source(&shop, 2);
     shop.stop_source(3);
@@ -90,8 +95,9 @@ async fn an_unhealthy_voter_is_named_and_waited_for() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_source_two_minors_behind_is_left_alone() {
-    let (Some(old), Some(new)) = (etcd("3.5"), etcd("3.7")) else { return };
+    let (old, new) = (etcd("3.5"), etcd("3.7"));
     let mut shop = Shop::open(1, &new).await;
     shop.source(1, &old).await;
     shop.start(0);
@@ -100,8 +106,9 @@ async fn a_source_two_minors_behind_is_left_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn stale_learner_of_another_owner_is_named_and_kept() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     let source = shop.source_url(1);
     let stale = ["member", "add", "stale", "--learner", "--peer-urls", "http://192.0.2.1:2380"];
     // etcd rejects this during the first seconds of a source.
@@ -115,8 +122,9 @@ async fn stale_learner_of_another_owner_is_named_and_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn peer_url_of_a_source_member_stops_the_join() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     let source = shop.source_url(1);
     let listed = shop.etcdctl(&source, &["member", "list"]);
     let id = listed.split(',').next().unwrap().to_owned();
@@ -128,12 +136,13 @@ async fn peer_url_of_a_source_member_stops_the_join() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_foreign_data_volume_stops_a_join_until_it_is_taken_away() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut other = Shop::open(1, &binary).await;
     let foreign = other.form().await;
     other.end(0, rustix::process::Signal::TERM);
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     super::files::copy(&other.volume(0).join("new.etcd"), &shop.volume(0).join("new.etcd"));
     shop.start(0);
     let words = ["holds data of member", &foreign.to_string(), "delete the claim"];
@@ -144,9 +153,10 @@ async fn a_foreign_data_volume_stops_a_join_until_it_is_taken_away() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_volume_that_only_root_may_write_is_named_with_the_remedy() {
     use std::os::unix::fs::PermissionsExt as _;
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     shop.user = Some(65532);
     // The test's directory contains the volume, and only root can enter it.
     std::fs::set_permissions(shop.directory(), std::fs::Permissions::from_mode(0o755)).unwrap();
@@ -157,8 +167,9 @@ async fn a_volume_that_only_root_may_write_is_named_with_the_remedy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn unreachable_learner_is_removed_and_joins_again() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     shop.hidden = true;
     shop.hosts_of_source();
     let writer = Writer::to_source(&shop, 1);
@@ -179,8 +190,9 @@ async fn unreachable_learner_is_removed_and_joins_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_learner_whose_data_is_damaged_is_copied_again() {
-    let Some(mut shop) = with_source(1).await else { return };
+    let mut shop = with_source(1).await;
     shop.hidden = true;
     shop.hosts_of_source();
     shop.start(0);

@@ -7,8 +7,9 @@ use rustix::process::Signal;
 use super::shop::{Shop, etcd};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_restart_keeps_the_id_and_needs_no_api_server() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
@@ -30,8 +31,9 @@ async fn a_restart_keeps_the_id_and_needs_no_api_server() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_leader_hands_over_before_it_stops() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.form().await;
     let leads = |shop: &Shop, ordinal| shop.report(ordinal).unwrap().role == Some(Role::Leader);
@@ -43,8 +45,9 @@ async fn a_leader_hands_over_before_it_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_lost_disk_of_one_of_three_is_replaced_by_a_new_member() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     let cluster = shop.form().await;
     shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
@@ -60,8 +63,9 @@ async fn a_lost_disk_of_one_of_three_is_replaced_by_a_new_member() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_member_leaves_on_request_and_joins_again_only_when_it_is_wanted() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.form().await;
     let member = shop.report(1).unwrap().id.unwrap();
@@ -77,8 +81,9 @@ async fn a_member_leaves_on_request_and_joins_again_only_when_it_is_wanted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn nothing_is_written_while_nothing_changes() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     let before = shop.api.writes();
@@ -88,8 +93,9 @@ async fn nothing_is_written_while_nothing_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn image_older_than_the_cluster_waits_without_a_record() {
-    let (Some(old), Some(new)) = (etcd("3.5"), etcd("3.6")) else { return };
+    let (old, new) = (etcd("3.5"), etcd("3.6"));
     let mut shop = Shop::open(3, &new).await;
     shop.form().await;
     shop.until_agreed("3.6").await;
@@ -111,8 +117,9 @@ async fn image_older_than_the_cluster_waits_without_a_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_voter_that_is_down_is_listed_as_unhealthy_by_the_others() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.source(3, &binary).await;
     shop.start(0);
@@ -130,8 +137,9 @@ async fn a_voter_that_is_down_is_listed_as_unhealthy_by_the_others() {
 /// etcd 3.7 ends if its log contains requests of the v2 API. etcd 3.5 writes them when it starts, and after an upgrade
 /// they stay in the log until 3.6 takes a snapshot.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn v2_requests_in_the_log_are_reported_until_a_snapshot() {
-    let (Some(old), Some(new), Some(next)) = (etcd("3.5"), etcd("3.6"), etcd("3.7")) else { return };
+    let (old, new, next) = (etcd("3.5"), etcd("3.6"), etcd("3.7"));
     let mut shop = Shop::open(1, &old).await;
     shop.form().await;
     shop.end(0, Signal::TERM);

@@ -32,9 +32,10 @@ fn back_up(shop: &Shop, store: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_new_cluster_begins_with_a_backup() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let store = tempfile::tempdir().unwrap();
         let before = {
             let mut shop = Shop::open(1, &binary).await;
@@ -69,8 +70,9 @@ async fn a_new_cluster_begins_with_a_backup() {
 
 /// A member that is killed at any moment of a recovery begins again, or goes on with what is complete.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn an_interrupted_recovery_begins_again() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let store = tempfile::tempdir().unwrap();
     {
         let mut shop = Shop::open(1, &binary).await;
@@ -82,8 +84,9 @@ async fn an_interrupted_recovery_begins_again() {
     shop.start(0);
     shop.until_empty().await;
     let permit = shop.give_word_to_restore(1, store.path(), "latest");
+    let mut random = fastrand::Rng::with_seed(crate::seed::seed());
     for _ in 0..8 {
-        tokio::time::sleep(Duration::from_millis(fastrand::u64(0..1000))).await;
+        tokio::time::sleep(Duration::from_millis(random.u64(0..1000))).await;
         shop.restart_container(0);
     }
     let report = shop.until_voter(0).await;

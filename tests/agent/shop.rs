@@ -292,7 +292,7 @@ impl Shop {
         command.args(["--service-endpoints", &endpoints.join(","), "--data-dir"]).arg(&volume);
         command.args(["--listen", &self.address(ordinal).to_string()]);
         // Every image of etcd has etcdutl; the bed builds it once.
-        let tools = etcd("3.6").unwrap();
+        let tools = etcd("3.6");
         let path = format!("{}:{}:/usr/bin:/bin", self.etcd.display(), tools.display());
         command.env("PATH", path).env("POD_NAME", self.config.pod(ordinal)).env("POD_UID", uid);
         let user =
@@ -479,12 +479,7 @@ impl Shop {
         let mut command = Command::new("unshare");
         let script = "mount --bind \"$1\" /etc/hosts && shift && exec \"$@\"";
         command.args(["--mount", "sh", "-c", script, "sh"]).arg(self.hosts());
-        command.arg(etcd("3.6").unwrap().join("etcdctl")).args([
-            "--endpoints",
-            endpoint,
-            "--command-timeout",
-            "20s",
-        ]);
+        command.arg(etcd("3.6").join("etcdctl")).args(["--endpoints", endpoint, "--command-timeout", "20s"]);
         if endpoint.starts_with("https") {
             let within = |path: &str| self.secrets().join(path.trim_start_matches("/var/etcd/ssl/"));
             command.arg("--cacert").arg(within(TlsFiles::CLIENT.ca).join("ca.crt"));

@@ -25,9 +25,10 @@ fn leader(shop: &Shop) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented() {
     for minor in ["3.5", "3.6", "3.7"] {
-        let Some(binary) = etcd(minor) else { return };
+        let binary = etcd(minor);
         let mut shop = Shop::open(3, &binary).await;
         shop.config.etcd.quota_bytes = QUOTA;
         shop.render();
@@ -67,8 +68,9 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_member_leads_on_request() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;
     shop.form().await;
     let next = (leader(&shop) + 1) % 3;

@@ -5,18 +5,19 @@ use etcd_warden::member::{Scheme, TlsFiles, WaitReason};
 use super::certificates::{Authority, mount, trust};
 use super::shop::{Shop, etcd};
 
-async fn with_tls(replicas: u32) -> Option<Shop> {
-    let mut shop = Shop::open(replicas, &etcd("3.6")?).await;
+async fn with_tls(replicas: u32) -> Shop {
+    let mut shop = Shop::open(replicas, &etcd("3.6")).await;
     (shop.config.endpoints.peer_scheme, shop.config.endpoints.client_scheme) = (Scheme::Https, Scheme::Https);
     // In tests, members connect from 127.0.0.1, whatever they listen on.
     shop.config.endpoints.skip_client_san_verification = true;
     shop.render();
-    Some(shop)
+    shop
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn three_members_form_with_tls_on_peers_and_clients() {
-    let Some(mut shop) = with_tls(3).await else { return };
+    let mut shop = with_tls(3).await;
     let (peers, clients) = (Authority::new("peers"), Authority::new("clients"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
@@ -26,8 +27,9 @@ async fn three_members_form_with_tls_on_peers_and_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn scaling_out_joins_with_tls() {
-    let Some(mut shop) = with_tls(1).await else { return };
+    let mut shop = with_tls(1).await;
     let (peers, clients) = (Authority::new("peers"), Authority::new("clients"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
@@ -39,8 +41,9 @@ async fn scaling_out_joins_with_tls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn joiner_with_a_wrong_ca_or_certificate_is_not_added() {
-    let Some(mut shop) = with_tls(1).await else { return };
+    let mut shop = with_tls(1).await;
     let (peers, clients, other) =
         (Authority::new("peers"), Authority::new("clients"), Authority::new("other"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
@@ -60,8 +63,9 @@ async fn joiner_with_a_wrong_ca_or_certificate_is_not_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_source_with_tls_is_joined() {
-    let Some(mut shop) = with_tls(1).await else { return };
+    let mut shop = with_tls(1).await;
     let (peers, clients) = (Authority::new("peers"), Authority::new("clients"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);
@@ -73,8 +77,9 @@ async fn a_source_with_tls_is_joined() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn joiner_that_peers_would_reject_is_not_added() {
-    let Some(mut shop) = with_tls(1).await else { return };
+    let mut shop = with_tls(1).await;
     let (peers, clients, other) =
         (Authority::new("peers"), Authority::new("clients"), Authority::new("other"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
@@ -102,8 +107,9 @@ async fn joiner_that_peers_would_reject_is_not_added() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_changed_ca_is_reported_until_etcd_was_started_with_it() {
-    let Some(mut shop) = with_tls(1).await else { return };
+    let mut shop = with_tls(1).await;
     let (peers, clients, next) = (Authority::new("peers"), Authority::new("clients"), Authority::new("next"));
     mount(&shop, &TlsFiles::PEER, &peers, &peers);
     mount(&shop, &TlsFiles::CLIENT, &clients, &clients);

@@ -9,11 +9,11 @@ use super::files::copy;
 use super::shop::{Shop, etcd};
 
 /// Bootstraps a cluster with three members, and writes a value.
-async fn three() -> Option<Shop> {
-    let mut shop = Shop::open(3, &etcd("3.6")?).await;
+async fn three() -> Shop {
+    let mut shop = Shop::open(3, &etcd("3.6")).await;
     shop.form().await;
     shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
-    Some(shop)
+    shop
 }
 
 #[track_caller]
@@ -27,8 +27,9 @@ fn three_with_the_value(shop: &Shop, ordinal: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn swapped_claims_stop_both_and_are_named() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     let ids = [1, 2].map(|ordinal| shop.report(ordinal).unwrap().id);
     let swap = |shop: &Shop| {
         let aside = shop.volume(8);
@@ -59,8 +60,9 @@ async fn swapped_claims_stop_both_and_are_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_claim_restored_from_an_older_copy_is_a_lost_disk() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     let before = shop.report(2).unwrap();
     shop.end(2, Signal::TERM);
     copy(&shop.volume(2), &shop.volume(7));
@@ -91,8 +93,9 @@ fn put_back(shop: &Shop, ordinal: u32, from: &std::path::Path) {
 
 /// Such a copy has the same number of starts, but its log is shorter than what the member has acknowledged.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     let (before, aside) = (shop.report(2).unwrap(), shop.volume(7));
     copy_running(&shop, 2, &aside);
     shop.until(2, "came back", |report| report.role.is_some()).await;
@@ -109,8 +112,9 @@ async fn a_claim_restored_from_a_copy_of_the_present_run_is_a_lost_disk() {
 
 /// A backup tool that restores all claims does the same.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn restored_claims_of_all_members_have_a_working_remedy() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     for ordinal in 0..3 {
         copy_running(&shop, ordinal, &shop.volume(10 + ordinal));
     }
@@ -170,8 +174,9 @@ async fn restarted_with(shop: &mut Shop, damage: Damage) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_record_that_can_t_be_read_costs_one_member_nothing() {
-    let Some(binary) = etcd("3.6") else { return };
+    let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
     for damage in DAMAGES {
@@ -180,8 +185,9 @@ async fn a_record_that_can_t_be_read_costs_one_member_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn records_that_can_t_be_read_cost_three_members_nothing() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     for damage in DAMAGES {
         restarted_with(&mut shop, damage).await;
     }
@@ -189,8 +195,9 @@ async fn records_that_can_t_be_read_cost_three_members_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn two_lost_volumes_are_reported_without_a_new_cluster() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     for ordinal in [1, 2] {
         shop.end(ordinal, Signal::KILL);
         shop.empty_volume(ordinal);
@@ -208,8 +215,9 @@ async fn two_lost_volumes_are_reported_without_a_new_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn loss_of_all_volumes_is_reported_without_a_new_cluster() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     for ordinal in 0..3 {
         shop.end(ordinal, Signal::KILL);
         shop.empty_volume(ordinal);
@@ -224,8 +232,9 @@ async fn loss_of_all_volumes_is_reported_without_a_new_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_recreated_object_goes_on_with_kept_volumes() {
-    let Some(mut shop) = three().await else { return };
+    let mut shop = three().await;
     let cluster = shop.report(0).unwrap().cluster;
     for ordinal in 0..3 {
         shop.end(ordinal, Signal::TERM);

@@ -53,6 +53,7 @@ fn feed(arguments: &[&str], stdout: Stdio) -> (u64, u64, Vec<u8>) {
 }
 
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_long_log_of_many_names_is_summarised_in_little_memory() {
     let (records, peak, printed) = feed(&["summary", "--output", "json"], Stdio::piped());
     let summary: serde_json::Value = serde_json::from_slice(&printed).unwrap();
@@ -69,6 +70,7 @@ fn a_long_log_of_many_names_is_summarised_in_little_memory() {
 
 /// The command holds records back until they take 32 MiB, whatever the size of the log is.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_long_log_is_listed_in_bounded_memory() {
     let (_, peak, _) = feed(&["list", "--output", "json"], Stdio::null());
     assert!(peak < KIBIBYTES_MAX + HELD_BACK, "{peak} KiB");

@@ -52,8 +52,9 @@ pub async fn put_and_wait_for_list(cluster: &Cluster, store: &str, flags: &[&str
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn backup_goes_on_after_every_failure() {
-    let Some(mut cluster) = Cluster::start("3.6", 3) else { return };
+    let mut cluster = Cluster::start("3.6", 3);
     let (store, text) = store_in(&cluster);
     let mut backup = Backup::start(&cluster, 1, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
@@ -86,8 +87,9 @@ async fn backup_goes_on_after_every_failure() {
 
 /// Another member would wait two minutes longer than this test does.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn member_that_was_interrupted_goes_on_with_full_snapshots() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &["--full-every", "2s"]);
     let fulls = || objects(&store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count();
@@ -101,11 +103,12 @@ async fn member_that_was_interrupted_goes_on_with_full_snapshots() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn sudden_loss_costs_a_few_seconds() {
     const PERIOD: Duration = Duration::from_secs(1);
     /// The log is read every second, and an entry counts a second later.
     const MORE: Duration = Duration::from_secs(3);
-    let Some(mut cluster) = Cluster::start("3.6", 1) else { return };
+    let mut cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
@@ -133,8 +136,9 @@ async fn sudden_loss_costs_a_few_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn one_of_several_members_uploads() {
-    let Some(cluster) = Cluster::start("3.6", 3) else { return };
+    let cluster = Cluster::start("3.6", 3);
     let (store, text) = store_in(&cluster);
     // Another member waits three times as long. That must be enough on a busy machine.
     let period = ["--period", "4s"];
@@ -169,8 +173,9 @@ fn uploader(store: &Path) -> Option<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn follower_takes_the_upload_over_from_a_new_leader() {
-    let Some(cluster) = Cluster::start("3.7", 3) else { return };
+    let cluster = Cluster::start("3.7", 3);
     let (store, text) = store_in(&cluster);
     let backups = [0, 1, 2].map(|member| Backup::start(&cluster, member, &text, &[]));
     put_and_wait(&cluster, &store, "first").await;
@@ -193,8 +198,9 @@ async fn follower_takes_the_upload_over_from_a_new_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn deleted_keys_are_found_and_recovered() {
-    let Some(mut cluster) = Cluster::start("3.6", 1) else { return };
+    let mut cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "the full snapshot is taken before this").await;
@@ -216,8 +222,9 @@ async fn deleted_keys_are_found_and_recovered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn damage_is_named_and_nothing_is_overwritten() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let file = cluster.directory().join("main.db");
     let file = file.to_str().unwrap();
@@ -263,10 +270,9 @@ async fn damage_is_named_and_nothing_is_overwritten() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn older_etcd_is_rejected() {
-    let (Some(cluster), Some(mut older)) = (Cluster::start("3.6", 1), Cluster::start("3.5", 1)) else {
-        return;
-    };
+    let (cluster, mut older) = (Cluster::start("3.6", 1), Cluster::start("3.5", 1));
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "a").await;
@@ -278,8 +284,9 @@ async fn older_etcd_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn full_snapshot_is_taken_on_request_and_its_proof_is_noted() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;
@@ -308,8 +315,9 @@ fn newest(cluster: &Cluster, store: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn stopped_backup_has_all_that_was_written_before() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (_, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &["--period", "1h"]);
     until("it follows the log", || backup.log().contains("uploads the log"));
@@ -321,8 +329,9 @@ async fn stopped_backup_has_all_that_was_written_before() {
 
 /// A kubelet ends all containers of a pod at the same time, and etcd answers a little longer.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn backup_in_a_pod_has_the_last_write_of_its_member() {
-    let Some(mut cluster) = Cluster::start("3.6", 1) else { return };
+    let mut cluster = Cluster::start("3.6", 1);
     let (_, text) = store_in(&cluster);
     let pod = ["--report", "--pod-name", "main-0", "--pod-namespace", "shop", "--pod-uid", "u"];
     let backup = Backup::start(&cluster, 0, &text, &[["--period", "1h"].as_slice(), &pod].concat());
@@ -336,9 +345,10 @@ async fn backup_in_a_pod_has_the_last_write_of_its_member() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn two_clusters_never_share_a_place() {
-    let Some(first) = Cluster::start("3.6", 1) else { return };
-    let Some(second) = Cluster::start("3.6", 1) else { return };
+    let first = Cluster::start("3.6", 1);
+    let second = Cluster::start("3.6", 1);
     let (store, text) = store_in(&first);
     let backup = Backup::start(&first, 0, &text, &[]);
     put_and_wait(&first, &store, "first").await;
@@ -357,8 +367,9 @@ async fn two_clusters_never_share_a_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn encrypted_backup_needs_its_key() {
-    let Some(mut cluster) = Cluster::start("3.6", 1) else { return };
+    let mut cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let key = |name: &str, byte: u8| {
         let path = cluster.directory().join(name);
@@ -385,8 +396,9 @@ async fn encrypted_backup_needs_its_key() {
 
 /// A running backup notices a changed Secret.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn key_that_is_added_later_takes_effect() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let secret = cluster.directory().join("secret");
     fs::create_dir(&secret).unwrap();
@@ -406,8 +418,9 @@ async fn key_that_is_added_later_takes_effect() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn recovery_needs_space() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &[]);
     put_and_wait(&cluster, &store, "first").await;

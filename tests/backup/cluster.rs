@@ -54,15 +54,15 @@ pub struct Sample {
 }
 
 impl Cluster {
-    /// Starts a cluster, unless this minor of etcd isn't there.
-    pub fn start(minor: &str, count: usize) -> Option<Self> {
-        let (etcd, tools) = (etcd(minor)?, etcd("3.6")?);
+    /// Starts a cluster.
+    pub fn start(minor: &str, count: usize) -> Self {
+        let (etcd, tools) = (etcd(minor), etcd("3.6"));
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = Self { directory, etcd, tools, members: Vec::new(), network: Network::next() };
         cluster.members.resize_with(count, || None);
         (0..count).for_each(|member| cluster.start_member(member));
         cluster.until_writable();
-        Some(cluster)
+        cluster
     }
 
     pub fn directory(&self) -> &Path {

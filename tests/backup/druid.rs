@@ -61,8 +61,9 @@ fn revision(answer: &Value) -> i64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn backups_of_etcd_druid_are_recovered() {
-    let Some(cluster) = Cluster::start("3.6", 1) else { return };
+    let cluster = Cluster::start("3.6", 1);
     let store = cluster.directory().join("store");
     fs::create_dir_all(store.join("v2")).unwrap();
     let grant = |ttl: i64| cluster.ask(0, "/v3/lease/grant", &json!({"TTL": ttl})).unwrap();

@@ -12,18 +12,12 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, Sample};
 use super::dice::Dice;
 use super::program::{Backup, fail, last_entry, succeed, until};
+use super::seed::seed;
 
 /// Number of requests in a history.
 const REQUESTS: usize = 400;
 /// Number of moments that are recovered.
 const SAMPLES: usize = 8;
-
-fn seed() -> u64 {
-    let given = std::env::var("ETCD_WARDEN_SEED").ok();
-    let seed = given.map_or_else(|| fastrand::u64(..), |seed| seed.parse().unwrap());
-    println!("ETCD_WARDEN_SEED={seed}");
-    seed
-}
 
 fn encoded(text: &str) -> String {
     STANDARD.encode(text)
@@ -135,7 +129,7 @@ impl Clients<'_> {
 }
 
 async fn every_moment_is_recovered(minor: &str) {
-    let Some(mut cluster) = Cluster::start(minor, 3) else { return };
+    let mut cluster = Cluster::start(minor, 3);
     let store = cluster.directory().join("store");
     std::fs::create_dir(&store).unwrap();
     let store = store.to_str().unwrap().to_owned();
@@ -198,16 +192,19 @@ async fn every_moment_is_recovered(minor: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn every_moment_is_recovered_with_3_5() {
     every_moment_is_recovered("3.5").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn every_moment_is_recovered_with_3_6() {
     every_moment_is_recovered("3.6").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn every_moment_is_recovered_with_3_7() {
     every_moment_is_recovered("3.7").await;
 }

@@ -36,9 +36,9 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Starts a program that bed parts contain. Returns `None` if they aren't built.
-    fn start(name: &str, command: impl FnOnce(&Path, SocketAddr, &Path) -> Command) -> Option<Self> {
-        let (part, directory) = (part(name)?, tempfile::tempdir().unwrap());
+    /// Starts a program that bed parts contain.
+    fn start(name: &str, command: impl FnOnce(&Path, SocketAddr, &Path) -> Command) -> Self {
+        let (part, directory) = (part(name), tempfile::tempdir().unwrap());
         let address = SocketAddr::from((Network::next().address(0), 9000));
         let mut command = command(&part, address, directory.path());
         let log = File::create(directory.path().join("log")).unwrap();
@@ -46,7 +46,7 @@ impl Server {
             command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
         let server = Self { process, address, directory };
         until("the store listens", || TcpStream::connect(address).is_ok());
-        Some(server)
+        server
     }
 
     /// Writes the files of a Secret.
@@ -63,7 +63,7 @@ impl Server {
 /// Takes, lists, expires and recovers backups of a database with so many megabytes. With more than 8, a full snapshot is
 /// uploaded in parts.
 async fn whole_way(store: &str, flags: &[&str], megabytes: usize) {
-    let Some(mut cluster) = Cluster::start("3.6", 1) else { return };
+    let mut cluster = Cluster::start("3.6", 1);
     for number in 0..megabytes {
         let value: Vec<u8> = std::iter::repeat_with(|| fastrand::u8(..)).take(1_000_000).collect();
         let put = json!({"key": STANDARD.encode(format!("large-{number}")), "value": STANDARD.encode(value)});
@@ -85,6 +85,7 @@ async fn whole_way(store: &str, flags: &[&str], megabytes: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn s3_has_the_whole_way() {
     let server = Server::start("s3", |part, address, directory| {
         fs::create_dir_all(directory.join("data/backups")).unwrap();
@@ -93,7 +94,6 @@ async fn s3_has_the_whole_way() {
         command.env("ROOT_ACCESS_KEY", "me").env("ROOT_SECRET_KEY", "hidden-key");
         command
     });
-    let Some(server) = server else { return };
     let files = [("region", "us-east-1\n"), ("accessKeyID", "me\n"), ("secretAccessKey", "hidden-key\n")];
     let (credentials, url) = (server.credentials(&files), format!("http://{}", server.address));
     let flags = ["--credentials", credentials.to_str().unwrap(), "--endpoint-url", &url];
@@ -101,6 +101,7 @@ async fn s3_has_the_whole_way() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn azure_has_the_whole_way() {
     let server = Server::start("azure", |part, address, directory| {
         let mut command = Command::new("node");
@@ -110,7 +111,6 @@ async fn azure_has_the_whole_way() {
         command.arg("--location").arg(directory.join("data"));
         command
     });
-    let Some(server) = server else { return };
     create_azure_container(server.address);
     let credentials = server.credentials(&[("storageAccount", ACCOUNT), ("storageKey", KEY)]);
     let url = format!("http://{}/{ACCOUNT}", server.address);
@@ -138,6 +138,7 @@ fn create_azure_container(address: SocketAddr) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
 async fn google_has_the_whole_way() {
     let server = Server::start("gcs", |part, address, _| {
         let mut command = Command::new(part.join("fake-gcs-server"));
@@ -145,7 +146,6 @@ async fn google_has_the_whole_way() {
         command.args(["-port", &address.port().to_string(), "-public-host", &address.to_string()]);
         command
     });
-    let Some(server) = server else { return };
     post(server.address, "/storage/v1/b?project=x", &json!({"name": "backups"})).unwrap();
     let url = format!("http://{}", translate(server.address));
     // The server has no uploads in parts.

@@ -194,7 +194,7 @@ mod tests {
         ("never_had_a_log", BOOTSTRAP, "", "never comes about", 61),
         ("own_entry_prepared", JOIN_ONE, "Delete", "never comes about", 0),
         ("own_entry_voter", JOIN_THREE, "Lose", "never comes about", 6),
-        ("collision", NAMESAKES, "", "", 0),
+        ("collision", NAMESAKES, "", "never comes about", 0),
         // The record of the bootstrapped cluster, and the members in the status.
         ("cluster_record", BOOTSTRAP, "Lose", "there are 2 clusters", 33),
         // Readiness and member lists need a quorum.
@@ -214,16 +214,27 @@ mod tests {
     #[test]
     fn without_a_guard_a_promise_is_broken() {
         let wanted = std::env::var("GUARD").ok();
+        assert!(
+            wanted.as_ref().is_none_or(|name| GUARDS.iter().any(|guard| guard.0 == name)),
+            "no guard {wanted:?}"
+        );
         for (guard, scenario, fault, wrong, first) in GUARDS {
             if wanted.as_ref().is_some_and(|wanted| wanted != guard) {
                 continue;
             }
+            assert!(!wrong.is_empty(), "any violation would satisfy {guard}");
             let seeds: Vec<u64> = seeds(300).into_iter().map(|seed| first + seed).collect();
             let found = search(&seeds, |seed| {
                 let world = Run::new(&scenario, Choices::seeded(*seed), guard).often(fault).finish();
                 let world = world.borrow();
                 let found = world.violations.iter().find(|found| found.contains(wrong));
                 found.map_or(Ok(()), |found| {
+                    let guarded = Run::new(&scenario, Choices::seeded(*seed), "").often(fault).finish();
+                    assert_eq!(
+                        guarded.borrow().violations.first(),
+                        None,
+                        "seed {seed} fails with {guard}, too"
+                    );
                     Err(format!("seed {seed}: {found}\n{}", world.history.join("\n")))
                 })
             });

@@ -68,6 +68,7 @@ async fn mutate_writes_an_object_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn a_full_disk_changes_no_answer() {
     for required in [false, true] {
         let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };

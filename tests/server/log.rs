@@ -24,6 +24,7 @@ async fn answers_and_ends(mut server: Process) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn full_log_stops_neither_reviews_nor_shutdown() {
     let directory = tempfile::tempdir().unwrap();
     let full = File::options().write(true).open("/dev/full").unwrap();
@@ -47,6 +48,7 @@ async fn unread_log_stops_neither_reviews_nor_shutdown() {
 
 /// A command that fails has the same exit status if it can't print the reason.
 #[test]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 fn a_full_log_changes_no_exit_status() {
     let directory = tempfile::tempdir().unwrap();
     for arguments in [["serve", "--log-level", "a=b=c"], ["audit", "list", "missing.log"]] {

@@ -1,7 +1,7 @@
 //! Hits each step of a join with each fault, on each minor of etcd. No write may be lost, the source must keep its
 //! quorum and its members, and the join must complete once the fault is over.
 //!
-//! `ETCD_WARDEN_LONG=1` tries this whole matrix. The short form tries a ninth of it, another one each day.
+//! `ETCD_WARDEN_LONG=1` tries this whole matrix. The short form tries a ninth of it, chosen by the commit.
 //! `ETCD_WARDEN_FAULTS='3.6 Starts CutLink'` tries the cells that have these words in their name.
 
 mod fault;
@@ -12,16 +12,16 @@ mod trial;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use self::fault::Fault;
 use self::step::Step;
 use self::trial::{Outcome, Trial};
-use crate::shop::etcd;
+use crate::seed::seed;
 
 const MINORS: [&str; 3] = ["3.5", "3.6", "3.7"];
-/// Number of days after which the short form has tried the whole matrix.
-const DAYS: usize = 9;
+/// The short form tries one of so many slices of the matrix.
+const SLICES: usize = 9;
 /// Number of joins at the same time.
 const LANES: usize = 3;
 /// How often to try to hit a step that only lasts for milliseconds.
@@ -62,8 +62,7 @@ fn is_long() -> bool {
 }
 
 fn cells() -> Vec<Cell> {
-    let days = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() / 86_400;
-    let days = usize::try_from(days).unwrap();
+    let slice = usize::try_from(seed()).unwrap() % SLICES;
     let wanted = std::env::var("ETCD_WARDEN_FAULTS").ok();
     let mut cells = Vec::new();
     for (row, step) in [None].into_iter().chain(Step::ALL.map(Some)).enumerate() {
@@ -72,7 +71,7 @@ fn cells() -> Vec<Cell> {
                 let cell = Cell { minor, step, fault };
                 let is_asked_for = match &wanted {
                     Some(words) => words.split(' ').all(|word| cell.name().contains(word)),
-                    None => is_long() || (step.is_some() && (row + column + days) % DAYS == number),
+                    None => is_long() || (step.is_some() && (row + column + slice) % SLICES == number),
                 };
                 if is_asked_for && (step.is_some() || fault.is_of_source()) {
                     cells.push(cell);
@@ -110,10 +109,8 @@ fn in_lanes<T: Sync, R: Send>(all: &[T], once: impl Fn(&T) -> R + Sync) -> Vec<R
 }
 
 #[test]
+#[ignore = "needs root and etcd: tests/run agent"]
 fn a_fault_at_any_step_of_a_join_loses_nothing_and_nobody() {
-    if MINORS.iter().any(|minor| etcd(minor).is_none()) {
-        return;
-    }
     let cells = cells();
     let run = |cell: &Cell| {
         let cell = *cell;

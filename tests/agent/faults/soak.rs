@@ -1,5 +1,5 @@
 //! Joins with one fault after the other, for as long as a night:
-//! `SOAK_MINUTES=480 cargo test --test agent in_a_row -- --nocapture`. `SEED` repeats the order of the faults. Their
+//! `SOAK_MINUTES=480 tests/run agent -- in_a_row`. `SEED` repeats the order of the faults. Their
 //! exact moments depend on real processes.
 
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use super::fault::Fault;
 use super::step::Step;
 use super::trial::Trial;
 use super::{LANES, MINORS, alone, in_lanes};
-use crate::shop::etcd;
+use crate::seed::seed;
 
 /// Number of faults for one source cluster.
 const FAULTS: usize = 6;
@@ -47,14 +47,12 @@ impl Round {
 }
 
 #[test]
+#[ignore = "needs root and etcd: tests/run agent"]
 fn faults_in_a_row_lose_nothing_and_nobody() {
-    if MINORS.iter().any(|minor| etcd(minor).is_none()) {
-        return;
-    }
     let given = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
     let minutes = given("SOAK_MINUTES");
     let deadline = Instant::now() + Duration::from_mins(minutes.unwrap_or_default());
-    let mut seed = given("SEED").unwrap_or_else(|| fastrand::u64(..1 << 32));
+    let mut seed = given("SEED").unwrap_or_else(seed);
     let (mut rounds, mut writes) = (0, 0);
     loop {
         let seeds: Vec<u64> = (seed..).take(LANES).collect();

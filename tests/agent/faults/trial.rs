@@ -37,7 +37,7 @@ pub struct Outcome {
 impl Trial {
     /// Starts a source with etcd of this minor, which must be built.
     pub async fn prepare(minor: &str, faults: &[Fault]) -> Self {
-        let binary: PathBuf = etcd(minor).unwrap();
+        let binary: PathBuf = etcd(minor);
         let mut shop = Shop::open(1, &binary).await;
         if faults.iter().any(|fault| fault.needs_tls()) {
             (shop.config.endpoints.peer_scheme, shop.config.endpoints.client_scheme) =

@@ -1,7 +1,6 @@
 //! One bed. `tests/cluster/bed` starts it. It ends when it is dropped, and the kernel ends it if this process is
 //! killed.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{ChildStdin, Command, Stdio};
 use std::sync::{OnceLock, atomic::AtomicU32, atomic::Ordering};
@@ -17,7 +16,7 @@ pub const FOLDER: &str = "/run/etcd-warden-bed";
 /// Options of a bed.
 #[derive(Default)]
 pub struct Options<'a> {
-    /// The Kubernetes minor version, 1.36 by default. With other minors, only the API server and etcd run.
+    /// The Kubernetes minor version, 1.36 by default. With minors other than this and 1.30, only the API server and etcd run.
     pub kubernetes: Option<&'a str>,
     /// Whether to start two nodes instead of one.
     pub two_nodes: bool,
@@ -41,26 +40,23 @@ pub struct Bed {
 impl Bed {
     /// Returns the bed that the scenarios of this process share, each in a namespace of its own: a bed takes 8 s and
     /// 800 MB, a namespace nothing. The bed ends with the process.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Bed>> = OnceLock::new();
-        SHARED.get_or_init(Self::start).as_ref()
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<Bed> = OnceLock::new();
+        SHARED.get_or_init(Self::start)
     }
 
     /// Starts a bed with one node, for a scenario that would disturb others.
-    pub fn start() -> Option<Self> {
+    pub fn start() -> Self {
         Self::with(&Options::default())
     }
 
     /// Starts only the API server and etcd of a minor version.
-    pub fn control_plane(minor: &str) -> Option<Self> {
+    pub fn control_plane(minor: &str) -> Self {
         Self::with(&Options { kubernetes: Some(minor), control_plane: true, ..Options::default() })
     }
 
-    pub fn with(options: &Options<'_>) -> Option<Self> {
-        can_be_had().then(|| Self::up(options))
-    }
-
-    fn up(options: &Options<'_>) -> Self {
+    /// Starts a bed. Panics, with what is missing, if this machine can't run one.
+    pub fn with(options: &Options<'_>) -> Self {
         let mut command = script(&["up", "--tied"]);
         if let Some(minor) = options.kubernetes {
             command.args(["--kubernetes", minor]);
@@ -200,38 +196,7 @@ pub fn script(arguments: &[&str]) -> Command {
     command
 }
 
-/// Whether this machine can run scenarios. If not, prints the reason once.
-pub fn can_be_had() -> bool {
-    static CAN: OnceLock<bool> = OnceLock::new();
-    *CAN.get_or_init(|| {
-        let Err(missing) = check_requirements(&wanted()) else { return true };
-        assert!(!is_required(), "no test bed: {missing}");
-        // Not `eprintln!`: the test runner captures its output, and hides it if the test passes.
-        writeln!(std::io::stderr(), "skipped: scenarios on clusters: {missing}").unwrap();
-        false
-    })
-}
-
-/// Whether tests must fail if scenarios can't run.
-pub fn is_required() -> bool {
-    let in_ci = std::env::var("CI").is_ok_and(|value| !value.is_empty());
-    wanted() == "required" || (wanted() != "off" && in_ci)
-}
-
-fn wanted() -> String {
-    std::env::var("ETCD_WARDEN_BED").unwrap_or_default()
-}
-
 /// Whether the long forms of scenarios are requested (`tests/run --long`).
 pub fn is_long() -> bool {
     std::env::var_os("ETCD_WARDEN_LONG").is_some()
-}
-
-/// Returns what is missing as an error, in the words of the bed's script.
-fn check_requirements(wanted: &str) -> Result<(), String> {
-    if wanted == "off" {
-        return Err("ETCD_WARDEN_BED=off".to_owned());
-    }
-    let check = Output::of(&mut script(&["check"]), "");
-    if check.status.success() { Ok(()) } else { Err(check.stderr.trim().to_owned()) }
 }

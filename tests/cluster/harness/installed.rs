@@ -2,14 +2,12 @@
 //! manifests. Scenarios about admission run without the controller, which would start members for every Etcd that they
 //! create.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
 use serde_json::Value;
 
-use super::bed::is_required;
 use super::{Bed, Namespace, Options, Output, eventually, mislabelled};
 
 /// The server's namespace.
@@ -35,36 +33,34 @@ pub struct Installed {
 impl Installed {
     /// Returns the installation that this process shares, on two nodes. For scenarios that change nothing on it which
     /// would disturb others.
-    pub fn shared() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Installed>> = OnceLock::new();
-        SHARED
-            .get_or_init(|| Self::with(&Options { two_nodes: true, ..Options::default() }, VALIDATING))
-            .as_ref()
+    pub fn shared() -> &'static Self {
+        static SHARED: OnceLock<Installed> = OnceLock::new();
+        SHARED.get_or_init(|| Self::with(&Options { two_nodes: true, ..Options::default() }, VALIDATING))
     }
 
     /// Returns the shared installation with a running controller. For scenarios that leave its servers alone, each with
     /// Etcds of its own.
-    pub fn with_controller() -> Option<&'static Self> {
-        static SHARED: OnceLock<Option<Installed>> = OnceLock::new();
-        SHARED.get_or_init(Self::start_with_controller).as_ref()
+    pub fn with_controller() -> &'static Self {
+        static SHARED: OnceLock<Installed> = OnceLock::new();
+        SHARED.get_or_init(Self::start_with_controller)
     }
 
     /// Starts an installation with a controller, to which a scenario may do anything.
-    pub fn start_with_controller() -> Option<Self> {
+    pub fn start_with_controller() -> Self {
         Self::with(&Options::default(), &manifests("standalone"))
     }
 
     /// Starts an installation without a controller, to which a scenario may do anything.
-    pub fn start() -> Option<Self> {
+    pub fn start() -> Self {
         Self::with(&Options::default(), VALIDATING)
     }
 
-    fn with(options: &Options<'_>, server: &str) -> Option<Self> {
-        let installed = Self::on(with_image(options)?, server);
+    fn with(options: &Options<'_>, server: &str) -> Self {
+        let installed = Self::on(with_image(options), server);
         installed.apply("crd");
         installed.apply_again();
         installed.validates();
-        Some(installed)
+        installed
     }
 
     /// Prepares an installation on a bed that has the image. Applies nothing yet.
@@ -189,14 +185,11 @@ impl Installed {
 }
 
 /// Starts a bed whose nodes have the image, with nothing installed.
-pub fn with_image(options: &Options<'_>) -> Option<Bed> {
-    if !super::can_be_had() {
-        return None;
-    }
-    let image = image()?;
-    let bed = Bed::with(options)?;
-    bed.load(image);
-    Some(bed)
+pub fn with_image(options: &Options<'_>) -> Bed {
+    let image = image();
+    let bed = Bed::with(options);
+    bed.load(&image);
+    bed
 }
 
 /// Returns the path of one of the directories below `manifests`.
@@ -204,21 +197,10 @@ pub fn manifests(folder: &str) -> String {
     format!("{}/manifests/{folder}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Returns the image that `manifests/image/build` has built, or the one that `ETCD_WARDEN_IMAGE` names. If there is
-/// none, prints that once.
-fn image() -> Option<&'static Path> {
-    static IMAGE: OnceLock<Option<PathBuf>> = OnceLock::new();
-    let found = IMAGE.get_or_init(|| {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/etcd-warden.tar");
-        let path = std::env::var_os("ETCD_WARDEN_IMAGE").map_or(path, PathBuf::from);
-        if path.exists() {
-            return Some(path);
-        }
-        let missing = "there is no target/image/etcd-warden.tar: run manifests/image/build";
-        assert!(!is_required(), "{missing}");
-        // Not `eprintln!`: the test runner captures its output, and hides it if the test passes.
-        writeln!(std::io::stderr(), "skipped: scenarios of the installed server: {missing}").unwrap();
-        None
-    });
-    found.as_deref()
+/// Returns the image that `manifests/image/build` has built, or the one that `ETCD_WARDEN_IMAGE` names.
+fn image() -> PathBuf {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/etcd-warden.tar");
+    let path = std::env::var_os("ETCD_WARDEN_IMAGE").map_or(path, PathBuf::from);
+    assert!(path.exists(), "there is no {}: run manifests/image/build", path.display());
+    path
 }

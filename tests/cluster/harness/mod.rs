@@ -1,8 +1,4 @@
 //! Real clusters for tests: beds, namespaces on them, the program as their webhook, and a way to wait.
-//!
-//! A scenario that needs a bed begins with `let Some(bed) = Bed::shared() else { return };`. On a machine that can't
-//! run beds, one line says what to install or run, and the scenarios pass without having run.
-//! `ETCD_WARDEN_BED=required` and `CI` make that a failure; `ETCD_WARDEN_BED=off` runs none.
 
 pub mod api;
 mod audit;
@@ -11,6 +7,7 @@ pub mod cases;
 pub mod certificates;
 pub mod chart;
 mod dice;
+#[path = "../../support/druid.rs"]
 pub mod druid;
 mod etcd;
 mod follow;
@@ -28,7 +25,7 @@ mod warden;
 mod writer;
 
 pub use audit::{Mark, Write};
-pub use bed::{Bed, FOLDER, Options, can_be_had, is_long};
+pub use bed::{Bed, FOLDER, Options, is_long};
 pub use dice::Dice;
 pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, spec};
 pub use follow::Follow;

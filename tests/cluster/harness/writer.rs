@@ -137,6 +137,15 @@ impl<'a> Writer<'a> {
         self.acknowledged().len()
     }
 
+    /// Waits until more than `count` writes have been acknowledged since the start.
+    #[track_caller]
+    pub fn until_more_than(&self, count: usize) {
+        eventually(3 * SOON, &format!("more than {count} writes are acknowledged"), || match self.count() {
+            written if written > count => Ok(()),
+            written => Err(format!("{written} writes; rejected: {}", self.file("rejected"))),
+        });
+    }
+
     /// Deletes the clients, which may not get any more answers. Returns the acknowledged writes, with their times.
     pub fn abandon(self) -> Vec<(Duration, u32)> {
         let acknowledged = self.acknowledged();

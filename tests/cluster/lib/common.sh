@@ -6,7 +6,7 @@ here=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 home=${ETCD_WARDEN_BED_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/etcd-warden/bed}
 # What runs: a folder a bed. Numbers, links and routes belong to the whole machine, and so does this.
 state=/run/etcd-warden-bed
-# The version that comes with a node; the others are API servers alone.
+# The default version.
 node_minor=1.36
 
 die() {

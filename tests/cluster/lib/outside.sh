@@ -88,9 +88,13 @@ claim() { # claim [N]
 }
 
 # Whether beds can be had here; the message is what to do about it.
-check() {
+check() { # check [OPTION…]
+  local name needed
+  read_options "$@"
   require_root
-  is_built || die 'not everything is built that the pins name: run tests/cluster/bed build (as root, with Go)'
+  needed=(etcd-3.6 "kubernetes-$minor" "$(tools_part "$minor")")
+  ((nodes == 0)) || needed+=("${node_parts[@]}")
+  for name in "${needed[@]}"; do part "$name" >/dev/null; done
 }
 
 # A bridge shows its packets to iptables only where this module is there; a namespace can't ask for it.
@@ -109,7 +113,7 @@ read_options() {
       nodes=$2 && shift
       ;;
     --kubernetes)
-      [ -d "$here/modules/kubernetes-${2:-}" ] || die "--kubernetes takes 1.34, 1.36 or 1.37, not '${2:-}'"
+      [ -d "$here/modules/kubernetes-${2:-}" ] || die "--kubernetes takes 1.30, 1.34, 1.36 or 1.37, not '${2:-}'"
       minor=$2 && shift
       ;;
     --control-plane) nodes=0 ;;
@@ -125,16 +129,15 @@ read_options() {
     esac
     shift
   done
-  [ "$minor" = "$node_minor" ] || nodes=0
+  has_nodes "$minor" || nodes=0
 }
 
 up() { # up [N] [OPTION…]
   local supervisor
-  read_options "$@"
-  check
+  check "$@"
   bridge_filter
   claim "$number"
-  ln -s "$(part_dir "kubernetes-$node_minor")/kubectl" "$run/kubectl"
+  ln -s "$(part_dir "$(tools_part "$minor")")/kubectl" "$run/kubectl"
   printf 'nodes=%s\nminor=%s\n' "$nodes" "$minor" >"$run/options"
   touch "$run/apiserver-flags" "$run/log/bed.log"
   ((${#flags[@]} == 0)) || printf '%s\n' "${flags[@]}" >"$run/apiserver-flags"

@@ -2,21 +2,36 @@
 # What a bed is made of. A part is named <recipe>-<argument>; it lies in a folder that carries the hash of everything
 # that it was made from, so that a changed pin or recipe is a new folder and an unchanged one is never made twice.
 
-parts=(etcd-3.5 etcd-3.6 etcd-3.7 kubernetes-1.36 coredns s3 gcs azure
-  image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7 kubernetes-1.34 kubernetes-1.37 helm)
-packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iproute2 iptables openssl runc)
+# shellcheck source=tests/lib/install.sh
+. "$here/../lib/install.sh"
+
+etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
+node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
+parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry)
+control_plane_packages=(iproute2 openssl)
+node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
 go_toolchain=go1.26.8
 
 go_build() { # go_build MODULE OUTPUT LINKER_FLAGS PACKAGE…
-  cd "$here/modules/$1" && GOTOOLCHAIN=$go_toolchain GOWORK=off GOFLAGS='-mod=readonly -buildvcs=false' CGO_ENABLED=0 \
-    nice go build -trimpath -ldflags "-s -w $3" -o "$2" "${@:4}"
+  require_go
+  # Less garbage collection and no debug information make the compiler faster.
+  cd "$here/modules/$1" && GOGC=400 GOTOOLCHAIN=$go_toolchain GOWORK=off GOFLAGS='-mod=readonly -buildvcs=false' CGO_ENABLED=0 \
+    nice go build -trimpath -gcflags all=-dwarf=false -ldflags "-s -w $3" -o "$2" "${@:4}"
+}
+
+link_from_conda() { # link_from_conda OUTPUT PREFIX_OF_PROGRAMS PACKAGE=VERSION…
+  install_from_conda "$1/conda" "${@:3}" && (cd "$1" && ln -s "conda/bin/$2"* .)
 }
 
 # Unless told at link time, the version is a template that kubectl and the OpenAPI document choke on.
 recipe_kubernetes() { # recipe_kubernetes OUTPUT MINOR
   local version package flags=
   version=$(sed -n 's|^\tk8s.io/kubernetes \(v[0-9.]*\).*|\1|p' "$here/modules/kubernetes-$2/go.mod")
+  case $2 in
+  1.30) link_from_conda "$1" kube kubernetes-{server,node,client}="${version#v}" && return ;;
+  1.34) link_from_conda "$1" kube "kubernetes-server=${version#v}" && return ;;
+  esac
   for package in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
     flags+=" -X $package.gitVersion=$version -X $package.gitMajor=1 -X $package.gitMinor=${2#1.}"
     flags+=" -X $package.gitCommit=0000000000000000000000000000000000000000 -X $package.gitTreeState=clean"
@@ -38,9 +53,15 @@ recipe_gcs() {
   go_build gcs "$1/" '' tool
 }
 
-# Also a registry to which charts and images are pushed.
 recipe_helm() {
-  go_build helm "$1/" '' tool
+  local version
+  version=$(sed -n 's|^\thelm.sh/helm/v4 v\([0-9.]*\).*|\1|p' "$here/modules/helm/go.mod")
+  link_from_conda "$1" helm "kubernetes-helm=$version" || go_build helm "$1/" '' helm.sh/helm/v4/cmd/helm
+}
+
+# Charts and images are pushed to it.
+recipe_registry() {
+  go_build helm "$1/" '' github.com/distribution/distribution/v3/cmd/registry
 }
 
 recipe_azure() {
@@ -88,6 +109,7 @@ ingredients() {
     cat "$here/lib/image"
     basename -a "$(part_dir "${1#image-}")" "$(part_dir etcd-3.6)"
     ;;
+  registry) cat "$here"/modules/helm/* ;;
   *) cat "$here/modules/$1"/* ;;
   esac
 }
@@ -112,17 +134,6 @@ build_part() {
   echo "bed: built $name in $((SECONDS - began)) s" >&2
 }
 
-install_packages() {
-  local package missing=()
-  for package in "${packages[@]}"; do
-    dpkg-query -W -f '${Status}' "$package" 2>/dev/null | grep -q '^install ok installed' || missing+=("$package")
-  done
-  ((${#missing[@]})) || return 0
-  echo "bed: installing ${missing[*]}" >&2
-  { apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -yq --no-install-recommends "${missing[@]}"; } >&2 ||
-    die "apt-get can't install ${missing[*]}: install them by hand, then run bed build again"
-}
-
 require_root() {
   ((EUID == 0)) || die "needs root (namespaces, mounts, packages), and this is user $EUID: run it with sudo"
 }
@@ -141,19 +152,45 @@ lock_parts() {
   flock "$building"
 }
 
-build() {
-  local name
-  require_root
-  require_go
+build() { # build [PART|etcd|control-plane|node…]
+  local name wanted=() packages=() missing=()
+  (($#)) || set -- node "${parts[@]}"
+  for name; do
+    case $name in
+    etcd) wanted+=("${etcd_parts[@]}") ;;
+    control-plane) wanted+=(etcd-3.6) packages+=("${control_plane_packages[@]}") ;;
+    node) wanted+=("${node_parts[@]}") packages+=("${control_plane_packages[@]}" "${node_packages[@]}") ;;
+    *) known_part "$name" && wanted+=("$name") ;;
+    esac
+  done
+  for name in "${parts[@]}"; do
+    [[ " ${wanted[*]} " != *" $name "* || -d $(part_dir "$name") ]] || missing+=("$name")
+  done
+  ((${#missing[@]} == 0)) || echo "bed: will build ${missing[*]} in $home" >&2
   lock_parts
-  install_packages
-  for name in "${parts[@]}"; do build_part "$name"; done
+  install_packages "${packages[@]}"
+  for name in "${missing[@]}"; do build_part "$name"; done
   exec {building}<&-
 }
 
-is_built() {
-  local name
-  for name in "${parts[@]}"; do [ -d "$(part_dir "$name")" ] || return 1; done
+known_part() {
+  [[ " ${parts[*]} " == *" $1 "* ]] || die "there is no part '$1': the parts are ${parts[*]}"
+}
+
+part() { # part NAME: prints its folder, if it is built
+  local folder
+  known_part "${1:-}"
+  folder=$(part_dir "$1")
+  [ -d "$folder" ] || die "$1 isn't built: run the test's tier with tests/run, or tests/cluster/bed build $1"
+  echo "$folder"
+}
+
+# Whether a minor is pinned with kubelet and kubectl. The others are API servers alone.
+has_nodes() { grep -q cmd/kubelet "$here/modules/kubernetes-$1/go.mod"; }
+
+# Prints the part with kubectl and the programs of nodes, for a bed of this minor.
+tools_part() {
+  if has_nodes "$1"; then echo "kubernetes-$1"; else echo "kubernetes-$node_minor"; fi
 }
 
 # Builds the part that a program is in, unless it is there.
@@ -161,11 +198,10 @@ tool() { # tool PROGRAM
   local part
   case ${1:-} in
   kubectl | kube*) part=kubernetes-$node_minor ;;
-  helm | registry) part=helm ;;
+  helm | registry) part=$1 ;;
   etcd | etcdctl | etcdutl) part=etcd-3.6 ;;
   *) die "tool takes kubectl, helm, registry, etcd, etcdctl or etcdutl" ;;
   esac
-  require_go
   lock_parts
   build_part "$part"
   echo "$(part_dir "$part")/$1"

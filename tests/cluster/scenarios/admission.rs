@@ -104,19 +104,22 @@ fn rejected_for(message: &str, rule: &str) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn broken_etcds_are_kept_out_of_kubernetes_1_36() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     keeps_broken_etcds_out(bed);
 }
 
 #[test]
+#[ignore = "needs another Kubernetes: tests/run kubernetes"]
 fn broken_etcds_are_kept_out_of_kubernetes_1_34() {
-    let Some(bed) = Bed::control_plane("1.34") else { return };
+    let bed = Bed::control_plane("1.34");
     keeps_broken_etcds_out(&bed);
 }
 
 #[test]
+#[ignore = "needs another Kubernetes: tests/run kubernetes"]
 fn broken_etcds_are_kept_out_of_kubernetes_1_37() {
-    let Some(bed) = Bed::control_plane("1.37") else { return };
+    let bed = Bed::control_plane("1.37");
     keeps_broken_etcds_out(&bed);
 }

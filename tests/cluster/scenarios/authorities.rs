@@ -16,8 +16,9 @@ const TRUSTED: [&str; 2] = ["/var/etcd/ssl/peer/ca/ca.crt", "/var/etcd/ssl/ca/ca
 
 /// Follows the documented order: both authorities are trusted, then the new one signs, then it alone is trusted.
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_write() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (old, new) = (Authority::new("old CA"), Authority::new("new CA"));
     secrets(&shop, "main", &old);
@@ -45,8 +46,8 @@ fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_
         if error.contains("tls: unknown certificate authority") { Ok(()) } else { Err(error) }
     });
     get_as(&shop, &new.sign("client")).unwrap();
-    let (written, rejected) = writer.nothing_is_lost_by(&main, 1);
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost_by(&main, 1);
 }
 
 /// Waits until a bundle is mounted in all pods. The last pod, which leads, gets it before the other members.

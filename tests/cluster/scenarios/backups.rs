@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, IMAGE_WITHOUT, Installed, Namespace, Output, Writer, eventually, is_long, spec,
+    Etcd, IMAGE_3_6, IMAGE_WITHOUT, Installed, Namespace, Output, Writer, eventually, spec,
 };
 
 const SOON: Duration = Duration::from_mins(2);
@@ -122,8 +122,9 @@ fn snapshot_is_taken_before_the_members_hibernate(shop: &Namespace<'_>, main: &E
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let address = store(&shop);
     let [secret, task, check, recovered] = documented(&shop, &address).try_into().unwrap();
@@ -218,15 +219,12 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     assert_eq!(keys(""), 0);
 }
 
-/// In the long form only. Every run of the tests does the same with bare members.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     /// Of the uploads, and how long a member may need for one.
     const PERIOD: Duration = Duration::from_secs(5 + 5);
-    if !is_long() {
-        return;
-    }
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let address = store(&shop);
     let [secret, ..] = &documented(&shop, &address)[..] else { panic!("no Secret") };
@@ -240,10 +238,7 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
     let writer = Writer::start(&shop, "http://main-client:2379", None);
-    eventually(SOON, "clients have written for a while", || match writer.count() {
-        count @ ..100 => Err(format!("{count} writes")),
-        _ => Ok(()),
-    });
+    writer.until_more_than(99);
     std::thread::scope(|threads| {
         for ordinal in 0..3 {
             let pod = main.pod_name(ordinal);

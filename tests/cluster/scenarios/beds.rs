@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::harness::{Bed, FOLDER, Options, Traces, can_be_had, eventually};
+use crate::harness::{Bed, FOLDER, Options, Traces, eventually};
 
 /// How long the machine may take to remove everything of a bed.
 const GONE: Duration = Duration::from_secs(15);
@@ -19,9 +19,10 @@ fn assert_up(traces: &Traces) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
-    let Some(stays) = Bed::shared() else { return };
-    let ends = Bed::start().unwrap();
+    let stays = Bed::shared();
+    let ends = Bed::start();
     assert_ne!(stays.number, ends.number);
     let shop = stays.namespace();
     shop.apply(include_str!("../manifests/web.yaml"));
@@ -46,8 +47,9 @@ fn two_beds_side_by_side_and_nothing_left_of_the_one_that_ends() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_api_server_that_was_away_has_forgotten_nothing() {
-    let Some(bed) = Bed::with(&Options { control_plane: true, ..Options::default() }) else { return };
+    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
     let shop = bed.namespace();
     shop.kubectl(&["create", "configmap", "color", "--from-literal=color=blue"]).ok();
     bed.stop("kube-apiserver");
@@ -60,8 +62,9 @@ fn an_api_server_that_was_away_has_forgotten_nothing() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn the_bed_of_a_killed_supervisor_ends_and_its_rest_is_swept_up() {
-    let Some(bed) = Bed::with(&Options { control_plane: true, ..Options::default() }) else { return };
+    let bed = Bed::with(&Options { control_plane: true, ..Options::default() });
     let number = bed.number;
     let supervisor = std::fs::read_to_string(format!("{FOLDER}/{number}/supervisor")).unwrap();
     let supervisor = Pid::from_raw(supervisor.trim().parse().unwrap()).unwrap();
@@ -75,12 +78,17 @@ fn the_bed_of_a_killed_supervisor_ends_and_its_rest_is_swept_up() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_killed_test_leaves_nothing() {
-    if !can_be_had() {
-        return;
+    /// Set for the copy of this test that is killed.
+    const VICTIM: &str = "HOLD_A_BED";
+    if std::env::var_os(VICTIM).is_some() {
+        hold_a_bed_until_killed();
+        panic!("the test wasn't killed");
     }
     let mut test = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "scenarios::beds::holds_a_bed_until_it_is_killed", "--ignored", "--nocapture"])
+        .args(["--exact", "scenarios::beds::a_killed_test_leaves_nothing", "--ignored", "--nocapture"])
+        .env(VICTIM, "1")
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
@@ -94,10 +102,8 @@ fn a_killed_test_leaves_nothing() {
     eventually(GONE, "nothing is left of the bed of a killed test", || Traces::of(number).are_gone());
 }
 
-#[test]
-#[ignore = "started by the scenario that kills it"]
-fn holds_a_bed_until_it_is_killed() {
-    let bed = Bed::start().unwrap();
+fn hold_a_bed_until_killed() {
+    let bed = Bed::start();
     let shop = bed.namespace();
     shop.apply(include_str!("../manifests/web.yaml"));
     shop.ready("pod/web");

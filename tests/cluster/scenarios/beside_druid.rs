@@ -16,9 +16,10 @@ const CONTROLLER: &str = "system:serviceaccount:druid-system:etcd-druid";
 const FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 
 #[test]
+#[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn etcd_druid_s_examples_are_accepted_and_its_controller_is_let_write() {
-    let Some(druid) = druid::data() else { return };
-    let Some(bed) = with_image(&Options::default()) else { return };
+    let druid = druid::data();
+    let bed = with_image(&Options::default());
     let installed = Installed::on(bed, &manifests("next-to-druid"));
     let bed = &installed.bed;
     let file = |name: &str| druid.join(name).to_str().unwrap().to_owned();

@@ -21,8 +21,9 @@ const VALIDATING: &str = "validatingwebhookconfiguration";
 const MUTATING: &str = "mutatingwebhookconfiguration";
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn bundles_are_kept_right() {
-    let Some(installed) = Installed::start() else { return };
+    let installed = Installed::start();
     overwritten_by_hand(&installed);
     deleted_and_installed_again(&installed);
     a_fight(&installed);

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::harness::can_be_had;
 use crate::harness::chart::{Chart, kustomized, objects};
 use crate::harness::installed::HOME;
 
@@ -36,14 +35,14 @@ fn variables(deployment: &Value) -> BTreeMap<&str, &Value> {
 }
 
 #[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn chart_has_the_same_objects_as_the_manifests() {
-    if !can_be_had() {
-        return;
-    }
     let chart = Chart::package();
     for (values, folder, components) in [
         (&["nextToDruid=true"][..], "next-to-druid", &[][..]),
         (&[], "standalone", &[]),
+        (&["architecture=arm64"], "standalone", &["arm64"]),
+        (&["architecture=amd64", "nextToDruid=true"], "next-to-druid", &["amd64"]),
         (&["certManager=true"], "standalone", &["cert-manager"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
         (&["monitoring=true", "networkPolicy=true"], "standalone", &["monitoring", "network-policy"]),

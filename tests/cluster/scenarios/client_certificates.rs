@@ -38,6 +38,7 @@ fn write(folder: &Path, name: &str, content: &Value) -> String {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
     let folder = tempfile::tempdir().unwrap();
     let clients = Authority::new("clients");
@@ -49,7 +50,7 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
         apiserver_flags: vec![format!("--admission-control-config-file={admission}")],
         ..Options::default()
     };
-    let Some(bed) = Bed::with(&options) else { return };
+    let bed = Bed::with(&options);
     bed.install_etcd_crd();
     let shop = bed.namespace();
     let arguments = ["--client-ca", clients_ca.to_str().unwrap(), "--client-names", "kube-apiserver"];
@@ -59,8 +60,9 @@ fn an_api_server_with_a_certificate_gets_in_where_one_is_asked_for() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_api_server_without_a_certificate_is_told_so_by_its_user() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     bed.install_etcd_crd();
     let shop = bed.namespace();
     let folder = tempfile::tempdir().unwrap();

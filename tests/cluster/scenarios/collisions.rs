@@ -9,8 +9,9 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Source, Writer, even
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_peer_url_and_a_name_that_are_taken_stop_a_target_and_are_named() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let (shop, elsewhere) = (installed.namespace(), installed.namespace());
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let writer = Writer::start(&shop, "http://src:2379", None);
@@ -34,8 +35,8 @@ fn a_peer_url_and_a_name_that_are_taken_stop_a_target_and_are_named() {
     let (of_all, members) = second.members(0);
     assert_eq!((of_all, first.members(0)), (cluster, source.members()));
     assert!(before.iter().all(|member| members.contains(member)), "{members:?}");
-    let (written, rejected) = writer.nothing_is_lost_by(&second, 0);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&second, 0);
 }
 
 /// Checks that the Etcd stops before it is added, and joins once the URL is free again.

@@ -1,15 +1,12 @@
 //! Every supported combination of the manifests can be built.
 
-use crate::harness::can_be_had;
 use crate::harness::chart::{kustomized, objects};
 
 const COMPONENTS: [&str; 4] = ["cert-manager", "monitoring", "network-policy", "warn-only"];
 
 #[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn every_component_works_with_every_base() {
-    if !can_be_had() {
-        return;
-    }
     for base in ["next-to-druid", "standalone"] {
         for components in COMPONENTS.iter().map(std::slice::from_ref).chain([&COMPONENTS[..], &[]]) {
             let objects = objects(&kustomized(base, components));
@@ -31,10 +28,8 @@ fn every_component_works_with_every_base() {
 
 /// With cert-manager and next to etcd-druid, the server needs no permission to write.
 #[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
 fn cert_manager_makes_write_permissions_unnecessary() {
-    if !can_be_had() {
-        return;
-    }
     let objects = objects(&kustomized("next-to-druid", &["cert-manager"]));
     let roles: Vec<&str> = objects.keys().map(String::as_str).filter(|name| name.contains("Role/")).collect();
     assert_eq!(roles, ["ClusterRole//etcd-warden"]);

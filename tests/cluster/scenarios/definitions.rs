@@ -45,10 +45,11 @@ fn serves_defaults(api: &Api, path: &str) {
 /// Checks that an Etcd which was stored under etcd-druid's definition keeps working under the new one, at either
 /// strength, and under the old one again.
 #[test]
+#[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn what_is_stored_lives_on_under_a_newer_definition() {
-    let Some(druid) = druid::data() else { return };
+    let druid = druid::data();
     let file = druid.join("crd-etcds_without_cel.yaml");
-    let Some(bed) = Bed::control_plane("1.36") else { return };
+    let bed = Bed::control_plane("1.36");
     let api = bed.api();
     let old = fs::read_to_string(file).unwrap();
     install(&bed, &old);
@@ -77,10 +78,11 @@ fn what_is_stored_lives_on_under_a_newer_definition() {
 
 /// Applies etcd-druid's own examples under the full definition.
 #[test]
+#[ignore = "needs a test bed and etcd-druid's files: tests/run druid"]
 fn etcd_druids_examples_apply_unchanged() {
-    let Some(druid) = druid::data() else { return };
+    let druid = druid::data();
     let examples = druid.join("examples");
-    let Some(bed) = Bed::control_plane("1.36") else { return };
+    let bed = Bed::control_plane("1.36");
     install(&bed, &definition("full"));
     let files: Vec<PathBuf> = fs::read_dir(examples).unwrap().map(|entry| entry.unwrap().path()).collect();
     assert!(files.len() >= 4, "{files:?}");

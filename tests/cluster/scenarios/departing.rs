@@ -37,8 +37,9 @@ fn events(shop: &Namespace<'_>, reason: &str) -> Vec<String> {
 
 /// The leader goes too, and the controllers are killed meanwhile. Members that come back find the volumes that they left.
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn five_members_become_three_and_one_and_three_again_while_clients_write() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(5, IMAGE_3_6));
     main.until_ready();
@@ -61,6 +62,7 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
     let again = scale(&main, 3);
     assert_eq!(again[0], five[0]);
     assert!(again[1..].iter().all(|member| five.iter().all(|other| other.id != member.id)), "{again:?}");
+    writer.until_more_than(50);
     let (written, rejected) = writer.nothing_is_lost_by(&main, 2);
     println!("{written} writes, the longest pause was {:.1?}", writer.longest_pause());
     assert!(written > 50, "{written} writes; rejected: {rejected}");
@@ -68,8 +70,9 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
 
 /// Its namespace has no room for the pod of a member, and that is why a person wants fewer.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn member_without_a_pod_is_removed_by_the_others() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
@@ -83,15 +86,16 @@ fn member_without_a_pod_is_removed_by_the_others() {
     // Its volume still has the data of the member that was removed.
     shop.kubectl(&["delete", "quota", "small"]).ok();
     scale(&main, 3);
-    let (written, rejected) = writer.nothing_is_lost_by(&main, 2);
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost_by(&main, 2);
 }
 
 /// Three edits of one manifest: it joins, it goes on alone, and it gets the next minor. One member of the source is dead by then.
 /// What several clients see all the time is linearizable.
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let writer = Writer::start_clients(&shop, "http://src:2379,http://c2-client:2379", None, 3);
@@ -124,6 +128,7 @@ fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
         if versions.iter().all(|version| version.contains("3.7")) { Ok(()) } else { Err(versions.join(", ")) }
     });
     c2.until_ready();
+    writer.until_more_than(50);
     let (written, rejected) = writer.nothing_is_lost_by(&c2, 1);
     println!("{written} writes, the longest pause was {:.1?}", writer.longest_pause());
     assert!(written > 50, "{written} writes; rejected: {rejected}");

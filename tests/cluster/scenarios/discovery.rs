@@ -10,8 +10,9 @@ use crate::support::pem::Authority;
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn clients_find_members_by_dns_with_and_without_tls() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let authority = Authority::new("members");
     for has_tls in [false, true] {
         let shop = installed.namespace();
@@ -36,8 +37,9 @@ fn clients_find_members_by_dns_with_and_without_tls() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn etcd_is_the_discovery_service_of_another_cluster() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();

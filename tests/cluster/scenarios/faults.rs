@@ -14,8 +14,9 @@ use crate::support::pem::Authority;
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_spec_that_differs_foreign_data_a_stale_learner_and_a_dead_voter_are_named_and_fixed() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::start(&shop, "src", 3, IMAGE_3_6);
     source.publish();
@@ -55,8 +56,8 @@ fn a_spec_that_differs_foreign_data_a_stale_learner_and_a_dead_voter_are_named_a
     create("fewer", &right).until_joined();
     assert_eq!(late.voters(0), ["fewer-0", "late-0", "occupied-0", "src-0", "src-1", "src-2"]);
     assert_eq!(late.members(0).0, before.0);
-    let (written, rejected) = writer.nothing_is_lost_by(&late, 0);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&late, 0);
 }
 
 /// Gives an Etcd's first pod a volume that another cluster has used. Returns that cluster's id.
@@ -111,8 +112,9 @@ fn remove_as_advised(source: &Source<'_>, etcd: &Etcd<'_>) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_wrong_ca_and_a_certificate_that_the_source_rejects_are_named_and_new_secrets_are_enough() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let [old, distrusting, distrusted] = [(); 3].map(|()| installed.namespace());
     let (authority, other) = (Authority::new("etcd's CA"), Authority::new("another CA"));
     secrets(&old, "main", &authority);
@@ -145,14 +147,15 @@ fn a_wrong_ca_and_a_certificate_that_the_source_rejects_are_named_and_new_secret
     c3.until_joined();
     assert_eq!(c2.voters(0), ["c2-0", "c3-0", "main-0"]);
     assert_eq!(c3.members(0), main.members(0));
-    let (written, rejected) = writer.nothing_is_lost_by(&c3, 0);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&c3, 0);
 }
 
 /// Right after the source's update by one minor, its log may still begin with entries of the earlier minor.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_source_two_minors_behind_is_left_alone_and_joined_by_an_etcd_that_is_created_again() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_5);
     let before = source.members();

@@ -75,8 +75,9 @@ fn rejected_creations(namespace: &str) -> Vec<Vec<Rejected>> {
 
 /// Tries the first fixture of each rule, or all of them in the long form.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn every_violation_of_a_rejected_creation_reaches_the_user() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     bed.install_etcd_crd();
     let shop = bed.namespace();
     let warden = Warden::validating(&shop, &[]);

@@ -16,8 +16,9 @@ use std::time::Duration;
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn three_members_over_tls_keep_identity_and_data_through_restarts_a_lost_disk_and_hibernation() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     secrets(&shop, "main", &Authority::new("etcd's CA"));
     let main = Etcd::create(&shop, "main", &with_tls(spec(3, IMAGE_3_6)));
@@ -64,8 +65,9 @@ pub(super) fn status_says_what_etcd_says(etcd: &Etcd<'_>) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_5));
     main.until_ready();
@@ -86,15 +88,16 @@ fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes()
     let configured = shop.exec("main-0", &["cat", "/var/etcd/data/etcd.conf.yaml"]).ok();
     assert!(configured.contains("5000"), "{configured}");
 
-    let (written, rejected) = writer.nothing_is_lost_by(&main, 2);
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost_by(&main, 2);
 }
 
 /// A corrected spec fixes what a wrong one has broken. Of three members, only the first updated one is down by it; a
 /// single member is down in any case.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let all = [1, 3].map(|size| Etcd::create(&shop, &format!("of-{size}"), &spec(size, IMAGE_3_6)));
     for etcd in &all {
@@ -119,8 +122,9 @@ fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
 /// etcd 3.7 can't read what 3.5 wrote, and no member goes back to an older image: a cluster with one member would be
 /// lost.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn from_3_5_by_3_6_a_cluster_comes_to_3_7_only_once_its_log_can_be_read_there() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let pods = Follow::start(&shop, &["get", "pods", "--watch", POD_AND_IMAGE]);
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_5));
@@ -161,8 +165,9 @@ pub(super) fn version(etcd: &Etcd<'_>, ordinal: u32) -> String {
 /// The controller never changes an object that has a name it needs but belongs to another owner. The status names the
 /// remedy, and the controller starts no bootstrap before that is done.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_object_of_somebody_else_is_named_and_never_taken_over() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     shop.kubectl(&["create", "configmap", "main-config", "--from-literal=mine=1"]).ok();
     let get = ["get", "configmap", "main-config", "--output=json", "--show-managed-fields"];
@@ -195,8 +200,9 @@ fn an_object_of_somebody_else_is_named_and_never_taken_over() {
 
 /// Uses 200 Etcds for five minutes in the long form.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn etcds_at_rest_cost_no_write() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (count, rest) =
         if crate::harness::is_long() { (200, Duration::from_mins(5)) } else { (10, Duration::from_secs(20)) };

@@ -14,8 +14,9 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Source, is_long, joining, spec}
 const BUSY_LOOPS: usize = 4;
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn clusters_are_formed_and_joined_in_a_row() {
-    let Some(installed) = Installed::start_with_controller() else { return };
+    let installed = Installed::start_with_controller();
     let (formings, joins, lanes) = if is_long() { (1000, 300, 4) } else { (4, 2, 2) };
     let lanes = given("LANES", lanes);
     let is_over = AtomicBool::new(false);

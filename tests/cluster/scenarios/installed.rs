@@ -23,8 +23,9 @@ const CLUSTER_WIDE: &str = "namespaces,validatingwebhookconfigurations,mutatingw
                             clusterrolebindings";
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
-    let Some(bed) = with_image(&Options::default()) else { return };
+    let bed = with_image(&Options::default());
     let installed = Installed::on(bed, &manifests("standalone"));
     let bed = &installed.bed;
     let shop = installed.namespace();
@@ -107,7 +108,7 @@ const FORBIDDEN: [(&str, &str); 25] = [
     ("POST", "/apis/apps/v1/namespaces/kube-system/daemonsets"),
     ("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"),
     ("GET", "/api/v1/nodes"),
-    ("POST", "/apis/coordination.k8s.io/v1/namespaces/etcd-warden/leases"),
+    ("POST", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"),
     ("PUT", "/apis/coordination.k8s.io/v1/namespaces/etcd-warden/leases/another"),
     ("PATCH", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/another"),
     ("PUT", "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/etcd-warden"),

@@ -2,7 +2,7 @@
 
 use std::fmt;
 use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde_json::json;
 
@@ -10,6 +10,7 @@ use super::sizes::{growing_volumes, until_grown};
 use crate::harness::{
     Dice, Etcd, IMAGE_3_6, Installed, Namespace, Output, Source, Writer, eventually, joining,
 };
+use crate::seed::seed;
 
 /// The deadline for a join. A source that has briefly lost two of its members accepts membership changes some 5 s later
 /// at the earliest.
@@ -78,13 +79,6 @@ impl fmt::Display for Victim {
     }
 }
 
-/// Returns the seed that `ETCD_WARDEN_SEED` names, as printed by a failed run, or another one for each run.
-fn seed() -> u64 {
-    let named = std::env::var("ETCD_WARDEN_SEED").ok();
-    let now = || SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs();
-    named.map_or_else(now, |seed| seed.parse().unwrap())
-}
-
 /// Kills one victim after the other. Returns a description of the kills, including those that came too late.
 fn kill_at_random(c2: &Etcd<'_>, seed: u64) -> String {
     let mut dice = Dice(seed);
@@ -103,15 +97,15 @@ fn kill_at_random(c2: &Etcd<'_>, seed: u64) -> String {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn source_members_and_agents_that_are_killed_at_random_moments_hold_a_join_up_and_lose_nothing() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let (cluster, before) = source.members();
     let writer = Writer::start(&shop, "http://src:2379", None);
     let c2 = Etcd::create(&shop, "c2", &joining(2, IMAGE_3_6, &source.bootstrap()));
     let seed = seed();
-    println!("again with ETCD_WARDEN_SEED={seed}");
     let story = format!("{}; again with ETCD_WARDEN_SEED={seed}", kill_at_random(&c2, seed));
     println!("{story}");
 
@@ -124,8 +118,8 @@ fn source_members_and_agents_that_are_killed_at_random_moments_hold_a_join_up_an
     assert_eq!(of_all, cluster, "{story}");
     assert_eq!(c2.voters(1), ["c2-0", "c2-1", "src-0", "src-1", "src-2"], "{story}");
     assert!(before.iter().all(|member| members.contains(member)), "{members:?}; {story}");
-    let (written, rejected) = writer.nothing_is_lost_by(&c2, 1);
-    assert!(written > 10, "{written} writes; rejected: {rejected}; {story}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&c2, 1);
 }
 
 /// Shortest and longest time between two kills, in milliseconds: a change must be able to make progress.
@@ -170,8 +164,9 @@ fn until_in_the_end(etcd: &Etcd<'_>, kind: &str) {
 
 /// A migration ends, databases are defragmented, volumes grow, and the cluster gets smaller.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
@@ -181,7 +176,6 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
     c2.until_joined();
     let writer = Writer::start_clients(&shop, "http://c2-client:2379", None, 2);
     let seed = seed();
-    println!("again with ETCD_WARDEN_SEED={seed}");
     let requested = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     while_killing(installed, &c2, seed, || {
         c2.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
@@ -199,6 +193,6 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
         let report = c2.pod(0)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
         if report.contains(&format!("request of {requested}")) { Ok(()) } else { Err(report) }
     });
-    let (written, rejected) = writer.nothing_is_lost_by(&c2, 0);
-    assert!(written > 30, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(30);
+    writer.nothing_is_lost_by(&c2, 0);
 }

@@ -14,17 +14,19 @@ use crate::support::pem::Authority;
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_5() {
     three_join_three_and_leave_them_as_they_were(IMAGE_3_5);
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_6() {
     three_join_three_and_leave_them_as_they_were(IMAGE_3_6);
 }
 
 fn three_join_three_and_leave_them_as_they_were(image: &str) {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::start(&shop, "src", 3, image);
     source.until_ready();
@@ -57,15 +59,16 @@ fn three_join_three_and_leave_them_as_they_were(image: &str) {
     assert_eq!(source.members(), (cluster, before), "the source has its own members, and no other");
     assert_eq!(source.objects(), objects, "nobody has written at the source");
     let read = |arguments: &[&str]| Ok(source.etcdctl(2, arguments));
-    let (written, rejected) = writer.nothing_is_lost(read);
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost(read);
 }
 
 /// The targets have three empty volumes, and the source's name has no address yet. Agents that relied on a majority of
 /// the targets would bootstrap a new cluster here.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a_cluster_of_their_own() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::start(&shop, "src", 1, IMAGE_3_7);
     let c2 = Etcd::create(&shop, "c2", &joining(3, IMAGE_3_7, &source.bootstrap()));
@@ -90,13 +93,14 @@ fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a
         assert!(began_as("existing") && !began_as("new"), "{log}");
     }
     assert_eq!(c2.members(1).0, cluster);
-    let (written, rejected) = writer.nothing_is_lost_by(&c2, 2);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&c2, 2);
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn over_tls_a_newer_minor_joins_an_etcd_of_another_namespace() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let (old, new) = (installed.namespace(), installed.namespace());
     let authority = Authority::new("etcd's CA");
     secrets(&old, "main", &authority);
@@ -112,16 +116,17 @@ fn over_tls_a_newer_minor_joins_an_etcd_of_another_namespace() {
     c2.until_joined();
     assert_eq!(c2.voters(1), ["c2-0", "c2-1", "main-0"]);
     assert_eq!(c2.members(0), main.members(0));
-    let (written, rejected) = writer.nothing_is_lost_by(&c2, 1);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&c2, 1);
     // The source's own controller must not list the new members as its own.
     let own = main.object()["status"]["members"].clone();
     assert_eq!(own.as_array().map(Vec::len), Some(1), "{own}");
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn two_join_one_cluster_at_the_same_time() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let writer = Writer::start(&shop, "http://src:2379", None);
@@ -132,14 +137,15 @@ fn two_join_one_cluster_at_the_same_time() {
     }
     assert_eq!(both[0].voters(1), ["c2-0", "c2-1", "c3-0", "c3-1", "src-0"]);
     assert_eq!(both[0].members(0), both[1].members(1));
-    let (written, rejected) = writer.nothing_is_lost_by(&both[1], 0);
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost_by(&both[1], 0);
 }
 
 /// Kills all servers again and again, while a cluster is bootstrapped, and while another Etcd joins it.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_loop_that_is_killed_again_and_again_forms_and_joins_all_the_same() {
-    let Some(installed) = Installed::start_with_controller() else { return };
+    let installed = Installed::start_with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     until_in_spite_of_kills(&installed, || is_true(&main, "Ready"));

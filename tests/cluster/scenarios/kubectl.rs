@@ -17,13 +17,14 @@ const SNAPSHOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/snaps
 const MOST: usize = 6;
 
 const HEAD: &str = "What kubectl 1.36 prints for a rejected fixture of each rule, with the server and the structural definition
-installed: standard error, as it is. `BLESS=1 cargo test --test cluster what_kubectl_prints` writes it again.
+installed: standard error, as it is. `BLESS=1 tests/run scenarios -- what_kubectl_prints` writes it again.
 ";
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn what_kubectl_prints_for_each_rule() {
     let options = Options { control_plane: true, ..Options::default() };
-    let Some(bed) = Bed::with(&options) else { return };
+    let bed = Bed::with(&options);
     let wall = Wall::new(&bed, Some(Strength::Structural));
     let mut rules = by_rule();
     let home = bed.namespace();

@@ -20,8 +20,9 @@ fn joining(replicas: u32, source: &Source<'_>) -> Value {
 /// delete what a member needs to leave. A frozen voter of the source delays the removals, so that the test can check
 /// that.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands_over_first() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 2, IMAGE_3_6);
     let before = source.members();
@@ -79,8 +80,8 @@ fn however_targets_are_deleted_their_members_leave_one_by_one_and_a_leader_hands
     });
     assert!(text.find("handed leadership over") < text.find("left the cluster"), "{text}");
     assert!(text.contains("handed leadership over"), "{text}");
-    let (written, rejected) = writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
 }
 
 /// Prints each pod whenever it changes: its name, its removal request and its report.
@@ -146,8 +147,9 @@ fn needed(etcd: &str) -> BTreeSet<String> {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_target_that_is_deleted_in_the_middle_of_its_join_takes_its_members_out_again() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let before = source.members();
@@ -171,8 +173,9 @@ fn a_target_that_is_deleted_in_the_middle_of_its_join_takes_its_members_out_agai
 
 /// The scheduler finds no node for a pod next to its sibling, and another pod's image doesn't exist.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn pods_that_never_became_members_keep_no_deletion_waiting() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     let before = source.members();
@@ -198,8 +201,9 @@ fn pods_that_never_became_members_keep_no_deletion_waiting() {
 /// A missing image takes away a member's pod. An image without etcd leaves only its agent. Once the spec names another
 /// image, both members come back and leave.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn members_that_can_not_start_leave_when_the_spec_of_their_deleted_etcd_is_corrected() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let before = source.members();
@@ -226,8 +230,9 @@ fn members_that_can_not_start_leave_when_the_spec_of_their_deleted_etcd_is_corre
 
 /// One member is removed already. The other one hibernates, and must be started to leave.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_member_that_was_removed_is_not_waited_for_and_one_that_sleeps_is_woken() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
     let before = source.members();
@@ -251,8 +256,9 @@ fn a_member_that_was_removed_is_not_waited_for_and_one_that_sleeps_is_woken() {
 
 /// After a migration, the cluster belongs to the target alone. Its members don't leave, so that their data stays usable.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_target_that_outlived_its_source_is_deleted_and_goes_on_with_its_data() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 1, IMAGE_3_6);
     source.etcdctl(0, &["put", "k", "kept"]);
@@ -274,8 +280,9 @@ fn a_target_that_outlived_its_source_is_deleted_and_goes_on_with_its_data() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn with_the_source_gone_for_ever_a_target_goes_once_its_quorum_is_given_up() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let source = Source::serving(&shop, "src", 2, IMAGE_3_6);
     let c2 = Etcd::create(&shop, "c2", &joining(1, &source));

@@ -64,8 +64,9 @@ fn pod(name: &str, account: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn what_is_held_up_without_a_server_and_what_is_not() {
-    let Some(bed) = Bed::start() else { return };
+    let bed = Bed::start();
     bed.install_etcd_crd();
     let shop = bed.namespace();
     etcds(&shop);
@@ -163,7 +164,7 @@ const OF_NEITHER: [Asked; 18] = [
     ("get", "secrets/another", OWN),
     ("delete", "secrets/etcd-warden-ca", OWN),
     ("get", "secrets/etcd-warden-ca", OTHER),
-    ("create", "leases.coordination.k8s.io", OWN),
+    ("create", "leases.coordination.k8s.io", OTHER),
     ("update", "leases.coordination.k8s.io/another", OWN),
     ("patch", "validatingwebhookconfigurations/another", ""),
     ("delete", "validatingwebhookconfigurations/etcd-warden", ""),
@@ -194,7 +195,11 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
             assert_eq!(may, expected, "{user}: {verb} {resource} {subresource} {place}");
         }
     };
-    let both = [("list", "etcds.druid.gardener.cloud", ""), ("watch", "etcds.druid.gardener.cloud", "")];
+    let both = [
+        ("create", "leases.coordination.k8s.io", OWN),
+        ("list", "etcds.druid.gardener.cloud", ""),
+        ("watch", "etcds.druid.gardener.cloud", ""),
+    ];
     for (user, own, others) in [
         (SERVER, &OF_THE_SERVER[..], &OF_THE_CONTROLLER[..]),
         (CONTROLLER, &OF_THE_CONTROLLER, &OF_THE_SERVER),

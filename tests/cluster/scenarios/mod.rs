@@ -1,6 +1,7 @@
 //! The scenarios, one file for each subject.
 
 mod admission;
+mod argo_cd;
 mod authorities;
 mod backups;
 mod beds;
@@ -25,6 +26,7 @@ mod leaving;
 mod manifests;
 mod namespaces;
 mod outage;
+mod quick_start;
 mod releases;
 mod removal;
 mod sizes;

@@ -52,8 +52,9 @@ fn parts(shop: &Namespace<'_>) -> Vec<String> {
 /// One Etcd is protected, and another Etcd has joined the other one. Neither may be deleted, and so none of their
 /// objects may be.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let [shop, outside] = [installed.namespace(), installed.namespace()];
     let [kept, joined] = ["kept", "joined"].map(|name| Etcd::create(&shop, name, &spec(1, IMAGE_3_6)));
     kept.until_ready();
@@ -90,8 +91,9 @@ fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
 
 /// Its members leave the cluster, which continues to serve, although no pod can be created in their namespace any more.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let [shop, new] = [installed.namespace(), installed.namespace()];
     let source = Source::serving(&shop, "src", 2, IMAGE_3_6);
     let before = source.members();
@@ -102,6 +104,6 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     delete(&new);
     until_gone(&new);
     assert_eq!(source.members(), before, "the source has its own members, and no other");
-    let (written, rejected) = writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
-    assert!(written > 10, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(10);
+    writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
 }

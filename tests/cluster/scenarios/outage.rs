@@ -14,8 +14,9 @@ const REGISTRATION: &str = "validatingwebhookconfiguration";
 const STORAGE_CLASS: &str = "[storage-class-immutable]";
 
 #[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn nothing_is_written_unjudged_and_nothing_else_waits() {
-    let Some(installed) = Installed::start() else { return };
+    let installed = Installed::start();
     let shop = installed.namespace();
     etcds(&shop);
     crashes_in_the_middle_of_reviews(&installed);

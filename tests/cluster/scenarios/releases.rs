@@ -12,9 +12,10 @@ const SOON: Duration = Duration::from_mins(3);
 const LATER: &str = "0.99.0";
 
 #[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     let image = Path::new(env!("CARGO_MANIFEST_DIR")).join("target/image/later.tar");
-    let Some(installed) = Installed::start_with_controller() else { return };
+    let installed = Installed::start_with_controller();
     assert!(image.exists(), "there is no {}: run tests/cluster/later-image", image.display());
     installed.bed.load(&image);
     let shop = installed.namespace();
@@ -40,8 +41,8 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
         }
         assert_eq!([0, 1].map(|at: usize| etcds[at].members(0)), before, "{release}");
     }
-    let (written, rejected) = writer.nothing_is_lost_by(&etcds[1], 0);
-    assert!(written > 20, "{written} writes; rejected: {rejected}");
+    writer.until_more_than(20);
+    writer.nothing_is_lost_by(&etcds[1], 0);
 }
 
 /// Runs the controller and the admission server of a release, and gives its agents to the members.

@@ -8,8 +8,9 @@ const SOON: Duration = Duration::from_mins(2);
 const DEFINITION: &str = "etcds.druid.gardener.cloud";
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with_its_data() {
-    let Some(installed) = Installed::start_with_controller() else { return };
+    let installed = Installed::start_with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();

@@ -47,8 +47,9 @@ fn size(etcd: &Etcd<'_>, ordinal: u32) -> u64 {
 
 /// The disk of one member is full before.
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn volumes_grow_while_clients_write() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut wanted = spec(3, IMAGE_3_6);
     wanted["storageClass"] = growing_volumes(&shop, 3, 192).into();
@@ -74,8 +75,9 @@ fn volumes_grow_while_clients_write() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
     main.until_ready();
@@ -87,8 +89,9 @@ fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn members_get_other_cpu_and_memory_without_a_restart() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let resources = |cpu: &str, memory: &str| json!({"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": "1Gi"}});
     let mut wanted = spec(3, IMAGE_3_6);

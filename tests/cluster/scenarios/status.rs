@@ -18,8 +18,9 @@ fn shows(main: &Etcd<'_>, words: &[&str]) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn what_only_a_stateful_set_and_pods_are_told_is_shown_until_it_is_fixed() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let enforce = "pod-security.kubernetes.io/enforce";
     shop.bed.kubectl(&["label", "namespace", &shop.name, &format!("{enforce}=restricted")]).ok();

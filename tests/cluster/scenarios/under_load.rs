@@ -18,8 +18,9 @@ const SHORT_LIVES: [&str; 1] = ["ETCD_WARDEN_LEAF_LIFETIME=6s"];
 const SETTLES_SOON: [&str; 2] = ["ETCD_WARDEN_LEAF_LIFETIME=60s", "ETCD_WARDEN_CA_SETTLE_TIME=5s"];
 
 #[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn no_creation_fails_whatever_is_done_to_the_servers() {
-    let Some(installed) = Installed::shared() else { return };
+    let installed = Installed::shared();
     under_load(installed, "a rolling update", || installed.set(&SETTLES_SOON));
     under_load(installed, "a rotation of the CA", || a_new_ca(installed));
     under_load(installed, "a pod deleted by force", || {

@@ -13,8 +13,9 @@ const BEFORE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manifes
 const SOON: Duration = Duration::from_mins(2);
 
 #[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn the_controller_moves_to_its_own_deployment_and_clusters_do_not_notice() {
-    let Some(bed) = with_image(&Options::default()) else { return };
+    let bed = with_image(&Options::default());
     let installed = Installed::on(bed, BEFORE);
     installed.apply("crd");
     installed.apply_again();

@@ -30,8 +30,9 @@ fn renew_a_lease(etcd: &Etcd<'_>) -> &'static str {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn members_restart_lead_and_defragment_on_request_while_clients_write() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut small = spec(3, IMAGE_3_6);
     small["etcd"]["quota"] = json!("8Mi");

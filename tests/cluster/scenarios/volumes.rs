@@ -32,8 +32,9 @@ fn goes_on(main: &Etcd<'_>, formed: &Members) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop);
     let volumes = [0, 1, 2].map(|ordinal| Volume::of(&main, ordinal));
@@ -111,8 +112,9 @@ fn complete(shop: &Namespace<'_>, job: &str) -> String {
 
 /// Does what the messages advise, as the documentation describes it.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop);
     shop.apply(&documented(&shop, "")[0]);
@@ -165,8 +167,9 @@ fn nothing_is_begun(volumes: &[Volume<'_>]) {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_goes_on_with_its_claims() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let (main, formed) = three(&shop);
     let last = Volume::of(&main, 2);
@@ -208,8 +211,9 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
 /// A bed's volumes belong to root, as on storage that ignores `fsGroup`. The status names that and the remedies. With
 /// the remedy that needs no root, the member runs as an ordinary user, and can read its keys.
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn without_root_a_member_runs_under_restricted_pod_security_once_its_volume_is_its_own() {
-    let Some(installed) = Installed::with_controller() else { return };
+    let installed = Installed::with_controller();
     let shop = installed.namespace();
     let label = "pod-security.kubernetes.io/enforce=restricted";
     shop.bed.kubectl(&["label", "namespace", &shop.name, label]).ok();

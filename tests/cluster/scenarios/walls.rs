@@ -291,7 +291,7 @@ fn what_predates_the_rules_is_not_stuck(bed: &Bed, strength: Strength, of_each: 
 
 /// Minors differ only in how they apply the definition. For everything else, one fixture of each rule is enough.
 fn both_walls(minor: &str, of_each: usize) {
-    let Some(bed) = Bed::control_plane(minor) else { return };
+    let bed = Bed::control_plane(minor);
     let of_each = if is_long() { usize::MAX } else { of_each };
     the_definition_rejects_what_it_says(&bed);
     the_structural_definition_holds_what_is_final(&bed);
@@ -301,16 +301,19 @@ fn both_walls(minor: &str, of_each: usize) {
 }
 
 #[test]
+#[ignore = "needs another Kubernetes: tests/run kubernetes"]
 fn both_walls_decide_alike_on_kubernetes_1_34() {
     both_walls("1.34", 1);
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn both_walls_decide_alike_on_kubernetes_1_36() {
     both_walls("1.36", usize::MAX);
 }
 
 #[test]
+#[ignore = "needs another Kubernetes: tests/run kubernetes"]
 fn both_walls_decide_alike_on_kubernetes_1_37() {
     both_walls("1.37", 1);
 }

@@ -123,8 +123,9 @@ fn comparable(case: &Case) -> bool {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn both_walls_decide_alike_at_random() {
-    let Some(bed) = Bed::control_plane("1.36") else { return };
+    let bed = Bed::control_plane("1.36");
     let wall = Wall::new(&bed, Some(Strength::Full));
     let cases: Vec<Case> = Case::all().into_iter().filter(comparable).collect();
     let accepted: Vec<&Case> = cases.iter().filter(|case| case.accepted).collect();

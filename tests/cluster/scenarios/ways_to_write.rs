@@ -10,8 +10,9 @@ use super::admission::{every_way_to_write_meets_the_rules, sound};
 use crate::harness::{Installed, Namespace, Output};
 
 #[test]
+#[ignore = "needs a test bed: tests/run smoke"]
 fn every_way_to_write_meets_the_rules_of_the_installed_server() {
-    let Some(installed) = Installed::shared() else { return };
+    let installed = Installed::shared();
     let shop = installed.namespace();
     creations(&shop);
     every_way_to_write_meets_the_rules(&shop, "[bootstrap-replicas-frozen]");

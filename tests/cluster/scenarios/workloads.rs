@@ -10,8 +10,9 @@ const ETCD: &str = include_str!("../manifests/etcd.yaml");
 const SOON: Duration = Duration::from_secs(30);
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_pod_runs_and_its_service_resolves_and_answers() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     let shop = bed.namespace();
     shop.apply(WEB);
     shop.ready("pod/web");
@@ -27,8 +28,9 @@ fn a_pod_runs_and_its_service_resolves_and_answers() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn three_members_of_etcd_form_a_cluster_on_claims_of_their_own() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     let shop = bed.namespace();
     shop.apply(ETCD);
     shop.rolled_out("statefulset/etcd");
@@ -53,8 +55,9 @@ fn three_members_of_etcd_form_a_cluster_on_claims_of_their_own() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_drained_node_gives_its_members_to_the_other_with_their_data() {
-    let Some(bed) = Bed::with(&Options { two_nodes: true, ..Options::default() }) else { return };
+    let bed = Bed::with(&Options { two_nodes: true, ..Options::default() });
     let shop = bed.namespace();
     shop.apply(ETCD);
     shop.rolled_out("statefulset/etcd");
@@ -71,8 +74,9 @@ fn a_drained_node_gives_its_members_to_the_other_with_their_data() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn an_image_of_a_scenario_s_own_runs() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     let folder = tempfile::tempdir().unwrap();
     let image = folder.path().join("image.tar");
     let mut make = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/lib/image"));
@@ -91,8 +95,9 @@ fn an_image_of_a_scenario_s_own_runs() {
 }
 
 #[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn the_audit_log_counts_who_wrote_what() {
-    let Some(bed) = Bed::shared() else { return };
+    let bed = Bed::shared();
     let shop = bed.namespace();
     let mark = bed.mark();
     shop.kubectl(&["create", "configmap", "color", "--from-literal=color=blue"]).ok();

@@ -1,0 +1,115 @@
+# shellcheck shell=bash
+# The tiers of tests/run, in the order in which they run: one row, and one function tier_NAME.
+# shellcheck disable=SC2154 # tests/run sets results and words
+
+# tier     | group    | needs, next to Rust   | test programs       | checks
+tier_table="\
+basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
+lints      |          |                       |                     | rustfmt, clippy, features of dependencies
+scripts    |          |                       |                     | shellcheck, actionlint
+backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
+agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
+artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
+install    | release  | git curl              |                     | cargo install from the package and from Git
+smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
+scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
+druid      |          | Linux root go data    | druid cluster       | etcd-druid's own CRD and examples
+rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
+kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
+rustdoc    | extras   |                       |                     | documentation of the source
+alerts     | extras   |                       |                     | Prometheus alerts
+browser    | extras   | npm                   |                     | audit report and manual in Chromium
+macos      | extras   | rustup                |                     | that program and tests compile for macOS
+fuzz       | extras   | nightly               |                     | a minute of fuzzing"
+
+tiers_named() { # tiers_named TIER|GROUP|all
+  awk -F ' *[|] *' -v name="$1" 'name == "all" || name == $1 || name == $2 { print $1 }' <<<"$tier_table"
+}
+
+column_of() { # column_of TIER needs|programs|checks
+  awk -F ' *[|] *' -v tier="$1" -v name="$2" \
+    '$1 == tier { print (name == "needs" ? $3 : name == "programs" ? $4 : $5) }' <<<"$tier_table"
+}
+
+check_needs() { # check_needs TIER
+  local need missing=''
+  for need in cargo $(column_of "$1" needs); do
+    case $need in
+    Linux) [ "$(uname)" = Linux ] || missing+=', Linux' ;;
+    root) ((EUID == 0)) || missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $1)" ;;
+    nightly) cargo +nightly --version >/dev/null 2>&1 || missing+=', nightly Rust (rustup toolchain install nightly)' ;;
+    data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see CONTRIBUTING.md)" ;;
+    *) command -v "$need" >/dev/null || missing+=", $need in PATH" ;;
+    esac
+  done
+  [ -z "$missing" ] || {
+    echo "tests/run: the tier $1 needs${missing#,}" >&2
+    exit 1
+  }
+}
+
+tier_basic() {
+  cargo test --locked --no-fail-fast --color never -- ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/basic"
+  ((${#words[@]})) || check_tiers_add_up
+}
+
+list_features() { cargo tree --locked --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }
+
+tier_lints() {
+  local of_program of_tests
+  cargo fmt --check
+  cargo clippy --locked --all-targets -- -D warnings
+  of_program=$(list_features no-dev)
+  of_tests=$(list_features normal,build,dev)
+  if grep -vxF "$of_tests" <<<"$of_program"; then
+    echo "a dev-dependency adds features to these crates, so tests can't reuse the build of cargo run" >&2
+    return 1
+  fi
+}
+
+tier_scripts() {
+  provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
+  provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+  shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,fuzz} tests/lib/* tests/{alerts,browser}/run \
+    manifests/{release,image/build,chart/package}
+  actionlint .github/workflows/*.yml
+}
+
+# Scenarios use the optimised image if this run needs it anyway.
+prepare_beds() { # prepare_beds PART…
+  tests/cluster/bed build node kubernetes-1.36 "$@"
+  [ -z "${ETCD_WARDEN_IMAGE:-}" ] || return 0
+  if is_selected artifacts || { is_selected rollouts && [[ ${#words[@]} = 0 || $tier = rollouts ]]; }; then
+    [ -e "$results/.image" ] || manifests/image/build
+    touch "$results/.image"
+  else
+    tests/cluster/quick-image
+    export ETCD_WARDEN_IMAGE=$PWD/target/image/quick.tar
+  fi
+}
+
+prepare_rollouts() {
+  prepare_beds "$@"
+  tests/cluster/later-image
+}
+
+tier_artifacts() {
+  tests/release
+  tests/image
+}
+
+tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
+tier_agent() { run_tests 6 tests/cluster/bed build etcd; }
+tier_install() { tests/install; }
+# Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
+tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
+tier_scenarios() { run_tests 2 prepare_beds; }
+tier_druid() { run_tests 2 prepare_beds; }
+# Every single write must be answered in time, so each scenario has the machine to itself.
+tier_rollouts() { run_tests 1 prepare_rollouts; }
+tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
+tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
+tier_alerts() { tests/alerts/run; }
+tier_browser() { tests/browser/run; }
+tier_macos() { tests/macos; }
+tier_fuzz() { tests/fuzz; }
