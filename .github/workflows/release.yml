@@ -1,0 +1,44 @@
+# Builds the release files. For a tag, it also pushes image and chart, and drafts the release.
+name: Release
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  test:
+    uses: ./.github/workflows/tiers.yml
+    with:
+      tiers: '["basic etcd", "release smoke"]'
+  files:
+    needs: test
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    permissions:
+      contents: write
+      packages: write
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+    - run: sudo apt-get update && sudo apt-get install -y buildah skopeo gcc-aarch64-linux-gnu libc6-dev-arm64-cross
+    - name: Rehearse
+      if: github.ref_type != 'tag'
+      run: manifests/release --rehearse "ghcr.io/${GITHUB_REPOSITORY,,}"
+    - name: Build and publish
+      if: github.ref_type == 'tag'
+      env:
+        GH_TOKEN: ${{ github.token }}
+      run: |
+        skopeo login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+        manifests/release --push "ghcr.io/${GITHUB_REPOSITORY,,}"
+        files=target/releases/${GITHUB_REF_NAME#v}
+        gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file "$files/release-notes.md" "$files"/*
+    - uses: actions/upload-artifact@v4
+      with:
+        name: release
+        path: target/releases/
+        if-no-files-found: error

@@ -1,0 +1,60 @@
+# Runs tiers of tests/run side by side.
+name: Tiers
+on:
+  workflow_call:
+    inputs:
+      tiers:
+        description: JSON list with the arguments of tests/run for each job
+        type: string
+        required: true
+      seed:
+        description: Seed of random cases, instead of the commit's own
+        type: string
+        default: ""
+permissions:
+  contents: read
+jobs:
+  tier:
+    name: ${{ matrix.tiers }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        tiers: ${{ fromJSON(inputs.tiers) }}
+    env:
+      TIERS: ${{ matrix.tiers }}
+      CARGO_INCREMENTAL: "0"
+      ETCD_WARDEN_SEED: ${{ inputs.seed }}
+      PROPTEST_RNG_SEED: ${{ inputs.seed || '1' }}
+    steps:
+    - uses: actions/checkout@v5
+      with:
+        persist-credentials: false
+    - name: Make room for builds, and for the test beds' containerd and network
+      run: |
+        sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+        sudo apt-get remove -y containerd.io
+        sudo iptables -P FORWARD ACCEPT
+    - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+    - if: contains(matrix.tiers, 'fuzz')
+      run: rustup toolchain install nightly --profile minimal
+    - uses: actions/setup-go@v6
+      with:
+        go-version: "1.26"
+        cache: false
+    - uses: mamba-org/setup-micromamba@v2
+    - uses: Swatinem/rust-cache@v2
+      with:
+        key: ${{ matrix.tiers }}
+    - uses: actions/cache@v4
+      with:
+        path: ~/.cache/etcd-warden
+        key: parts-${{ matrix.tiers }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/lib/**') }}
+        restore-keys: parts-${{ matrix.tiers }}-
+    - name: Run the tests
+      run: |
+        read -ra tiers <<<"$TIERS"
+        sudo -E env "PATH=$PATH" "HOME=$HOME" tests/run "${tiers[@]}"
+    - name: Let the cache read what root has built
+      run: mkdir -p target ~/.cache && sudo chown -R "$USER" target ~/.cache ~/.cargo
