@@ -11,7 +11,7 @@ fn main() {
         Some(commit) => format!("{version} ({commit})"),
         None => version.to_owned(),
     };
-    println!("cargo:rustc-env=ETCD_WARDEN_VERSION={version}");
+    println!("cargo:rustc-env=VERSION_WITH_COMMIT={version}");
     if links_glibc_statically() {
         // The linker is called through the C compiler, which compiles the file.
         let root = std::env::var("CARGO_MANIFEST_DIR").unwrap_or_default();

@@ -40,7 +40,7 @@ const HELP_WIDTH: usize = 98;
 const NAME: &str = "etcd-warden";
 
 /// The release and, if `build.rs` found it, the commit.
-const VERSION: &str = env!("ETCD_WARDEN_VERSION");
+const VERSION: &str = env!("VERSION_WITH_COMMIT");
 
 /// Checks Etcd manifests, and runs etcd clusters on Kubernetes
 #[derive(Debug, Parser)]
