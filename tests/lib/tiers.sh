@@ -49,6 +49,8 @@ check_needs() { # check_needs TIER
 }
 
 tier_basic() {
+  # Many tests wait for a server, so two at a time would leave two cores idle.
+  (($(getconf _NPROCESSORS_ONLN) >= 4)) || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
   cargo test --locked --no-fail-fast --color never -- ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/basic"
   ((${#words[@]})) || check_tiers_add_up
 }

@@ -220,6 +220,12 @@ fn take(world: &mut World, site: usize, step: &Step) -> bool {
         let clusters: Vec<_> = world.clusters.keys().copied().collect();
         world.left_unseen |= !clusters.into_iter().any(|cluster| world.leader(cluster).is_some());
     }
+    if let Step::GrantBootstrap(seen, _) | Step::RequestRemoval(seen, _) | Step::RequestEviction(seen, _) =
+        step
+        && world.sites[site].pods.values().all(|pod| pod.uid != seen.uid)
+    {
+        world.violation(format!("a request for {} reaches the pod that has replaced it", seen.name));
+    }
     let site = &world.sites[site];
     if matches!(step, Step::RemoveFinalizer | Step::Delete { .. }) && !site.etcd.is_terminating {
         world.violation(format!("{step:?} for an Etcd that nobody deletes"));

@@ -206,7 +206,7 @@ mod tests {
         // The controller reads everything again before irreversible steps.
         ("fresh_read", JOIN_AND_LEAVE, "Lose", "which are still in the list", 9),
         // The controller's writes fail if the object has changed.
-        ("preconditions", JOIN_AND_LEAVE, "Lose", "which are still in the list", 570),
+        ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 2),
     ];
 
     /// If the model finds no violation without a guard, finding none with it proves nothing. `GUARD=collision` prints
@@ -230,11 +230,9 @@ mod tests {
                 let found = world.violations.iter().find(|found| found.contains(wrong));
                 found.map_or(Ok(()), |found| {
                     let guarded = Run::new(&scenario, Choices::seeded(*seed), "").often(fault).finish();
-                    assert_eq!(
-                        guarded.borrow().violations.first(),
-                        None,
-                        "seed {seed} fails with {guard}, too"
-                    );
+                    let guarded = guarded.borrow();
+                    let history = guarded.history.join("\n");
+                    assert!(guarded.violations.is_empty(), "seed {seed} fails with {guard}, too:\n{history}");
                     Err(format!("seed {seed}: {found}\n{}", world.history.join("\n")))
                 })
             });
