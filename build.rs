@@ -13,12 +13,9 @@ fn main() {
     };
     println!("cargo:rustc-env=VERSION_WITH_COMMIT={version}");
     if links_glibc_statically() {
-        // The linker is called through the C compiler, which compiles the file.
-        let root = std::env::var("CARGO_MANIFEST_DIR").unwrap_or_default();
         println!("cargo:rerun-if-changed=src/static_nss.c");
-        for argument in ["-fPIE", &format!("{root}/src/static_nss.c"), "-lc"] {
-            println!("cargo:rustc-link-arg-bins={argument}");
-        }
+        // Nothing refers to its constructor, so the linker would leave it out.
+        cc::Build::new().file("src/static_nss.c").link_lib_modifier("+whole-archive").compile("static_nss");
     }
 }
 
