@@ -113,7 +113,9 @@ fn warn_only_component_patches_the_existing_webhook() {
 
 #[test]
 fn cert_manager_certifies_the_service_of_the_webhooks() {
-    let injected = objects("components/cert-manager/injected.yaml");
+    let injected = ["components/cert-manager/mutating.yaml", "components/cert-manager/validating.yaml"]
+        .map(objects)
+        .concat();
     let kinds: BTreeSet<&str> = injected.iter().map(|object| text(&object["kind"])).collect();
     assert_eq!(kinds, BTreeSet::from(["MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"]));
     let issued = objects("components/cert-manager/issuers.yaml");

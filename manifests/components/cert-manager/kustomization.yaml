@@ -6,7 +6,9 @@ resources:
 - issuers.yaml
 patches:
 - path: files.yaml
-- path: injected.yaml
+# One file each: kubectl 1.30 reads only one patch from a file.
+- path: mutating.yaml
+- path: validating.yaml
 - target:
     labelSelector: etcd-warden.dev/certificates=self-managed
   patch: |-

@@ -58,7 +58,8 @@ impl Chart {
     }
 }
 
-/// Returns what `kubectl kustomize` makes of one of the folders below `manifests`, with components.
+/// Returns what `kubectl kustomize` makes of one of the folders below `manifests`, with components. Uses the oldest
+/// supported kubectl; the chart is packaged with a current one.
 #[track_caller]
 pub fn kustomized(folder: &str, components: &[&str]) -> String {
     let root = tempfile::tempdir().unwrap();
@@ -71,8 +72,8 @@ pub fn kustomized(folder: &str, components: &[&str]) -> String {
         components.iter().map(|name| format!("../manifests/components/{name}")).collect();
     let file = serde_json::json!({"resources": [format!("../manifests/{folder}")], "components": components});
     fs::write(own.join("kustomization.yaml"), file.to_string()).unwrap();
-    let kubectl = Output::of(&mut script(&["tool", "kubectl"]), "").ok();
-    Output::of(Command::new(kubectl.trim_end()).arg("kustomize").arg(own), "").ok()
+    let oldest = Output::of(&mut script(&["part", "kubernetes-1.30"]), "").ok();
+    Output::of(Command::new(format!("{}/kubectl", oldest.trim_end())).arg("kustomize").arg(own), "").ok()
 }
 
 /// Returns the objects in a YAML text by kind and name.
