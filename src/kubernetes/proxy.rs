@@ -79,11 +79,11 @@ mod tests {
     fn choose(
         https_proxy: &str,
         no_proxy: &str,
-        server: &str,
+        server: &'static str,
         proxy_url: Option<&str>,
     ) -> Result<String, InvalidProxy> {
         let environment = Environment { https_proxy: https_proxy.to_owned(), no_proxy: no_proxy.to_owned() };
-        let proxy = environment.choose_proxy(&server.parse().unwrap(), proxy_url)?;
+        let proxy = environment.choose_proxy(&Uri::from_static(server), proxy_url)?;
         Ok(proxy.map(|proxy| proxy.to_string()).unwrap_or_default())
     }
 
