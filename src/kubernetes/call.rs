@@ -161,7 +161,10 @@ impl fmt::Display for CallError {
                 kube::Error::Api(status) => {
                     write!(formatter, "the API server answers {} ({})", status.message, status.code)
                 }
-                error => write!(formatter, "{}", causes(error)),
+                error => {
+                    let causes = causes(error);
+                    write!(formatter, "{causes}{}", super::proxy::advise(&causes))
+                }
             },
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use kube::{Client, Config};
 
 use super::call::causes;
+use super::proxy::FORMS;
 use super::{kubeconfig, oidc};
 
 /// Where the kubelet mounts the service account token.
@@ -50,7 +51,7 @@ pub enum ConnectError {
         cause: String,
     },
     /// The cluster's `proxy-url` is invalid. The message omits it, since it can contain a password.
-    #[error("the kubeconfig {path} has an invalid proxy-url: write http://, https:// or socks5://, and HOST:PORT", path = .path.display())]
+    #[error("the kubeconfig {path} has an invalid proxy-url: {FORMS}", path = .path.display())]
     Proxy {
         /// The file.
         path: PathBuf,

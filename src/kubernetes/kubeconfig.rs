@@ -13,7 +13,7 @@ use rustls_pki_types::pem::PemObject as _;
 
 use super::call::causes;
 use super::client::ConnectError;
-use super::proxy::{Environment, InvalidProxy};
+use super::proxy::{Environment, FORMS, InvalidProxy};
 
 /// Merges the files, and returns the settings of a context. If several files set a value, the first one wins.
 pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Config, ConnectError> {
@@ -28,9 +28,7 @@ pub(super) fn load(paths: &[PathBuf], context: Option<&str>) -> Result<Config, C
     let proxy = Environment::read().choose_proxy(&config.cluster_url, cluster.proxy_url.as_deref());
     config.proxy_url = proxy.map_err(|invalid| match invalid {
         InvalidProxy::Kubeconfig => ConnectError::Proxy { path },
-        InvalidProxy::Variable => ConnectError::Client(
-            "HTTPS_PROXY is invalid: write http://, https:// or socks5://, and HOST:PORT".to_owned(),
-        ),
+        InvalidProxy::Variable => ConnectError::Client(format!("HTTPS_PROXY is invalid: {FORMS}")),
     })?;
     Ok(config)
 }

@@ -5,6 +5,19 @@ use std::net::IpAddr;
 use hyper::Uri;
 use hyper_util::client::proxy::matcher::Matcher;
 
+/// What to write instead of an invalid URL.
+pub(super) const FORMS: &str =
+    "write http(s)://[USER:PASSWORD@]HOST:PORT, or socks5://HOST:PORT without a user";
+
+/// Returns what to check if `error` comes from a proxy. hyper-util doesn't export the types of these errors.
+pub(super) fn advise(error: &str) -> &'static str {
+    if error.contains("tunnel error") || error.contains("SOCKS error") {
+        ": check the proxy in the kubeconfig's proxy-url or in HTTPS_PROXY; NO_PROXY exempts servers from HTTPS_PROXY"
+    } else {
+        ""
+    }
+}
+
 /// Where the URL of a proxy is invalid.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum InvalidProxy {
@@ -69,7 +82,12 @@ fn parse_proxy(url: &str) -> Option<Uri> {
         "socks5" | "socks5h" => "socks5",
         _ => return None,
     };
-    format!("{scheme}://{rest}").parse().ok()
+    // This escapes an `@` in the password, at which kube would cut it.
+    let url = url::Url::parse(&format!("{scheme}://{rest}")).ok()?;
+    if scheme == "socks5" && !url.username().is_empty() {
+        return None;
+    }
+    url.as_str().parse().ok()
 }
 
 #[cfg(test)]
@@ -126,6 +144,7 @@ mod tests {
     #[test]
     fn invalid_variable_fails_only_where_it_applies() {
         assert_eq!(choose("ftp://proxy", "", "https://api", None), Err(InvalidProxy::Variable));
+        assert_eq!(choose("socks5://me:pw@proxy:1", "", "https://api", None), Err(InvalidProxy::Variable));
         assert_eq!(choose("ftp://proxy", "api", "https://api", None).unwrap(), "");
     }
 }

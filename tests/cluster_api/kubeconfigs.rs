@@ -89,8 +89,8 @@ impl Site {
         self.directory.path().join(name).display().to_string()
     }
 
-    /// Runs `status` with such a kubeconfig. Returns the token that reached the API.
-    fn log_in(&self, cluster: &Value, user: &Value, variables: &[(&str, &str)]) -> String {
+    /// Runs `status` with such a kubeconfig. Returns its error.
+    fn run_status(&self, cluster: &Value, user: &Value, variables: &[(&str, &str)]) -> String {
         let mut whole =
             json!({"server": format!("https://{}", self.address), "certificate-authority": "ca.crt"});
         json_patch::merge(&mut whole, cluster);
@@ -105,8 +105,14 @@ impl Site {
         let mut status = command(self.directory.path());
         status.args(["status", "main", "--kubeconfig", &self.file("kubeconfig")]);
         let output = status.envs(variables.iter().copied()).output().unwrap();
+        String::from_utf8(output.stderr).unwrap()
+    }
+
+    /// Does the same, but returns the token that reached the API.
+    fn log_in(&self, cluster: &Value, user: &Value, variables: &[(&str, &str)]) -> String {
+        let error = self.run_status(cluster, user, variables);
         let login = self.logins.lock().unwrap().pop();
-        login.unwrap_or_else(|| panic!("no request: {output:?}")).replace("Bearer ", "")
+        login.unwrap_or_else(|| panic!("no request: {error}")).replace("Bearer ", "")
     }
 
     fn oidc_user(&self, token: &str) -> Value {
@@ -121,10 +127,10 @@ impl Site {
 async fn proxy_url_is_used_with_its_password() {
     let site = Site::start().await;
     let (proxy, heads) = site.proxy().await;
-    let cluster = json!({"server": format!("https://{BEHIND_PROXY}:6443"), "proxy-url": format!("http://me:pw@{proxy}")});
+    let cluster = json!({"server": format!("https://{BEHIND_PROXY}:6443"), "proxy-url": format!("http://me:p@ss@{proxy}")});
     assert_eq!(site.log_in(&cluster, &json!({"token": "t"}), &[("NO_PROXY", "*")]), "t");
     let head = heads.lock().unwrap().remove(0);
-    assert!(head.starts_with("CONNECT api.invalid:6443 ") && head.contains("Basic bWU6cHc="), "{head}");
+    assert!(head.starts_with("CONNECT api.invalid:6443 ") && head.contains("Basic bWU6cEBzcw=="), "{head}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -167,4 +173,14 @@ async fn kubectl_saves_a_rotated_refresh_token() {
     assert_eq!(site.log_in(&json!({}), &site.oidc_user(&id_token(1)), &[("PATH", path)]), fresh_token());
     assert!(!site.logins.lock().unwrap().is_empty(), "only kubectl has sent a request");
     assert!(fs::read_to_string(site.file("kubeconfig")).unwrap().contains("refresh-token: rotated"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn dead_proxy_is_named_as_the_cause() {
+    let (site, closed) = (Site::start().await, super::api::Reserved::new());
+    for scheme in ["http", "socks5"] {
+        let cluster = json!({"proxy-url": format!("{scheme}://{}", closed.address())});
+        let error = site.run_status(&cluster, &json!({"token": "t"}), &[]);
+        assert!(error.contains("check the proxy in the kubeconfig's proxy-url"), "{error}");
+    }
 }
