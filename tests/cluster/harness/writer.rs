@@ -63,6 +63,9 @@ impl<'a> Writer<'a> {
     ) -> Self {
         let mut env = vec![
             json!({"name": "ETCDCTL_ENDPOINTS", "value": endpoints}),
+            // Each operation is a process of its own.
+            json!({"name": "GOGC", "value": "off"}),
+            json!({"name": "GOMAXPROCS", "value": "1"}),
             json!({"name": "CLIENTS", "value": clients.to_string()}),
         ];
         let mut volumes = Vec::new();

@@ -104,7 +104,7 @@ fn rejected_for(message: &str, rule: &str) {
 }
 
 #[test]
-#[ignore = "needs a test bed: tests/run smoke"]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn broken_etcds_are_kept_out_of_kubernetes_1_36() {
     let bed = Bed::shared();
     keeps_broken_etcds_out(bed);

@@ -20,7 +20,7 @@ fn three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_5() {
 }
 
 #[test]
-#[ignore = "needs a test bed: tests/run smoke"]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_6() {
     three_join_three_and_leave_them_as_they_were(IMAGE_3_6);
 }
