@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The tiers of tests/run, in the order in which they run: one row, and one function tier_NAME.
-# shellcheck disable=SC2154 # tests/run sets results and words
+# shellcheck disable=SC2154 # tests/run sets arguments, results and words
 
 # tier     | group    | needs, next to Rust   | test programs       | checks
 tier_table="\
@@ -36,7 +36,7 @@ check_needs() { # check_needs TIER
   for need in cargo $(column_of "$1" needs); do
     case $need in
     Linux) [ "$(uname)" = Linux ] || missing+=', Linux' ;;
-    root) ((EUID == 0)) || missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $1)" ;;
+    root) ((EUID == 0)) || missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $arguments)" ;;
     nightly) cargo +nightly --version >/dev/null 2>&1 || missing+=', nightly Rust (rustup toolchain install nightly)' ;;
     data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see CONTRIBUTING.md)" ;;
     *) command -v "$need" >/dev/null || missing+=", $need in PATH" ;;

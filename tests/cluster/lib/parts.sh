@@ -149,7 +149,7 @@ require_go() {
 lock_parts() {
   mkdir -p "$home/parts"
   exec {building}<"$home/parts"
-  flock "$building"
+  flock --nonblock "$building" || { echo 'bed: waiting for another build' >&2 && flock "$building"; }
 }
 
 build() { # build [PART|etcd|control-plane|node…]
@@ -202,8 +202,7 @@ tool() { # tool PROGRAM
   etcd | etcdctl | etcdutl) part=etcd-3.6 ;;
   *) die "tool takes kubectl, helm, registry, etcd, etcdctl or etcdutl" ;;
   esac
-  lock_parts
-  build_part "$part"
+  [ -d "$(part_dir "$part")" ] || build "$part"
   echo "$(part_dir "$part")/$1"
 }
 
