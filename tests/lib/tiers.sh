@@ -10,7 +10,6 @@ scripts    |          |                       |                     | shellcheck
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
-install    | release  | git curl              |                     | cargo install from the package and from Git
 smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
 druid      |          | Linux root go data    | druid cluster       | etcd-druid's own CRD and examples
@@ -19,6 +18,7 @@ kubernetes | extras   | Linux root go         | cluster             | admission 
 rustdoc    | extras   |                       |                     | documentation of the source
 alerts     | extras   |                       |                     | Prometheus alerts
 browser    | extras   | npm                   |                     | audit report and manual in Chromium
+install    | release  | git curl              |                     | cargo install from the package and from Git
 macos      | extras   | rustup                |                     | that program and tests compile for macOS
 fuzz       | extras   | nightly               |                     | a minute of fuzzing"
 
