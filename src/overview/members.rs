@@ -115,7 +115,12 @@ pub(super) fn votes(pods: &[Pod], members: &[Member]) -> Option<Votes> {
 /// Returns the member list of the pod that most likely has a recent one.
 fn list(pods: &[Pod]) -> Vec<Listed> {
     let listing = pods.iter().filter(|pod| pod.report().is_some_and(|report| !report.members.is_empty()));
-    let best = listing.max_by_key(|pod| (pod.is_ready, pod.role() == Some(Role::Leader)));
+    // A list that lacks a ready member is from before it joined, and may still have its former id.
+    let ready: Vec<_> = pods.iter().filter(|pod| pod.is_ready).filter_map(|pod| pod.report()?.id).collect();
+    let count_ready = |pod: &Pod| {
+        pod.report().map(|report| report.members.iter().filter(|listed| ready.contains(&listed.id)).count())
+    };
+    let best = listing.max_by_key(|pod| (pod.is_ready, count_ready(pod), pod.role() == Some(Role::Leader)));
     best.and_then(Pod::report).map(|report| report.members.clone()).unwrap_or_default()
 }
 

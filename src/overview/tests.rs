@@ -186,3 +186,13 @@ fn advice_names_what_will_do_harm() {
         ["name a store in spec.backup.store: there are no backups"]
     );
 }
+
+#[test]
+fn rejoined_member_counts_once_despite_a_stale_leader() {
+    let (mut leader, mut rejoined) = (report(0, Role::Leader), report(1, Role::Voter));
+    leader.members[1] = Listed { id: MemberId(5), name: "c2-1".to_owned(), learner: false, unhealthy: true };
+    rejoined.members[1].learner = false;
+    let pods = [pod(0, &leader, true), pod(1, &rejoined, true)];
+    let votes = members::votes(&pods, &members::members(&joining(), &pods)).unwrap();
+    assert_eq!((votes.voters, votes.down), (3, 0));
+}
