@@ -13,27 +13,41 @@ use super::source::Traits;
 use super::writer::{Writer, until};
 
 /// etcd asks one peer for the member list. A peer that lags behind still lists a member that was removed a moment ago.
+async fn replace_a_disk_while_a_follower_lags(minor: &str) {
+    let binary = etcd(minor);
+    let mut shop = Shop::open(3, &binary).await;
+    shop.connect(0).await;
+    shop.form().await;
+    shop.network.delay_raft(Node::Member(0), Duration::from_millis(700));
+    // A Service leads to any member. If it led to the one that lags behind, the agent would wait.
+    shop.service = Some(shop.address(1));
+    for _ in 0..2 {
+        let before = shop.report(2).unwrap().id;
+        shop.end(2, Signal::KILL);
+        shop.empty_volume(2);
+        shop.start(2);
+        assert_ne!(shop.until_voter(2).await.id, before);
+        let all = ["main-0", "main-1", "main-2"].map(str::to_owned).to_vec();
+        assert_eq!(shop.members(&shop.client_url(1)), (all, Vec::new()));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
-async fn a_lost_disk_is_replaced_while_a_follower_lags() {
-    for minor in ["3.5", "3.6", "3.7"] {
-        let binary = etcd(minor);
-        let mut shop = Shop::open(3, &binary).await;
-        shop.connect(0).await;
-        shop.form().await;
-        shop.network.delay_raft(Node::Member(0), Duration::from_millis(700));
-        // A Service leads to any member. If it led to the one that lags behind, the agent would wait.
-        shop.service = Some(shop.address(1));
-        for _ in 0..2 {
-            let before = shop.report(2).unwrap().id;
-            shop.end(2, Signal::KILL);
-            shop.empty_volume(2);
-            shop.start(2);
-            assert_ne!(shop.until_voter(2).await.id, before);
-            let all = ["main-0", "main-1", "main-2"].map(str::to_owned).to_vec();
-            assert_eq!(shop.members(&shop.client_url(1)), (all, Vec::new()));
-        }
-    }
+async fn a_lost_disk_is_replaced_while_a_follower_lags_3_5() {
+    replace_a_disk_while_a_follower_lags("3.5").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn a_lost_disk_is_replaced_while_a_follower_lags_3_6() {
+    replace_a_disk_while_a_follower_lags("3.6").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn a_lost_disk_is_replaced_while_a_follower_lags_3_7() {
+    replace_a_disk_while_a_follower_lags("3.7").await;
 }
 
 /// The Service may be an `ExternalName` Service that was kept for clients.

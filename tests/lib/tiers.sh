@@ -98,6 +98,7 @@ prepare_rollouts() {
 tier_artifacts() {
   tests/release
   tests/image
+  touch "$results/.image"
 }
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
