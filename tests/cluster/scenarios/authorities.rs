@@ -41,11 +41,11 @@ fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_
 
     let outdated = old.sign("client");
     eventually(SOON, "what the old authority has signed is rejected for that", || {
-        // etcd sometimes closes the connection before the client has read the reason.
-        let error = get_as(&shop, &outdated).expect_err("it is let in");
+        // etcd often closes the connection before the client has read the reason, and each attempt lasts until its timeout.
+        let error = get_as(&shop, &outdated, "500ms").expect_err("it is let in");
         if error.contains("tls: unknown certificate authority") { Ok(()) } else { Err(error) }
     });
-    get_as(&shop, &new.sign("client")).unwrap();
+    get_as(&shop, &new.sign("client"), "5s").unwrap();
     writer.until_more_than(20);
     writer.nothing_is_lost_by(&main, 1);
 }
@@ -116,9 +116,9 @@ fn one_at_a_time(watch: &str) -> Vec<String> {
 }
 
 /// Reads a value with another certificate than the writer's own.
-fn get_as(shop: &Namespace<'_>, pair: &Pair) -> Result<String, String> {
+fn get_as(shop: &Namespace<'_>, pair: &Pair, timeout: &str) -> Result<String, String> {
     // Passed as arguments: kubectl loses standard input if the command starts before it is attached.
     let get = "printf %s \"$1\" >/tmp/other.crt && printf %s \"$2\" >/tmp/other.key && \
-               ETCDCTL_CERT=/tmp/other.crt ETCDCTL_KEY=/tmp/other.key etcdctl --command-timeout=5s get written/1";
-    shop.exec("writer", &["sh", "-c", get, "sh", &pair.chain, &pair.key]).attempt()
+               ETCDCTL_CERT=/tmp/other.crt ETCDCTL_KEY=/tmp/other.key etcdctl --command-timeout=$3 get written/1";
+    shop.exec("writer", &["sh", "-c", get, "sh", &pair.chain, &pair.key, timeout]).attempt()
 }
