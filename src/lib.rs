@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names from it | nothing |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd` |
-//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `text`, `manifest` |
+//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `text`, `time`, `manifest` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `rules`, `etcd`, `audit` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `etcd`; from `admission`, the lookup |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
@@ -13,7 +13,7 @@
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | nothing |
 //! | [`etcd_client`] | a client of etcd's API | `pb`; from `member`, ids |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `pb`; from `member`, ids |
-//! | [`backup`] | backups in object stores, and recovery to any moment | `etcd_client`, `data_dir` |
+//! | [`backup`] | backups in object stores, and recovery to any moment | `etcd_client`, `data_dir`, `time` |
 //! | [`member`] | the data that the controller and the members' agents exchange | nothing |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `member`, `kubernetes`, `etcd_client`, `data_dir`; from `pki`, the validity of certificates |
 //! | [`controller`] | reconciles the objects of an Etcd and its status | `etcd`, `member`, `kubernetes`, `lease` |
@@ -23,6 +23,7 @@
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`telemetry`] | logging | nothing |
 //! | [`text`] | escapes and shortens untrusted text for messages | nothing |
+//! | `time` | parses times as people type them | nothing |
 //! | [`cli`] | the command line, with one file per command | all |
 
 pub mod admission;
@@ -47,3 +48,4 @@ pub mod rules;
 pub mod server;
 pub mod telemetry;
 pub mod text;
+mod time;

@@ -8,6 +8,7 @@ use std::str::FromStr;
 
 use super::timeline::{Target, Timeline};
 use crate::member::ClusterId;
+use crate::time::parse_date_and_time;
 
 /// A moment in the history of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,7 +43,7 @@ impl FromStr for Moment {
         } else if let Some(revision) = moment.strip_prefix("revision ") {
             Target::Revision(revision.trim().parse().map_err(|_| NoMoment)?)
         } else {
-            Target::Time(moment.parse().map_err(|_| NoMoment)?)
+            Target::Time(parse_date_and_time(moment).ok_or(NoMoment)?)
         };
         let is_lasting = cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
         is_lasting.then_some(Self { target, cluster }).ok_or(NoMoment)

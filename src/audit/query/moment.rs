@@ -1,26 +1,14 @@
 //! Parses times as people write them: absolute, or relative to now.
 
-use jiff::civil::DateTime;
-use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
+use jiff::Timestamp;
+
+use crate::time::{parse_ago, parse_date};
 
 /// Parses a time. It is relative to `now`, such as `2h`, `1h30m` or `7d` ago; or absolute, such as
 /// `2026-11-29T16:00:00Z` with any offset. Without an offset, as in `2026-11-29` or `2026-11-29T16:00`, it is
 /// UTC like the times in the log.
 pub fn moment(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let absolute = || text.parse::<Timestamp>().ok();
-    let utc = || text.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|zoned| zoned.timestamp());
-    ago(text, now).or_else(absolute).or_else(utc)
-}
-
-fn ago(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let span: Span = text.parse().ok()?;
-    // A day has 24 hours, because UTC has no daylight saving time.
-    let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).ok()?;
-    if duration < SignedDuration::ZERO {
-        return None;
-    }
-    now.checked_sub(duration).ok()
+    parse_ago(text, now).or_else(|| parse_date(text))
 }
 
 #[cfg(test)]

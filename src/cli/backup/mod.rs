@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::Subcommand;
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::which::ClusterAccess;
 use super::{Failure, run_until_done};
@@ -208,24 +208,12 @@ fn failed(error: impl std::error::Error) -> Failure {
     Failure::Failed(error.to_string())
 }
 
-/// Parses a time that is over: as `audit` does, or the time of day, in UTC.
 fn time(text: &str) -> Result<Timestamp, String> {
-    past(text, Timestamp::now()).ok_or_else(|| {
-        "write a time of day (14:05 or 14:05:30, UTC), how long ago (90s, 2h, 7d), or a time \
-         (2026-11-29T16:00:00Z, 2026-11-29T16:00)"
+    crate::time::parse_any(text, Timestamp::now()).ok_or_else(|| {
+        "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long ago (90s, 2h, 7d); \
+         times are UTC unless they have an offset, such as +01:00"
             .to_owned()
     })
-}
-
-fn past(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let of_day = || {
-        let time: jiff::civil::Time = text.parse().ok()?;
-        let today = now.to_zoned(jiff::tz::TimeZone::UTC).date().to_datetime(time);
-        let time = today.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp();
-        if time <= now { Some(time) } else { time.checked_sub(SignedDuration::from_hours(24)).ok() }
-    };
-    // `moment` takes 16:00:01 for a duration.
-    of_day().or_else(|| crate::audit::query::moment(text, now))
 }
 
 /// Returns a time for people: `2026-11-29 16:00:00`, in UTC.
@@ -270,17 +258,8 @@ mod tests {
     }
 
     #[test]
-    fn time_of_day_is_in_the_past() {
-        let now: Timestamp = "2026-11-29T16:00:00Z".parse().unwrap();
-        for (text, expected) in [
-            ("14:05", Some("2026-11-29T14:05:00Z")),
-            ("16:00:01", Some("2026-11-28T16:00:01Z")),
-            ("2h", Some("2026-11-29T14:00:00Z")),
-            ("2026-11-28T10:00:00Z", Some("2026-11-28T10:00:00Z")),
-            ("25:00", None),
-            ("now", None),
-        ] {
-            assert_eq!(past(text, now).map(|at| at.to_string()).as_deref(), expected, "{text}");
-        }
+    fn printed_time_is_parsed_as_itself() {
+        let printed: Timestamp = "2020-11-29T16:00:07Z".parse().unwrap();
+        assert_eq!(time(&shown(printed).to_string()), Ok(printed));
     }
 }
