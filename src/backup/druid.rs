@@ -15,7 +15,7 @@ use serde::{Deserialize, Deserializer};
 
 use super::compression::Decoder;
 use super::timeline::Target;
-use crate::pb::walpb::{DeleteRange, LeaseGrant, Operation, Put, Request, RequestHeader, Txn, operation};
+use crate::pb::walpb::{DeleteRange, LeaseGrant, Operation, Put, Request, Txn, operation};
 
 /// Time that a lease gets if the full snapshot doesn't contain it. It is that of Kubernetes' events, for which most leases
 /// are.
@@ -63,7 +63,12 @@ pub enum ChangesError {
 impl Snapshot {
     /// Parses a name, such as `v2/Incr-00000641-00000700-1766224000.gz`. Returns `None` for other objects.
     pub fn parse(name: &str) -> Option<Self> {
-        let file = name.strip_prefix("v2/")?;
+        Self::parse_with_first_revision(name).map(|(snapshot, _)| snapshot)
+    }
+
+    fn parse_with_first_revision(name: &str) -> Option<(Self, i64)> {
+        // In Google's store, the chunks of an upload stay below the snapshot's name for a while.
+        let file = name.strip_prefix("v2/").filter(|file| !file.contains('/'))?;
         let (stem, _) = file.split_once('.').unwrap_or((file, ""));
         let mut parts = stem.split('-');
         let is_full = match parts.next()? {
@@ -71,9 +76,10 @@ impl Snapshot {
             "Incr" => false,
             _ => return None,
         };
-        let [_, revision, taken]: [i64; 3] =
+        let [first, revision, taken]: [i64; 3] =
             parts.map(|part| part.parse().ok()).collect::<Option<Vec<_>>>()?.try_into().ok()?;
-        Some(Self { is_full, revision, taken: Timestamp::from_second(taken).ok()?, name: name.to_owned() })
+        let taken = Timestamp::from_second(taken).ok()?;
+        Some((Self { is_full, revision, taken, name: name.to_owned() }, first))
     }
 }
 
@@ -97,6 +103,45 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
         }
     }
     Some(Chain { full, changes })
+}
+
+/// Why a chain doesn't lead to the wanted state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shortfall {
+    /// The changes after this revision are missing, and may belong to the state.
+    Gap { after: i64 },
+    /// The newest backup is older than the wanted time.
+    End { newest: Timestamp },
+}
+
+/// Checks by the names in a store that a chain leads to a time, or to the newest state. The replay checks a revision.
+pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) -> Option<Shortfall> {
+    let time = match target {
+        Target::Time(time) => Some(time),
+        Target::Latest => None,
+        Target::Revision(_) | Target::Before(_) => return None,
+    };
+    // Names have whole seconds.
+    let is_late =
+        |snapshot: &Snapshot| time.is_some_and(|time| snapshot.taken.as_second() >= time.as_second());
+    let mut reached = &chain.full;
+    for change in &chain.changes {
+        let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
+        if first > reached.revision.saturating_add(1) && !is_late(reached) {
+            return Some(Shortfall::Gap { after: reached.revision });
+        }
+        reached = change;
+    }
+    if time.is_none() || is_late(reached) {
+        return None;
+    }
+    let all = || names.iter().filter_map(|name| Snapshot::parse(name));
+    // A later full snapshot of the same revision shows that nothing was written meanwhile.
+    match all().filter(is_late).min_by_key(|snapshot| snapshot.taken) {
+        Some(next) if next.revision == reached.revision => None,
+        Some(_) => Some(Shortfall::Gap { after: reached.revision }),
+        None => all().map(|snapshot| snapshot.taken).max().map(|newest| Shortfall::End { newest }),
+    }
 }
 
 /// One change of a key.
@@ -139,6 +184,24 @@ pub fn requests(
     revision: i64,
     target: Target,
 ) -> Result<Vec<Vec<u8>>, ChangesError> {
+    read_delta(name, content, revision, target).map(|delta| delta.requests)
+}
+
+/// The wanted part of a delta snapshot.
+pub(super) struct Delta {
+    /// The requests that repeat its changes.
+    pub(super) requests: Vec<Vec<u8>>,
+    /// The revision that they lead to.
+    pub(super) revision: i64,
+}
+
+/// Reads the changes after `revision`, up to a time or another revision.
+pub(super) fn read_delta(
+    name: &str,
+    content: &[u8],
+    revision: i64,
+    target: Target,
+) -> Result<Delta, ChangesError> {
     let mut decoder = Decoder::of(name);
     let begin = decoder.decode(content)?;
     let plain = [begin, decoder.finish()?].concat();
@@ -160,6 +223,7 @@ pub fn requests(
             revisions.entry(event.kv.mod_revision).or_default().push(event);
         }
     }
+    let last = revisions.keys().next_back().copied().unwrap_or(revision);
     let mut requests = Vec::new();
     for ((found, events), expected) in revisions.into_iter().zip(revision + 1..) {
         if found != expected {
@@ -174,7 +238,7 @@ pub fn requests(
         let txn = Some(Txn { success, failure: Vec::new() });
         requests.push(encoded(&Request { txn, ..Request::default() }));
     }
-    Ok(requests)
+    Ok(Delta { requests, revision: last })
 }
 
 fn operation(Event { r#type, kv }: Event) -> operation::Request {
@@ -185,8 +249,29 @@ fn operation(Event { r#type, kv }: Event) -> operation::Request {
     }
 }
 
+/// The header of a request in etcd's log, with the fields that [`Request`] omits.
+#[derive(prost::Message)]
+struct Header {
+    #[prost(uint64, tag = "1")]
+    id: u64,
+    #[prost(string, tag = "2")]
+    username: String,
+    #[prost(uint64, tag = "3")]
+    auth_revision: u64,
+}
+
+#[derive(prost::Message)]
+struct WithHeader {
+    #[prost(message, optional, tag = "100")]
+    header: Option<Header>,
+}
+
+/// Encodes a request of the user `root`, who exists wherever authentication is enabled.
 fn encoded(request: &Request) -> Vec<u8> {
-    Request { header: Some(RequestHeader { id: 1 }), ..request.clone() }.encode_to_vec()
+    // etcd rejects a request from before the last change of users and roles.
+    let header = Some(Header { id: 1, username: "root".to_owned(), auth_revision: u64::MAX });
+    // Protobuf reads messages that follow each other as one.
+    [WithHeader { header }.encode_to_vec(), request.encode_to_vec()].concat()
 }
 
 #[cfg(test)]
@@ -226,6 +311,34 @@ mod tests {
         assert_eq!(found(at(1035)), Some((60, vec![70])));
         assert_eq!(found(at(1010)), Some((40, vec![60])));
         assert_eq!(found(at(999)), None);
+    }
+
+    #[test]
+    fn chunk_of_an_upload_is_no_snapshot() {
+        assert_eq!(Snapshot::parse("v2/Full-00000000-00000002-1798171679.gz/0000000001"), None);
+    }
+
+    #[test]
+    fn time_needs_a_backup_after_it_without_a_gap() {
+        let names = names(&[
+            "v2/Full-00000000-00000002-1000.gz",
+            "v2/Full-00000000-00000052-1100.gz",
+            "v2/Incr-00000053-00000060-1120.gz",
+            "v2/Full-00000000-00000060-1200.gz",
+            "v2/Full-00000000-00000061-1300.gz",
+        ]);
+        let at = |second| Timestamp::from_second(second).unwrap();
+        for (second, expected) in [
+            (1000, None),
+            (1050, Some(Shortfall::Gap { after: 2 })),
+            (1110, None),
+            (1150, None),
+            (1250, Some(Shortfall::Gap { after: 60 })),
+            (1301, Some(Shortfall::End { newest: at(1300) })),
+        ] {
+            let target = Target::Time(at(second));
+            assert_eq!(find_shortfall(&names, &chain(&names, target).unwrap(), target), expected, "{second}");
+        }
     }
 
     fn changes(changes: &serde_json::Value) -> Vec<u8> {

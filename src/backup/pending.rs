@@ -92,8 +92,9 @@ impl Pending {
         self.size += entries.iter().map(|entry| entry.data.len()).sum::<usize>();
         self.records.extend(entries.into_iter().map(|entry| Record { content: Some(Content::Entry(entry)) }));
         if let Some(mark) = mark {
-            // Of two marks without an entry in between, the later one says everything.
-            if matches!(self.records.back(), Some(Record { content: Some(Content::Mark(_)) })) {
+            // The first mark of an index says when its entry was applied, and the last one until when nothing followed.
+            let has_same_index = |record: &&Record| matches!(record.content, Some(Content::Mark(Mark { index, .. })) if index == mark.index);
+            if self.records.iter().rev().take(2).filter(has_same_index).count() == 2 {
                 self.records.pop_back();
             }
             self.records.push_back(Record { content: Some(Content::Mark(mark)) });
@@ -225,7 +226,7 @@ mod tests {
             pending.add(Vec::new(), mark(4), start);
         }
         assert_eq!(due(&pending, start + IDLE / 2), None);
-        assert_eq!(due(&pending, start + IDLE), Some(1));
+        assert_eq!(due(&pending, start + IDLE), Some(2), "the first mark and the last");
         assert!(pending.due(PERIOD, true, start).is_none(), "nothing is lost without it");
     }
 

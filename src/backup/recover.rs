@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use super::druid::{self, ChangesError};
+use super::druid::{self, ChangesError, Shortfall};
 use super::moment::Moment;
 use super::object::SNAPSHOTS;
-use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
+use super::replay::{BATCH, Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{Store, StoreError};
 use super::timeline::{Chain, Target, Timeline, Unrecoverable, timelines};
 use super::tools::Tools;
@@ -56,7 +56,7 @@ pub async fn timeline(store: &Store, moment: Moment) -> Result<Timeline, Recover
 pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, RecoverError> {
     match timeline(store, moment).await {
         Ok(timeline) => {
-            let chain = timeline.chain_to(moment.target)?;
+            let chain = whole_chain::<RecoverError>(&timeline, moment.target)?;
             if let Target::Revision(wanted) = moment.target {
                 let last = last_revision(store, &timeline, &chain).await?;
                 if wanted > last {
@@ -69,6 +69,18 @@ pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, Re
             chain_of_druid(store, moment.target).await.map(|_| None)
         }
         Err(error) => Err(error),
+    }
+}
+
+/// Returns the chain to a moment. One that ends at a gap doesn't lead to the newest state.
+pub(super) fn whole_chain<E>(timeline: &Timeline, target: Target) -> Result<Chain, E>
+where
+    E: From<Unrecoverable> + From<ReplayError>,
+{
+    let chain = timeline.chain_to(target)?;
+    match timeline.gap_after(&chain) {
+        Some(index) if target == Target::Latest => Err(ReplayError::Missing(index).into()),
+        _ => Ok(chain),
     }
 }
 
@@ -102,9 +114,25 @@ pub async fn recover(
     };
     let cluster = timeline.as_ref().map_or(ClusterId(0), |timeline| timeline.cluster);
     let recovery = Recovery { store, cluster, tools, scratch, progress };
-    let Some(timeline) = timeline else { return recover_of_druid(&recovery, moment.target).await };
-    let chain = timeline.chain_to(moment.target)?;
-    Ok(recovery.advance(recovery.begin(&chain.full).await?, &chain, moment.target).await?)
+    let Some(mut timeline) = timeline else { return recover_of_druid(&recovery, moment.target).await };
+    loop {
+        let chain = whole_chain::<RecoverError>(&timeline, moment.target)?;
+        let base = recovery.begin(&chain.full).await?;
+        // A snapshot also contains what was written while it was requested, which its name doesn't show.
+        let is_too_new = match moment.target {
+            Target::Revision(wanted) => base.revision > wanted,
+            Target::Before(index) => base.index >= index,
+            Target::Latest | Target::Time(_) => false,
+        };
+        if !is_too_new {
+            return Ok(recovery.advance(base, &chain, moment.target).await?);
+        }
+        if timeline.fulls.first() == Some(&chain.full) {
+            let wanted = format!("a moment before revision {}", base.revision);
+            return Err(Unrecoverable::Outside { wanted, periods: timeline.periods() }.into());
+        }
+        timeline.fulls.retain(|full| *full != chain.full);
+    }
 }
 
 /// Recovers from a full snapshot of etcd-backup-restore, and the changes since then.
@@ -112,11 +140,23 @@ async fn recover_of_druid(recovery: &Recovery<'_>, target: Target) -> Result<Rec
     let store = recovery.store;
     let druid::Chain { full, changes } = chain_of_druid(store, target).await?;
     let mut recovered = recovery.begin_with(&full.name).await?;
+    let (mut revision, mut batch, mut size) = (recovered.revision, Vec::new(), 0);
     for change in changes {
         let content = store.read(&change.name).await?;
-        let requests = druid::requests(&change.name, &content, recovered.revision, target);
-        let requests = requests.map_err(|fault| RecoverError::Changes { name: change.name, fault })?;
-        recovered = recovery.advance_by(recovered, requests).await?;
+        let read = druid::read_delta(&change.name, &content, revision, target);
+        let delta = read.map_err(|fault| RecoverError::Changes { name: change.name, fault })?;
+        revision = delta.revision;
+        size += delta.requests.iter().map(Vec::len).sum::<usize>();
+        batch.extend(delta.requests);
+        if size >= BATCH {
+            recovered = recovery.advance_by(recovered, std::mem::take(&mut batch)).await?;
+            size = 0;
+        }
+    }
+    recovered = recovery.advance_by(recovered, batch).await?;
+    if recovered.revision != revision {
+        let what = format!("the deltas lead to revision {revision}, but it reached {}", recovered.revision);
+        return Err(recovery.replay_failed(&what).into());
     }
     match target {
         Target::Revision(wanted) if recovered.revision < wanted => {
@@ -134,6 +174,18 @@ async fn chain_of_druid(store: &Store, target: Target) -> Result<druid::Chain, R
         Target::Revision(revision) => format!(" from before revision {revision}"),
         Target::Before(_) => return Err(RecoverError::NoRequests),
     };
-    let chain = druid::chain(&store.names(SNAPSHOTS).await?, target);
-    chain.ok_or_else(|| RecoverError::None { store: store.location().to_string(), which })
+    let none = |which| RecoverError::None { store: store.location().to_string(), which };
+    let names = store.names(SNAPSHOTS).await?;
+    let chain = druid::chain(&names, target).ok_or_else(|| none(which))?;
+    match druid::find_shortfall(&names, &chain, target) {
+        None => Ok(chain),
+        Some(Shortfall::Gap { after }) => Err(none(format!(
+            " of revision {}, so the wanted state is unknown: to accept the loss of all later writes, recover with \
+             --revision {after}",
+            after + 1
+        ))),
+        Some(Shortfall::End { newest }) => {
+            Err(none(format!(" from after {newest}: choose an earlier time, or none for the newest state")))
+        }
+    }
 }

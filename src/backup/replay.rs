@@ -6,6 +6,7 @@
 use std::fmt;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -22,7 +23,7 @@ use super::request::{end_marks, is_replayed};
 use super::snapshot::{Checked, Description};
 use super::store::{Store, StoreError};
 use super::timeline::{Chain, Target};
-use super::tools::{ANY_PORT, Member, Tools, ToolsError};
+use super::tools::{ANY_PORT, Member, Tools, ToolsError, etcd_failed};
 use crate::data_dir::append::append;
 use crate::data_dir::database::{self, DatabaseError, Position};
 use crate::data_dir::wal::WalError;
@@ -32,7 +33,7 @@ use crate::pb::backuppb::record::Content;
 use crate::text::size;
 
 /// How much of the log is replayed at once, in bytes. etcd needs several times as much memory.
-const BATCH: usize = 64 * 1024 * 1024;
+pub(super) const BATCH: usize = 64 * 1024 * 1024;
 /// How long etcd may replay without any progress.
 const STUCK: Duration = Duration::from_mins(2);
 /// How often the progress is read from the database.
@@ -136,7 +137,9 @@ pub enum ReplayError {
         last: i64,
     },
     /// An entry is missing.
-    #[error("entry {0} is missing in the store: choose a moment before it")]
+    #[error(
+        "entry {0} is missing in the store: to accept the loss of all later writes, recover with --before {0}"
+    )]
     Missing(u64),
 }
 
@@ -234,6 +237,11 @@ impl Recovery<'_> {
             }
             (self.progress)(Progress::Log(recovered.index, until));
         }
+        // A database's own index omits the last entries if they changed nothing in it.
+        if recovered.index.max(chain.full.at_least) < until {
+            return Err(ReplayError::Missing(recovered.index + 1));
+        }
+        recovered.index = recovered.index.max(until);
         if !batch.requests.is_empty() {
             self.replay(batch).await?;
         }
@@ -266,6 +274,15 @@ impl Recovery<'_> {
         let database = database_of(&self.data());
         let revision = database::position(&database)?.revision;
         Ok(Recovered { database, revision, ..recovered })
+    }
+
+    /// Returns an error with the end of the replaying etcd's log.
+    pub(super) fn replay_failed(&self, what: &str) -> ReplayError {
+        etcd_failed(&self.log(), what).into()
+    }
+
+    fn log(&self) -> PathBuf {
+        self.scratch.join("replay.log")
     }
 
     /// Returns the path of the full snapshot.
@@ -351,7 +368,7 @@ impl Recovery<'_> {
 
     /// Runs etcd until its database contains an entry.
     async fn run_until(&self, data: &Path, last: u64) -> Result<(), ReplayError> {
-        let mut etcd = self.tools.start(data, ANY_PORT, &self.scratch.join("replay.log"))?;
+        let mut etcd = self.tools.start(data, ANY_PORT, &self.log())?;
         let file = database_of(data);
         let (mut index, mut since) = (0, Instant::now());
         while index < last {
@@ -373,7 +390,7 @@ impl Recovery<'_> {
 impl Recovered {
     /// Writes the database as a snapshot: followed by its checksum, as etcd's own tools write and read it.
     pub fn export(&self, path: &Path) -> io::Result<()> {
-        let (mut from, mut to) = (File::open(&self.database)?, File::create_new(path)?);
+        let (mut from, mut to) = (File::open(&self.database)?, create_private(path)?);
         let (mut context, mut buffer) = (Context::new(&SHA256), vec![0; 1 << 20]);
         loop {
             let length = from.read(&mut buffer)?;
@@ -394,6 +411,11 @@ pub async fn read_part(store: &Store, cluster: ClusterId, part: &Part) -> Result
     let name = part.name(cluster);
     let content = PartContent::read(&store.read(&name).await?);
     content.map_err(|fault| ReplayError::Part { name, fault })
+}
+
+/// Creates a file that only its owner can read: a database contains every Secret.
+fn create_private(path: &Path) -> io::Result<File> {
+    File::options().write(true).create_new(true).mode(0o600).open(path)
 }
 
 fn database_of(data: &Path) -> PathBuf {

@@ -164,6 +164,12 @@ impl Timeline {
         chain
     }
 
+    /// Returns the first entry that is missing after a chain, if the store has later ones.
+    pub(super) fn gap_after(&self, chain: &Chain) -> Option<u64> {
+        let next = chain.last() + 1;
+        self.parts.iter().any(|part| part.first > next).then_some(next)
+    }
+
     /// Returns the newest moment that can be recovered from a chain, if not from a later snapshot. The log is read every
     /// second. So a snapshot may be newer than the last part, although the log has every entry before it.
     fn until(&self, chain: &Chain) -> Timestamp {

@@ -100,8 +100,7 @@ impl Etcd {
 
     /// Returns an error with what it said last.
     pub fn failed(&self, what: &str) -> ToolsError {
-        let said = std::fs::read_to_string(&self.log).unwrap_or_default();
-        ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
+        etcd_failed(&self.log, what)
     }
 
     /// Ends it. What it has written is complete: its database can be read at any time.
@@ -109,6 +108,12 @@ impl Etcd {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
     }
+}
+
+/// Returns an error with what an etcd wrote last to its log file.
+pub(super) fn etcd_failed(log: &Path, what: &str) -> ToolsError {
+    let said = std::fs::read_to_string(log).unwrap_or_default();
+    ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
 }
 
 /// A member to create from a database.

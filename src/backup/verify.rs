@@ -4,6 +4,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
+use super::recover::whole_chain;
 use super::replay::{Progress, Recovered, Recovery, ReplayError};
 use super::snapshot::{Check, Description};
 use super::store::{Store, StoreError};
@@ -60,7 +61,7 @@ pub async fn verify(
     scratch: &Path,
     progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Outcome, VerifyError> {
-    let chain = timeline.chain_to(Target::Latest)?;
+    let chain = whole_chain::<VerifyError>(timeline, Target::Latest)?;
     let recovery = Recovery { store, cluster: timeline.cluster, tools, scratch, progress };
     let description = store.read(&chain.full.name(timeline.cluster)).await?;
     // A description that a later release has changed can't be compared.

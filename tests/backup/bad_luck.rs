@@ -15,7 +15,7 @@ use serde_json::json;
 use super::cluster::Cluster;
 use super::program::{Backup, fail, last_entry, objects, run, succeed, until};
 
-fn store_in(cluster: &Cluster) -> (PathBuf, String) {
+pub fn store_in(cluster: &Cluster) -> (PathBuf, String) {
     let store = cluster.directory().join("store");
     fs::create_dir(&store).unwrap();
     let text = store.to_str().unwrap().to_owned();
@@ -33,7 +33,7 @@ pub fn get(cluster: &Cluster, key: &str) -> bool {
 }
 
 /// Writes a key, and waits until it can be recovered.
-async fn put_and_wait(cluster: &Cluster, store: &Path, key: &str) {
+pub async fn put_and_wait(cluster: &Cluster, store: &Path, key: &str) {
     put(cluster, key);
     let index = cluster.sample(0).await.index;
     until("the write is in the store", || last_entry(store) >= index);
@@ -264,7 +264,7 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     let half = content.len() / 2;
     content[half] ^= 1;
     fs::write(&full, content).unwrap();
-    let error = fail(&cluster, &["export", &text, file]);
+    let error = fail(&cluster, &["export", &text, file, "--before", &before]);
     assert!(error.contains("SHA-256"), "{error}");
     assert!(scratch_is_gone() && !fs::exists(file).unwrap());
 }

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
@@ -14,7 +15,9 @@ use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::bad_luck::store_in;
 use super::cluster::Cluster;
+use super::exact::{export, recovered_revision, wait_until};
 use super::program::succeed;
 
 fn compress(path: &Path, content: &[u8]) {
@@ -23,12 +26,16 @@ fn compress(path: &Path, content: &[u8]) {
     encoder.finish().unwrap();
 }
 
-/// Takes a full snapshot, and names it after its revision.
-fn take_full(cluster: &Cluster, store: &Path, revision: i64) {
-    let file = cluster.directory().join("full.db");
+fn etcdctl(cluster: &Cluster, arguments: &[&str]) {
     let mut command = Command::new(cluster.tools.join("etcdctl"));
-    command.args(["--endpoints", &cluster.url(0), "snapshot", "save"]).arg(&file);
-    assert!(command.output().unwrap().status.success());
+    let output = command.args(["--endpoints", &cluster.url(0)]).args(arguments).output().unwrap();
+    assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+/// Takes a full snapshot, and names it after its revision.
+fn take_full(cluster: &Cluster, store: &Path, revision: i64, flags: &[&str]) {
+    let file = cluster.directory().join("full.db");
+    etcdctl(cluster, &[&["snapshot", "save", file.to_str().unwrap()], flags].concat());
     let name = format!("Full-00000000-{revision:08}-{}.gz", Timestamp::now().as_second());
     compress(&store.join(name), &fs::read(file).unwrap());
 }
@@ -56,7 +63,18 @@ fn change(cluster: &Cluster, lease: &Value) -> Vec<Value> {
     events
 }
 
-fn revision(answer: &Value) -> i64 {
+/// Writes a delta snapshot, and returns its last revision.
+fn write_delta(store: &Path, events: &[Value]) -> i64 {
+    let json = serde_json::to_vec(events).unwrap();
+    let content = [&json, digest(&SHA256, &json).as_ref()].concat();
+    let revision = |event: &Value| event["etcdEvent"]["kv"]["mod_revision"].as_i64().unwrap();
+    let (from, to) = (revision(&events[0]), revision(events.last().unwrap()));
+    let name = format!("Incr-{from:08}-{to:08}-{}.gz", Timestamp::now().as_second());
+    compress(&store.join(name), &content);
+    to
+}
+
+pub fn revision(answer: &Value) -> i64 {
     answer["header"]["revision"].as_str().unwrap().parse().unwrap()
 }
 
@@ -69,16 +87,10 @@ async fn backups_of_etcd_druid_are_recovered() {
     let grant = |ttl: i64| cluster.ask(0, "/v3/lease/grant", &json!({"TTL": ttl})).unwrap();
     let before = grant(600);
     let first = revision(&before);
-    take_full(&cluster, &store.join("v2"), first);
+    take_full(&cluster, &store.join("v2"), first, &[]);
     // One lease is in the full snapshot, and the other isn't.
     for lease in [&before["ID"], &grant(600)["ID"]] {
-        let events = change(&cluster, lease);
-        let json = serde_json::to_vec(&events).unwrap();
-        let content = [&json, digest(&SHA256, &json).as_ref()].concat();
-        let revision = |event: &Value| event["etcdEvent"]["kv"]["mod_revision"].as_i64().unwrap();
-        let (from, to) = (revision(&events[0]), revision(events.last().unwrap()));
-        let name = format!("Incr-{from:08}-{to:08}-{}.gz", Timestamp::now().as_second());
-        compress(&store.join("v2").join(name), &content);
+        write_delta(&store.join("v2"), &change(&cluster, lease));
     }
     let expected = cluster.sample(0).await.hash;
     let store = store.to_str().unwrap();
@@ -91,4 +103,43 @@ async fn backups_of_etcd_druid_are_recovered() {
     assert!(said.contains(&format!("Recovered revision {wanted}.")), "{said}");
     let tools = Tools::find(&std::env::join_paths([&cluster.etcd]).unwrap()).await.unwrap();
     assert_eq!(tools.hash(&file, cluster.directory(), expected.revision).await.unwrap(), expected);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn deltas_of_a_cluster_with_passwords_are_recovered() {
+    for minor in ["3.5", "3.6", "3.7"] {
+        let cluster = Cluster::start(minor, 1);
+        let (store, text) = store_in(&cluster);
+        let snapshots = store.join("v2");
+        fs::create_dir(&snapshots).unwrap();
+        let lease = cluster.ask(0, "/v3/lease/grant", &json!({"TTL": 600})).unwrap();
+        etcdctl(&cluster, &["user", "add", "root:secret"]);
+        etcdctl(&cluster, &["auth", "enable"]);
+        take_full(&cluster, &snapshots, revision(&lease), &["--user=root:secret"]);
+        // Deltas don't record this, and the test's client has no password.
+        etcdctl(&cluster, &["auth", "disable", "--user=root:secret"]);
+        let last = write_delta(&snapshots, &change(&cluster, &lease["ID"]));
+        assert_eq!(recovered_revision(&cluster, &text, &[]), last, "etcd {minor}");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn time_of_deleted_deltas_is_rejected() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let snapshots = store.join("v2");
+    fs::create_dir(&snapshots).unwrap();
+    let current = || revision(&cluster.ask(0, "/v3/kv/range", &json!({"key": "AA=="})).unwrap());
+    let first = current();
+    take_full(&cluster, &snapshots, first, &[]);
+    change(&cluster, &json!("0"));
+    let time = Timestamp::now() + Duration::from_secs(1);
+    wait_until(time + Duration::from_secs(1));
+    take_full(&cluster, &snapshots, current(), &[]);
+
+    let error = export(&cluster, &text, &["--at", &time.to_string()]).unwrap_err();
+    assert!(error.contains(&format!("--revision {first}")), "{error}");
+    assert_eq!(recovered_revision(&cluster, &text, &["--revision", &first.to_string()]), first);
 }

@@ -16,6 +16,8 @@ mod druid;
 #[path = "../support/etcds.rs"]
 mod etcds;
 #[cfg(test)]
+mod exact;
+#[cfg(test)]
 #[path = "../agent/gateway.rs"]
 mod gateway;
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use super::{ETCD, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress};
@@ -143,7 +144,7 @@ impl Scratch {
         let parent =
             path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
         let scratch = parent.join(format!(".etcd-warden-{:08x}", fastrand::u32(..)));
-        match fs::create_dir(&scratch) {
+        match fs::DirBuilder::new().mode(0o700).create(&scratch) {
             Ok(()) => Ok(Self(scratch)),
             Err(error) => Err(Failure::Failed(format!("can't write to {}: {error}", parent.display()))),
         }
