@@ -13,6 +13,7 @@ use tokio::sync::watch;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::object::{Full, Note, Object, Part};
 use super::part;
@@ -200,7 +201,12 @@ pub async fn run(
     while !stop.is_cancelled() {
         let began = Instant::now();
         let done = match connect() {
-            Ok(shipper) => shipper.back_up(stop).await,
+            Ok(shipper) => {
+                // A panic ends the task alone. If the process ended, the member's pod would be unready.
+                let stop = stop.clone();
+                let task = tokio::spawn(async move { shipper.back_up(&stop).await });
+                AbortOnDropHandle::new(task).await.unwrap_or_else(|error| Err(error.into()))
+            }
             Err(error) => Err(error),
         };
         let Err(error) = done else { continue };

@@ -107,7 +107,16 @@ impl Named {
             Some(secret) => self.credentials(&secret).await?,
             None => Credentials::default(),
         };
-        let store = Store::open(Location { endpoint: endpoint_url, ..location }, &credentials);
+        let location = Location { endpoint: endpoint_url, ..location };
+        if credentials.exposes_own_identity(&location) {
+            return Err(Failure::Failed(format!(
+                "{} names a server of its own for {}, and no credentials: yours aren't sent there. If you trust that \
+                 server, give the URL of the store and --endpoint-url (to restore: --unchecked)",
+                self.name,
+                escaped(&url)
+            )));
+        }
+        let store = Store::open(location, &credentials);
         store.map(Some).map_err(|error| Failure::Failed(error.to_string()))
     }
 

@@ -12,7 +12,7 @@ use super::{ETCD, StoreAccess, failed};
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
 use crate::backup::ship::{FullsDue, Settings, ShipError, Shipper, State, run as run_backup};
-use crate::backup::store::{Location, Mounted};
+use crate::backup::store::{Location, Mounted, StoreError};
 use crate::cli::logs::LogArgs;
 use crate::cli::signals::Signals;
 use crate::cli::values::duration;
@@ -41,7 +41,7 @@ pub(super) struct Args {
         value_name = "STORE",
         help = "Where to back up to: s3://bucket/path, azure://container/path, gs://bucket/path or a directory"
     )]
-    location: Location,
+    location: String,
     #[command(flatten)]
     access: StoreAccess,
     /// Data directory of the member, for its log
@@ -129,6 +129,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     if pod.is_none() {
         // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
         // out of service.
+        args.location().map_err(|error| Failure::Usage(error.to_string()))?;
         connect().map_err(failed)?;
     }
     let reports = async {
@@ -171,7 +172,7 @@ impl Args {
             credentials,
             endpoint: Endpoint::new(&self.endpoint, self.files()?.as_ref(), self.server_name.as_deref())?,
             data: self.data_dir.clone(),
-            store: self.access.open(&self.location)?,
+            store: self.access.open(&self.location()?)?,
             settings: Settings {
                 period: Some(self.period).filter(|period| !period.is_zero()),
                 fulls: self.full_schedule.map_or(every, FullsDue::At),
@@ -181,6 +182,14 @@ impl Args {
             requests: self.pod.requests.clone(),
             state: state.clone(),
         })
+    }
+
+    /// Parses the store's URL. If clap did that, an invalid one would end a pod's container.
+    fn location(&self) -> Result<Location, StoreError> {
+        let location = &self.location;
+        location
+            .parse()
+            .map_err(|error| StoreError::Credentials(format!("{location:?} is no store: {error}")))
     }
 
     fn files(&self) -> Result<Option<Files>, ShipError> {

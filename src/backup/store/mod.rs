@@ -1,26 +1,21 @@
 //! An object store with backups: S3 and what speaks its protocol, Azure, Google Cloud Storage, or a directory.
 
+mod providers;
+
 use std::collections::BTreeMap;
 use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::MicrosoftAzureBuilder;
-use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as ObjectPath;
-use object_store::{
-    Certificate, ClientOptions, ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig,
-    StaticCredentialProvider, WriteMultipart,
-};
-use url::Url;
+use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig, WriteMultipart};
 
+use self::providers::{azure, google, s3};
 use super::cipher::{CipherError, Keys, NoKey, Opener, Sealer};
 use super::object::{OWN, Object};
 use crate::kubernetes::causes;
@@ -28,8 +23,6 @@ use crate::text::{escaped, sha256};
 
 /// Size of an upload's parts, in bytes. S3 accepts 10,000 of them, which is enough for 80 GB.
 const CHUNK: usize = 8 * 1024 * 1024;
-/// Timeout for a request: long enough for a part on a slow line.
-const REQUEST: Duration = Duration::from_mins(5);
 /// Number of parts that are uploaded at the same time. This limits the memory.
 const AT_ONCE: usize = 2;
 
@@ -82,7 +75,8 @@ impl FromStr for Location {
         };
         let (container, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let is_plain = |text: &str| !text.contains(['?', '#', '@', ' ']);
-        if container.is_empty() || !is_plain(container) || !is_plain(prefix) {
+        // In a host, a backslash would end the name.
+        if container.is_empty() || container.contains('\\') || !is_plain(container) || !is_plain(prefix) {
             return Err(NoLocation);
         }
         let (container, prefix) = (container.to_owned(), prefix.trim_matches('/').to_owned());
@@ -122,6 +116,8 @@ impl fmt::Display for Location {
 #[derive(Clone, Default)]
 pub struct Credentials {
     files: BTreeMap<String, String>,
+    /// Where the files are, unless they come from the API server.
+    directory: Option<PathBuf>,
     /// The keys for the backup's content, which the store never sees.
     pub encryption_keys: Option<Keys>,
 }
@@ -154,7 +150,8 @@ impl Credentials {
                 files.push((name, fs::read_to_string(&path).map_err(|error| unreadable(&path, &error))?));
             }
         }
-        Self::of_files(&directory.display().to_string(), files)
+        let credentials = Self::of_files(&directory.display().to_string(), files)?;
+        Ok(Self { directory: Some(directory.to_owned()), ..credentials })
     }
 
     /// Does the same with files that are read already. `origin` is the name of their directory or Secret.
@@ -190,7 +187,7 @@ impl Credentials {
                 "{origin} has no credentials: does the Secret exist?"
             )));
         }
-        Ok(Self { files: found, encryption_keys })
+        Ok(Self { files: found, directory: None, encryption_keys })
     }
 
     fn get(&self, key: &str) -> Option<&str> {
@@ -323,7 +320,7 @@ impl Store {
                 Arc::new(builder.with_container_name(container).with_retry(retry).build().map_err(setup)?)
             }
             Provider::Google => {
-                let builder = google(credentials, endpoint);
+                let builder = google(credentials, endpoint)?;
                 Arc::new(builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?)
             }
             Provider::Directory => {
@@ -544,95 +541,6 @@ impl Upload {
             tracing::warn!(%error, name = self.name, "the rest of an interrupted upload stays in the store");
         }
     }
-}
-
-fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
-    let is_plain = endpoint.is_some_and(|endpoint| endpoint.starts_with("http://"));
-    let mut options = ClientOptions::new().with_allow_http(is_plain).with_timeout(REQUEST);
-    // The client doesn't work without any certificate, also where it needs none.
-    if rustls_native_certs::load_native_certs().certs.is_empty() {
-        let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
-        let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
-        options = known.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
-    }
-    if credentials.is("insecureSkipVerify") {
-        options = options.with_allow_invalid_certificates(true);
-    }
-    if let Some(ca) = credentials.get("trustedCaCert") {
-        let certificates = Certificate::from_pem_bundle(ca.as_bytes());
-        let certificates =
-            certificates.map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))?;
-        options = certificates.into_iter().fold(options, ClientOptions::with_root_certificate);
-    }
-    Ok(options)
-}
-
-fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<AmazonS3Builder, StoreError> {
-    let endpoint = endpoint.or_else(|| credentials.get("endpoint"));
-    let options = client(credentials, endpoint)?;
-    let mut builder = if credentials.files.is_empty() {
-        AmazonS3Builder::from_env()
-    } else if let Some(role) = credentials.get("roleARN") {
-        // `token` is the path of a file, which Kubernetes renews.
-        AmazonS3Builder::new()
-            .with_config(AmazonS3ConfigKey::RoleArn, role)
-            .with_config(AmazonS3ConfigKey::WebIdentityTokenFile, credentials.required("token")?)
-    } else {
-        AmazonS3Builder::new()
-            .with_access_key_id(credentials.required("accessKeyID")?)
-            .with_secret_access_key(credentials.required("secretAccessKey")?)
-    };
-    if let Some(region) = credentials.get("region") {
-        builder = builder.with_region(region);
-    }
-    if let Some(endpoint) = endpoint {
-        builder = builder.with_endpoint(endpoint);
-    }
-    if let Some(key) = credentials.get("sseCustomerKey") {
-        builder = builder.with_ssec_encryption(key);
-    }
-    Ok(builder.with_client_options(options))
-}
-
-fn azure(credentials: &Credentials, endpoint: Option<&str>) -> Result<MicrosoftAzureBuilder, StoreError> {
-    let options = client(credentials, endpoint)?;
-    if credentials.files.is_empty() {
-        let builder = MicrosoftAzureBuilder::from_env().with_client_options(options);
-        return Ok(match endpoint {
-            Some(endpoint) => builder.with_endpoint(endpoint.to_owned()),
-            None => builder,
-        });
-    }
-    let account = credentials.required("storageAccount")?;
-    let builder = MicrosoftAzureBuilder::new()
-        .with_account(account)
-        .with_access_key(credentials.required("storageKey")?)
-        .with_client_options(options);
-    let of_domain = || credentials.get("domain").map(|domain| format!("https://{account}.{domain}"));
-    Ok(match endpoint.map(str::to_owned).or_else(of_domain) {
-        Some(endpoint) => builder.with_endpoint(endpoint),
-        None => builder,
-    })
-}
-
-fn google(credentials: &Credentials, endpoint: Option<&str>) -> GoogleCloudStorageBuilder {
-    let endpoint = endpoint.or_else(|| credentials.get("storageAPIEndpoint"));
-    // Certificates are those of the system.
-    let options = client(&Credentials::default(), endpoint).unwrap_or_default();
-    let mut builder = match credentials.get(SERVICE_ACCOUNT) {
-        Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
-        None => GoogleCloudStorageBuilder::from_env(),
-    };
-    if let Some(endpoint) = endpoint {
-        let without_path = Url::parse(endpoint).map(|url| url.origin().ascii_serialization());
-        builder = builder.with_base_url(without_path.as_deref().unwrap_or(endpoint));
-        // Only servers for tests have no TLS, and they know no users.
-        if endpoint.starts_with("http://") {
-            let anonymous = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
-            builder = builder.with_credentials(Arc::new(anonymous));
-        }
-    }
-    builder.with_client_options(options)
 }
 
 #[cfg(test)]

@@ -1,0 +1,222 @@
+//! Configures the client of each provider, and checks every value that becomes a host, a header or a path.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::azure::MicrosoftAzureBuilder;
+use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
+use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
+use url::Url;
+
+use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
+
+/// Timeout for a request: long enough for a part on a slow line.
+const REQUEST: Duration = Duration::from_mins(5);
+/// Key of a Google store's URL in a Secret.
+const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
+
+impl Credentials {
+    /// Whether the client would send this machine's own credentials to another server than the provider's.
+    pub(crate) fn exposes_own_identity(&self, location: &Location) -> bool {
+        let endpoint = location.endpoint.as_deref();
+        match location.provider {
+            Provider::S3 | Provider::Azure => endpoint.is_some() && self.files.is_empty(),
+            Provider::Google => {
+                let endpoint = endpoint.or_else(|| self.get(GOOGLE_ENDPOINT));
+                endpoint.is_some_and(|endpoint| !is_plain(endpoint)) && self.get(SERVICE_ACCOUNT).is_none()
+            }
+            Provider::Directory => false,
+        }
+    }
+
+    /// Returns the path of the file with the web identity token.
+    fn token_file(&self) -> Result<String, StoreError> {
+        let token = self.required("token")?;
+        match self.directory.as_ref().map(|directory| directory.join("token")) {
+            // No token begins with a slash: this names a file that Kubernetes renews.
+            Some(_) if token.starts_with('/') => Ok(token.to_owned()),
+            Some(file) if file.is_file() => Ok(file.display().to_string()),
+            Some(_) => Err(invalid("token", "give it a file of its own")),
+            None => Err(StoreError::Credentials(
+                "a Secret with roleARN works only where it is mounted: give the URL of the store, to use your own credentials"
+                    .to_owned(),
+            )),
+        }
+    }
+}
+
+/// Returns an error that doesn't quote the value, since it may be a secret in the wrong place.
+fn invalid(key: &str, remedy: &str) -> StoreError {
+    StoreError::Credentials(format!("the store's {key} is invalid: {remedy}"))
+}
+
+fn check_endpoint(endpoint: &str) -> Result<(), StoreError> {
+    let is_http = Url::parse(endpoint).is_ok_and(|url| ["http", "https"].contains(&url.scheme()));
+    // The client panics if its own parser, which is stricter, rejects a URL.
+    let has_host = endpoint.parse::<hyper::Uri>().is_ok_and(|uri| uri.host().is_some());
+    let remedy = "write a URL with its scheme, such as https://s3.example:9000";
+    if is_http && has_host { Ok(()) } else { Err(invalid("endpoint", remedy)) }
+}
+
+fn checked_host_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
+    let is_valid = value.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
+    is_valid.then_some(value).ok_or_else(|| invalid(key, "write only letters, digits, hyphens and dots"))
+}
+
+fn checked_header_part<'a>(key: &str, value: &'a str) -> Result<&'a str, StoreError> {
+    let is_valid = !value.contains(char::is_control);
+    is_valid.then_some(value).ok_or_else(|| invalid(key, "remove line breaks and other control characters"))
+}
+
+fn is_plain(endpoint: &str) -> bool {
+    endpoint.starts_with("http://")
+}
+
+fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
+    endpoint.map(check_endpoint).transpose()?;
+    let mut options =
+        ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout(REQUEST);
+    // The client doesn't work without any certificate, also where it needs none.
+    if rustls_native_certs::load_native_certs().certs.is_empty() {
+        let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
+        let known = known.filter_map(|certificate| Certificate::from_der(certificate).ok());
+        options = known.fold(options.with_no_system_certificates(true), ClientOptions::with_root_certificate);
+    }
+    if credentials.is("insecureSkipVerify") {
+        options = options.with_allow_invalid_certificates(true);
+    }
+    if let Some(ca) = credentials.get("trustedCaCert") {
+        let certificates = Certificate::from_pem_bundle(ca.as_bytes());
+        let certificates =
+            certificates.map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))?;
+        options = certificates.into_iter().fold(options, ClientOptions::with_root_certificate);
+    }
+    Ok(options)
+}
+
+pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<AmazonS3Builder, StoreError> {
+    let endpoint = endpoint.or_else(|| credentials.get("endpoint"));
+    let options = client(credentials, endpoint)?;
+    let mut builder = if credentials.files.is_empty() {
+        AmazonS3Builder::from_env()
+    } else if let Some(role) = credentials.get("roleARN") {
+        AmazonS3Builder::new()
+            .with_config(AmazonS3ConfigKey::RoleArn, role)
+            .with_config(AmazonS3ConfigKey::WebIdentityTokenFile, credentials.token_file()?)
+    } else {
+        AmazonS3Builder::new()
+            .with_access_key_id(checked_header_part("accessKeyID", credentials.required("accessKeyID")?)?)
+            .with_secret_access_key(credentials.required("secretAccessKey")?)
+    };
+    if let Some(region) = credentials.get("region") {
+        // Amazon's hosts contain the region, also the one that takes a role's token. Other stores name regions freely.
+        let is_in_host = endpoint.is_none() || credentials.get("roleARN").is_some();
+        let checked = if is_in_host { checked_host_part } else { checked_header_part };
+        builder = builder.with_region(checked("region", region)?);
+    }
+    if let Some(endpoint) = endpoint {
+        builder = builder.with_endpoint(endpoint);
+    }
+    if let Some(key) = credentials.get("sseCustomerKey") {
+        builder = builder.with_ssec_encryption(key);
+    }
+    Ok(builder.with_client_options(options))
+}
+
+pub(super) fn azure(
+    credentials: &Credentials,
+    endpoint: Option<&str>,
+) -> Result<MicrosoftAzureBuilder, StoreError> {
+    let options = client(credentials, endpoint)?;
+    if credentials.files.is_empty() {
+        let builder = MicrosoftAzureBuilder::from_env().with_client_options(options);
+        return Ok(match endpoint {
+            Some(endpoint) => builder.with_endpoint(endpoint.to_owned()),
+            None => builder,
+        });
+    }
+    let account = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
+    let builder = MicrosoftAzureBuilder::new()
+        .with_account(account)
+        .with_access_key(credentials.required("storageKey")?)
+        .with_client_options(options);
+    let of_domain = || credentials.get("domain").map(|domain| format!("https://{account}.{domain}"));
+    Ok(match endpoint.map(str::to_owned).or_else(of_domain) {
+        Some(endpoint) => check_endpoint(&endpoint).map(|()| builder.with_endpoint(endpoint))?,
+        None => builder,
+    })
+}
+
+pub(super) fn google(
+    credentials: &Credentials,
+    endpoint: Option<&str>,
+) -> Result<GoogleCloudStorageBuilder, StoreError> {
+    let endpoint = endpoint.or_else(|| credentials.get(GOOGLE_ENDPOINT));
+    // Certificates are those of the system.
+    let options = client(&Credentials::default(), endpoint)?;
+    let mut builder = match credentials.get(SERVICE_ACCOUNT) {
+        Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
+        None => GoogleCloudStorageBuilder::from_env(),
+    };
+    if let Some(endpoint) = endpoint {
+        let without_path = Url::parse(endpoint).map(|url| url.origin().ascii_serialization());
+        builder = builder.with_base_url(without_path.as_deref().unwrap_or(endpoint));
+        // Only servers for tests have no TLS, and they know no users.
+        if is_plain(endpoint) {
+            let anonymous = StaticCredentialProvider::new(GcpCredential { bearer: String::new() });
+            builder = builder.with_credentials(Arc::new(anonymous));
+        }
+    }
+    Ok(builder.with_client_options(options))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Store;
+    use super::*;
+
+    const TOKEN: &str = "eyJhbGciOi.made-up";
+
+    fn secret(files: &[(&str, &str)]) -> Credentials {
+        let files = files.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned()));
+        Credentials::of_files("the Secret", files).unwrap()
+    }
+
+    #[test]
+    fn invalid_value_is_named_and_not_quoted() {
+        let keys = [
+            ("accessKeyID", "me"),
+            ("secretAccessKey", "hidden"),
+            ("storageAccount", "me"),
+            ("storageKey", "aGlkZGVu"),
+        ];
+        for (url, key, value, named) in [
+            ("s3://b", "endpoint", "127.0.0.1:7070", "endpoint"),
+            ("s3://b", "endpoint", "localhost:7070", "endpoint"),
+            ("s3://b", "endpoint", "http://localhost:7070 ", "endpoint"),
+            ("s3://b", "endpoint", "http:/localhost", "endpoint"),
+            ("s3://b", "region", "x@127.0.0.1:1/", "region"),
+            ("s3://b", "accessKeyID", "one\ntwo", "accessKeyID"),
+            ("azure://c", "storageAccount", "my account", "storageAccount"),
+            ("azure://c", "domain", "local host", "endpoint"),
+            ("gs://b", GOOGLE_ENDPOINT, "localhost:4443", "endpoint"),
+        ] {
+            let credentials = secret(&[&keys[..], &[(key, value)]].concat());
+            let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
+            assert!(error.contains(&format!("{named} is invalid")) && !error.contains(value), "{error}");
+        }
+    }
+
+    #[test]
+    fn token_is_read_from_the_mounted_secret_alone() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("token");
+        for (token, expected) in [(TOKEN, file.to_str().unwrap()), ("/run/token", "/run/token")] {
+            std::fs::write(&file, token).unwrap();
+            assert_eq!(Credentials::read(directory.path()).unwrap().token_file().unwrap(), expected);
+            let error = secret(&[("token", token)]).token_file().unwrap_err().to_string();
+            assert!(!error.contains(token), "{error}");
+        }
+    }
+}
