@@ -91,9 +91,15 @@ pub struct BackupStore {
     pub secret: Option<String>,
 }
 
-/// Returns the store that an Etcd is backed up to. If a new cluster is to begin with the backup of another Etcd, that is the
-/// other one's. The error says what to write.
+/// Returns the store that an Etcd is backed up to. The error says what to write.
 pub fn backup_store(etcd: &Etcd) -> Result<BackupStore, String> {
+    store_with_prefix(etcd, |_, store| &store.prefix)
+}
+
+fn store_with_prefix(
+    etcd: &Etcd,
+    prefix: for<'a> fn(&'a Etcd, &'a OwnedStore) -> &'a str,
+) -> Result<BackupStore, String> {
     let Destination::Store(store, scheme) = Destination::of(etcd) else {
         return Err(format!(
             "spec.backup.store of {} names no store of aws, azure, gcp or Local: write where the backup is",
@@ -101,7 +107,7 @@ pub fn backup_store(etcd: &Etcd) -> Result<BackupStore, String> {
         ));
     };
     Ok(BackupStore {
-        url: location(store, scheme, restored_prefix(etcd, store)),
+        url: location(store, scheme, prefix(etcd, store)),
         endpoint_url: store.endpoint_override.clone(),
         secret: store.secret_ref.as_ref().map(|secret| secret.name.clone()),
     })
@@ -113,7 +119,7 @@ pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<Resto
     if let Err(error) = moment.parse::<Moment>() {
         return Err(format!("its annotation {RESTORE} is {moment:?}: {error}"));
     }
-    let BackupStore { url, endpoint_url, secret } = backup_store(etcd)?;
+    let BackupStore { url, endpoint_url, secret } = store_with_prefix(etcd, restored_prefix)?;
     let credentials = secret.map(|_| CREDENTIALS.to_owned());
     Ok(Some(RestoreRequest { store: url, endpoint_url, credentials, moment: moment.clone() }))
 }
@@ -183,7 +189,7 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
         _ => "exponential".to_owned(),
     };
     flag("keep", &keep);
-    flag("keep-log", backup.delta_snapshot_retention_period.as_deref().unwrap_or("0s"));
+    flag("keep-log", backup.delta_snapshot_retention_period.as_deref().unwrap_or("48h"));
     let never =
         backup.garbage_collection_period.as_deref().and_then(Duration::read).is_some_and(Duration::is_zero);
     arguments.extend(never.then(|| "--keep-all".to_owned()));

@@ -273,6 +273,17 @@ fn restoring(moment: &str, store: &Value) -> World {
 }
 
 #[test]
+fn prefix_of_the_original_counts_for_the_first_start_alone() {
+    let store = json!({"provider": "aws", "container": "backups", "prefix": "copy"});
+    let mut world = restoring("2026-11-29 15:05:00 +01:00", &store);
+    world.etcd.annotations.insert(crate::etcd::RESTORE_PREFIX.to_owned(), "original".to_owned());
+    let steps = world.settle();
+    let Step::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
+    assert_eq!(permit.restore.as_ref().unwrap().store, "s3://backups/original");
+    assert_eq!(crate::controller::render::backup_store(&world.etcd).unwrap().url, "s3://backups/copy");
+}
+
+#[test]
 fn backup_is_recovered_by_the_first_member_alone() {
     let store =
         json!({"provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "s"}});
