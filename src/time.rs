@@ -37,11 +37,8 @@ pub(crate) fn parse_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
 
 /// Returns when a clock last showed this time, such as `9:05` or `14:05:30+02:00`.
 fn parse_time_of_day(text: &str, now: Timestamp) -> Option<Timestamp> {
-    let clock = text.trim().trim_start_matches(['T', 't']);
-    // 2026-11 is not 20:26 with an offset.
-    if !clock.contains(':') && clock.contains('-') {
-        return None;
-    }
+    // A bare number may be a duration without its unit, an index or a revision.
+    let clock = text.trim().strip_prefix('T').or_else(|| text.contains(':').then_some(text))?;
     let (_, time, offset) = split(&format!("2000-01-01 {clock}"))?;
     let today = offset.to_timestamp(offset.to_datetime(now).date().to_datetime(time?)).ok()?;
     if today <= now { Some(today) } else { today.checked_sub(SignedDuration::from_hours(24)).ok() }
@@ -120,6 +117,8 @@ mod tests {
     fn no_part_of_a_time_is_ignored() {
         for text in [
             "",
+            "10",
+            "200230",
             "25:00",
             "9:05 pm",
             "14:05 CET",
