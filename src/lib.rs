@@ -13,7 +13,7 @@
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | nothing |
 //! | [`etcd_client`] | a client of etcd's API | `pb`; from `member`, ids |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `pb`; from `member`, ids |
-//! | [`backup`] | backups in object stores, and recovery to any moment | `etcd_client`, `data_dir`, `time` |
+//! | [`backup`] | backups in object stores, and recovery to any moment | `etcd_client`, `data_dir`, `time`, `memory` |
 //! | [`member`] | the data that the controller and the members' agents exchange | nothing |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `member`, `kubernetes`, `etcd_client`, `data_dir`; from `pki`, the validity of certificates |
 //! | [`controller`] | reconciles the objects of an Etcd and its status | `etcd`, `member`, `kubernetes`, `lease` |
@@ -23,6 +23,7 @@
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`telemetry`] | logging | nothing |
 //! | [`text`] | escapes and shortens untrusted text for messages | nothing |
+//! | `memory` | finds the memory limit of the container | nothing |
 //! | `time` | parses times as people type them | nothing |
 //! | [`cli`] | the command line, with one file per command | all |
 
@@ -41,6 +42,7 @@ pub mod lease;
 pub mod lint;
 pub mod manifest;
 pub mod member;
+mod memory;
 pub mod overview;
 pub mod pb;
 pub mod pki;

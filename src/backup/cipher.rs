@@ -51,7 +51,8 @@ impl FromStr for Keys {
             let key = bytes.as_slice().try_into().map_err(|_| NoKey)?;
             Ok(Key(Zeroizing::new(key)))
         };
-        let keys: Vec<Key> = text.split_whitespace().map(key).collect::<Result<_, _>>()?;
+        let keys: Vec<Key> =
+            text.trim_start_matches('\u{feff}').split_whitespace().map(key).collect::<Result<_, _>>()?;
         if keys.is_empty() { Err(NoKey) } else { Ok(Self(keys)) }
     }
 }
@@ -60,7 +61,9 @@ impl FromStr for Keys {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CipherError {
     /// There is no key for it.
-    #[error("it is encrypted: give the key that it was written with, as encryptionKey in the credentials")]
+    #[error(
+        "it is encrypted: give the key that it was written with, as encryptionKey in the credentials or with --encryption-key"
+    )]
     NoKey,
     /// The key is another one, or the object was changed.
     #[error("it can't be decrypted: the key is another one, or the object was changed")]

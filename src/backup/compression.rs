@@ -3,6 +3,55 @@
 use std::io::{self, Write as _};
 
 use flate2::write::{GzDecoder, ZlibDecoder};
+use flate2::{Compress, Compression, Crc, FlushCompress};
+
+/// How strongly backups are compressed. Higher levels take several times the CPU, on a member's node.
+pub(super) const LEVEL: Compression = Compression::fast();
+
+/// How a flush ends: at a whole byte, and without ending the stream.
+const FLUSHED: [u8; 4] = [0, 0, 0xff, 0xff];
+
+/// A piece of a gzip file that was compressed on its own, so that several cores can work on one file.
+#[derive(Debug)]
+pub(super) struct Block {
+    bytes: Vec<u8>,
+    checksum: Crc,
+}
+
+impl Block {
+    pub(super) fn compress(plain: &[u8]) -> io::Result<Self> {
+        // With room for more than deflate ever needs, one call does it all. A flush that runs out of room stays incomplete.
+        let mut bytes = Vec::with_capacity(plain.len() + plain.len() / 8 + 1024);
+        let (mut deflate, mut checksum) = (Compress::new(LEVEL, false), Crc::new());
+        deflate.compress_vec(plain, &mut bytes, FlushCompress::Sync)?;
+        let is_whole = deflate.total_in() == plain.len() as u64 && bytes.len() < bytes.capacity();
+        if !is_whole || !bytes.ends_with(&FLUSHED) {
+            return Err(io::Error::other("a block isn't compressed completely"));
+        }
+        checksum.update(plain);
+        Ok(Self { bytes, checksum })
+    }
+}
+
+/// Joins blocks to a gzip file with a single member (RFC 1952), which every reader takes.
+#[derive(Debug, Default)]
+pub(super) struct Gzip(Crc);
+
+impl Gzip {
+    /// The start of the file: deflate, without a name or a time.
+    pub(super) const HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
+
+    /// Returns what the next block adds to the file.
+    pub(super) fn add(&mut self, block: Block) -> Vec<u8> {
+        self.0.combine(&block.checksum);
+        block.bytes
+    }
+
+    /// Returns the end of the file: an empty last block, the checksum and the length.
+    pub(super) fn finish(self) -> Vec<u8> {
+        [&[3, 0][..], &self.0.sum().to_le_bytes(), &self.0.amount().to_le_bytes()].concat()
+    }
+}
 
 /// Decompresses pieces one after the other.
 #[derive(Debug)]
@@ -53,10 +102,24 @@ impl Decoder {
 
 #[cfg(test)]
 mod tests {
-    use flate2::Compression;
     use flate2::write::{GzEncoder, ZlibEncoder};
 
     use super::*;
+
+    #[test]
+    fn blocks_make_one_gzip_file() {
+        let mut random = fastrand::Rng::with_seed(7);
+        let mut plain = "some text, ".repeat(90_000).into_bytes();
+        plain.extend(std::iter::repeat_with(|| random.u8(..)).take(1_500_000));
+        let (mut gzip, mut file) = (Gzip::default(), Gzip::HEADER.to_vec());
+        for block in plain.chunks(1 << 19).chain([&[][..]]) {
+            file.extend(gzip.add(Block::compress(block).unwrap()));
+        }
+        file.extend(gzip.finish());
+        let mut decoder = Decoder::of("v2/Full-1.gz");
+        assert!([decoder.decode(&file).unwrap(), decoder.finish().unwrap()].concat() == plain);
+        assert!(file.len() < 1_600_000);
+    }
 
     #[test]
     fn compression_is_known_from_the_name() {

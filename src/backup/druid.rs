@@ -15,11 +15,15 @@ use serde::{Deserialize, Deserializer};
 
 use super::compression::Decoder;
 use super::timeline::Target;
-use crate::pb::walpb::{DeleteRange, LeaseGrant, Operation, Put, Request, Txn, operation};
+use crate::pb::walpb::{
+    Authentication, DeleteRange, LeaseGrant, Operation, Put, Request, Txn, UserHeader, operation,
+};
 
 /// Time that a lease gets if the full snapshot doesn't contain it. It is that of Kubernetes' events, for which most leases
 /// are.
 const TTL: i64 = 3600;
+/// How far the clocks of two members may differ, in seconds.
+const CLOCK_SKEW: i64 = 60;
 
 /// A snapshot of etcd-backup-restore.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,10 +97,16 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
         Target::Revision(until) => snapshot.revision <= until,
         Target::Latest | Target::Before(_) => true,
     };
-    let full = found.iter().rfind(|snapshot| snapshot.is_full && is_early(snapshot))?.clone();
+    // By time, since a rewound cluster has lower revisions than before.
+    let fulls = found.iter().filter(|snapshot| snapshot.is_full && is_early(snapshot));
+    let full = fulls.max_by_key(|snapshot| snapshot.taken)?.clone();
     // The changes until then are also in the first object that was written after it.
     let mut changes = Vec::new();
-    for snapshot in found.iter().filter(|snapshot| !snapshot.is_full && snapshot.revision > full.revision) {
+    // Another member, with another clock, may have written the next delta.
+    let earliest = full.taken.as_second() - CLOCK_SKEW;
+    let follows =
+        |snapshot: &&Snapshot| snapshot.revision > full.revision && snapshot.taken.as_second() >= earliest;
+    for snapshot in found.iter().filter(|snapshot| !snapshot.is_full).filter(follows) {
         changes.push(snapshot.clone());
         if !is_early(&snapshot) {
             break;
@@ -114,16 +124,14 @@ pub(super) enum Shortfall {
     End { newest: Timestamp },
 }
 
-/// Checks by the names in a store that a chain leads to a time, or to the newest state. The replay checks a revision.
+/// Checks by the names in a store that a chain leads to its target.
 pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) -> Option<Shortfall> {
-    let time = match target {
-        Target::Time(time) => Some(time),
-        Target::Latest => None,
-        Target::Revision(_) | Target::Before(_) => return None,
-    };
     // Names have whole seconds.
-    let is_late =
-        |snapshot: &Snapshot| time.is_some_and(|time| snapshot.taken.as_second() >= time.as_second());
+    let is_late = |snapshot: &Snapshot| match target {
+        Target::Time(time) => snapshot.taken.as_second() >= time.as_second(),
+        Target::Revision(wanted) => snapshot.revision >= wanted,
+        Target::Latest | Target::Before(_) => false,
+    };
     let mut reached = &chain.full;
     for change in &chain.changes {
         let (_, first) = Snapshot::parse_with_first_revision(&change.name)?;
@@ -132,8 +140,11 @@ pub(super) fn find_shortfall(names: &[String], chain: &Chain, target: Target) ->
         }
         reached = change;
     }
-    if time.is_none() || is_late(reached) {
+    if target == Target::Latest || is_late(reached) {
         return None;
+    }
+    if !matches!(target, Target::Time(_)) {
+        return Some(Shortfall::Gap { after: reached.revision });
     }
     let all = || names.iter().filter_map(|name| Snapshot::parse(name));
     // A later full snapshot of the same revision shows that nothing was written meanwhile.
@@ -249,29 +260,12 @@ fn operation(Event { r#type, kv }: Event) -> operation::Request {
     }
 }
 
-/// The header of a request in etcd's log, with the fields that [`Request`] omits.
-#[derive(prost::Message)]
-struct Header {
-    #[prost(uint64, tag = "1")]
-    id: u64,
-    #[prost(string, tag = "2")]
-    username: String,
-    #[prost(uint64, tag = "3")]
-    auth_revision: u64,
-}
-
-#[derive(prost::Message)]
-struct WithHeader {
-    #[prost(message, optional, tag = "100")]
-    header: Option<Header>,
-}
-
 /// Encodes a request of the user `root`, who exists wherever authentication is enabled.
 fn encoded(request: &Request) -> Vec<u8> {
     // etcd rejects a request from before the last change of users and roles.
-    let header = Some(Header { id: 1, username: "root".to_owned(), auth_revision: u64::MAX });
+    let header = Some(UserHeader { id: 1, username: "root".to_owned(), auth_revision: u64::MAX });
     // Protobuf reads messages that follow each other as one.
-    [WithHeader { header }.encode_to_vec(), request.encode_to_vec()].concat()
+    [Authentication { header, login: None }.encode_to_vec(), request.encode_to_vec()].concat()
 }
 
 #[cfg(test)]

@@ -5,40 +5,50 @@
 //!
 //! | file | what is in it | pure |
 //! |---|---|---|
-//! | `object` | the names of objects in a store, which say what they contain | yes |
+//! | `object`, `label` | the names of objects in a store, which say what they contain | yes |
 //! | `druid` | the backups that etcd-backup-restore writes for etcd-druid | yes |
-//! | `compression` | their compression | yes |
-//! | `cipher` | their encryption | yes |
-//! | `timeline` | which moments can be recovered from these objects, and from which of them | yes |
+//! | `compression`, `cipher` | the compression and the encryption of objects | yes |
+//! | `part`, `marks` | the format of a part of the WAL, and how a time is found in it | yes |
+//! | `timeline`, `history` | the objects of one timeline, and the periods that they cover | yes |
+//! | `catalog` | all timelines of a store | but for the listing |
 //! | `moment` | a moment to recover, as text | yes |
+//! | `plan` | turns a catalog and a moment into a plan, or a refusal | yes |
 //! | `retention` | which objects are no longer needed | yes |
-//! | `part` | the format of a part of the log | yes |
 //! | `pending` | what isn't in the store yet, and which member uploads it | yes |
-//! | `request` | the requests in a log: which can be replayed, and how they are shown | yes |
+//! | `request` | the requests in a WAL: which can be replayed, and how they are shown | yes |
 //! | `store` | S3, Azure, Google Cloud Storage and directories, and the credentials for them | |
 //! | `snapshot` | takes full snapshots | |
-//! | `ship` | uploads the log while etcd writes it | |
+//! | `ship` | uploads the WAL while etcd writes it | |
 //! | `report` | reports the state of a backup in a pod | |
-//! | `replay` | recovers a moment in a directory | |
-//! | `recover` | recovers from whatever a store contains | |
-//! | `verify` | proves that a backup can be recovered | |
-//! | `tools` | the programs etcd and etcdutl, which do that | |
+//! | `recover` | carries a plan out | |
+//! | `replay`, `base`, `cursor` | its steps: download a snapshot, and replay the WAL | |
+//! | `replica`, `tools` | the etcd that applies the WAL, and etcdutl | |
+//! | `restore` | creates the data directory of the new cluster | |
+//! | `verify` | recovers everything, and compares it with the cluster's hashes | |
 //!
-//! In a store, `<prefix>/v2/` has the full snapshots, with the names and the format of etcd-backup-restore.
-//! `<prefix>/warden/<cluster id>/` has the rest. A recovered cluster has another id, so that its log never mixes with
-//! the log of the cluster that it continues.
+//! `docs/backup-format.md` describes the objects.
 
+mod base;
+pub(crate) mod catalog;
 pub mod cipher;
 pub mod compression;
+pub(crate) mod cursor;
 pub mod druid;
+pub(crate) mod error;
+pub(crate) mod history;
+mod label;
+pub(crate) mod marks;
 pub mod moment;
 pub mod object;
 pub mod part;
 pub mod pending;
+pub(crate) mod plan;
 pub mod recover;
 pub mod replay;
+mod replica;
 pub mod report;
 pub mod request;
+mod restore;
 pub mod retention;
 pub mod ship;
 pub mod snapshot;

@@ -6,6 +6,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use super::history::{TIMELINES_MAX, TimelineId};
 use super::timeline::{Target, Timeline};
 use crate::member::ClusterId;
 use crate::time::parse_date_and_time;
@@ -32,7 +33,7 @@ impl FromStr for Moment {
 
     fn from_str(text: &str) -> Result<Self, NoMoment> {
         let (moment, cluster) = match text.split_once(" of ") {
-            Some((moment, cluster)) => (moment, Some(cluster.trim().parse().map_err(|_| NoMoment)?)),
+            Some((moment, cluster)) => (moment, Some(parse_cluster(cluster).ok_or(NoMoment)?)),
             None => (text, None),
         };
         let moment = moment.trim();
@@ -48,6 +49,14 @@ impl FromStr for Moment {
         let is_lasting = cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
         is_lasting.then_some(Self { target, cluster }).ok_or(NoMoment)
     }
+}
+
+/// Parses `CLUSTER`, or `CLUSTER, timeline NUMBER` as the commands print it.
+fn parse_cluster(text: &str) -> Option<ClusterId> {
+    let Some((cluster, number)) = text.split_once(" timeline ") else { return text.trim().parse().ok() };
+    let cluster = cluster.trim().trim_end_matches(',').parse().ok()?;
+    let number = number.trim().parse().ok().filter(|number| (1..=TIMELINES_MAX).contains(number))?;
+    Some(TimelineId { cluster, number }.selector())
 }
 
 impl fmt::Display for Moment {
@@ -116,6 +125,15 @@ mod tests {
         ] {
             assert_eq!(text.parse::<Moment>(), Err(NoMoment), "{text}");
         }
+    }
+
+    #[test]
+    fn timeline_is_written_after_the_cluster() {
+        let second = TimelineId { cluster: ClusterId(0x1f), number: 2 };
+        for text in [format!("before 9 of {second}"), "before 9 of 1f timeline 2".to_owned()] {
+            assert_eq!(text.parse::<Moment>().unwrap().cluster, Some(second.selector()));
+        }
+        assert_eq!("before 9 of 1f timeline 0".parse::<Moment>(), Err(NoMoment));
     }
 
     #[test]

@@ -164,7 +164,8 @@ impl Object {
     }
 }
 
-fn numbers<const N: usize>(text: &str) -> Option<[u64; N]> {
+/// Parses so many numbers, with hyphens between them.
+pub(super) fn numbers<const N: usize>(text: &str) -> Option<[u64; N]> {
     let numbers: Option<Vec<u64>> = text.split('-').map(|number| number.parse().ok()).collect();
     numbers?.try_into().ok()
 }

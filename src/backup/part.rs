@@ -3,18 +3,18 @@
 //! `proto/backup.proto` defines the messages. Entries have no time, so marks say which entry the member had applied at
 //! which time.
 
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, BufWriter, Read as _, Write as _};
 
 use bytes::Bytes;
-use flate2::Compression;
 use flate2::read::MultiGzDecoder;
 use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use prost::Message;
 
+use super::compression::LEVEL;
 use super::object;
 use crate::pb::backuppb::record::Content;
-use crate::pb::backuppb::{Header, Record};
+use crate::pb::backuppb::{Header, Mark, Record};
 
 /// The version of the format.
 const VERSION: u32 = 1;
@@ -22,6 +22,8 @@ const VERSION: u32 = 1;
 /// Maximum size of a part when it is uncompressed, in bytes. A part is a few megabytes, and a single entry more than
 /// that.
 const SIZE_MAX: u64 = 2 << 30;
+/// How much is compressed at once, in bytes.
+const BUFFER: usize = 256 * 1024;
 
 /// The content of a part.
 #[derive(Clone, Debug, PartialEq)]
@@ -54,7 +56,8 @@ pub fn write<'r>(
     since: Timestamp,
     records: impl Iterator<Item = &'r Record>,
 ) -> io::Result<(object::Part, Bytes)> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    // Each write is a call of the compressor, and entries are small.
+    let mut encoder = BufWriter::with_capacity(BUFFER, GzEncoder::new(Vec::new(), LEVEL));
     encoder.write_all(&Header { version: VERSION, ..header.clone() }.encode_length_delimited_to_vec())?;
     let mut part = object::Part { first, last: first.saturating_sub(1), until: since };
     for record in records {
@@ -67,7 +70,7 @@ pub fn write<'r>(
         }
         encoder.write_all(&record.encode_length_delimited_to_vec())?;
     }
-    Ok((part, encoder.finish()?.into()))
+    Ok((part, encoder.into_inner()?.finish()?.into()))
 }
 
 impl PartContent {
@@ -89,26 +92,33 @@ impl PartContent {
 
     /// Returns the index of the last entry that was applied at a time, by the marks.
     pub fn index_at(&self, time: Timestamp) -> Option<u64> {
-        let marks = self.records.iter().filter_map(|record| match &record.content {
-            Some(Content::Mark(mark)) if mark.time <= time.as_millisecond() => Some(mark.index),
-            _ => None,
-        });
-        marks.max()
+        self.marks().filter(|mark| mark.time <= time.as_millisecond()).map(|mark| mark.index).max()
+    }
+
+    /// Returns its marks.
+    pub(crate) fn marks(&self) -> impl DoubleEndedIterator<Item = Mark> {
+        marks_of(self.records.iter())
     }
 
     /// Returns the revision of the last mark.
     pub fn revision(&self) -> Option<i64> {
-        self.records.iter().rev().find_map(|record| match &record.content {
-            Some(Content::Mark(mark)) => Some(mark.revision),
-            _ => None,
-        })
+        self.marks().next_back().map(|mark| mark.revision)
     }
+}
+
+/// Returns the marks among records.
+pub(super) fn marks_of<'r>(
+    records: impl DoubleEndedIterator<Item = &'r Record>,
+) -> impl DoubleEndedIterator<Item = Mark> {
+    records.filter_map(|record| match &record.content {
+        Some(Content::Mark(mark)) => Some(*mark),
+        _ => None,
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::pb::backuppb::Mark;
     use crate::pb::walpb::Entry;
 
     fn at(millisecond: i64) -> Timestamp {
@@ -159,7 +169,7 @@ mod tests {
 
     #[test]
     fn part_of_a_later_release_is_rejected() {
-        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        let mut encoder = GzEncoder::new(Vec::new(), LEVEL);
         encoder.write_all(&Header { version: 2, ..header() }.encode_length_delimited_to_vec()).unwrap();
         let error = PartContent::read(&encoder.finish().unwrap()).unwrap_err();
         assert!(matches!(error, PartError::Newer(2)), "{error}");

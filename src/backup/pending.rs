@@ -85,7 +85,10 @@ impl Pending {
     }
 
     /// Adds entries that follow, and what the member had applied when they were complete.
-    pub fn add(&mut self, entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
+    pub fn add(&mut self, mut entries: Vec<Entry>, mark: Option<Mark>, now: Instant) {
+        // A member that lags reads entries that another one has uploaded.
+        entries.retain(|entry| entry.index >= self.first);
+        let mark = mark.filter(|mark| mark.index + 1 >= self.first);
         if let Some(last) = entries.last() {
             self.added.push_back((now, last.index));
         }
@@ -109,7 +112,12 @@ impl Pending {
         if self.turn == Turn::Working {
             self.turn = Turn::StandIn;
         }
-        self.drop_until(part.last, now);
+        self.drop_until(part, now);
+    }
+
+    /// Returns all its records.
+    pub(super) fn records(&self) -> impl DoubleEndedIterator<Item = &Record> {
+        self.records.iter()
     }
 
     /// Returns the records to upload, or `None` if it is too early. At the end, everything is uploaded at once.
@@ -127,13 +135,15 @@ impl Pending {
     /// Drops what this member has uploaded.
     pub fn uploaded(&mut self, part: &Part, now: Instant) {
         self.turn = Turn::Working;
-        self.drop_until(part.last, now);
+        self.drop_until(part, now);
     }
 
-    fn drop_until(&mut self, last: u64, now: Instant) {
+    fn drop_until(&mut self, part: &Part, now: Instant) {
+        let (last, until) = (part.last, part.until.as_millisecond());
         let is_stored = |record: &Record| match &record.content {
             Some(Content::Entry(entry)) => entry.index <= last,
-            Some(Content::Mark(mark)) => mark.index <= last,
+            // A later mark of the last entry says until when nothing followed.
+            Some(Content::Mark(mark)) => mark.index < last || (mark.index == last && mark.time <= until),
             None => true,
         };
         while self.records.front().is_some_and(is_stored) {
@@ -167,7 +177,7 @@ mod tests {
     }
 
     fn part(first: u64, last: u64) -> Part {
-        Part { first, last, until: Timestamp::UNIX_EPOCH }
+        Part { first, last, until: Timestamp::from_second(1).unwrap() }
     }
 
     fn due(pending: &Pending, now: Instant) -> Option<usize> {
@@ -215,6 +225,15 @@ mod tests {
             assert_eq!(pending.first(), first, "{other:?}");
         }
         assert_eq!(due(&pending, start + PERIOD * 3), Some(3));
+    }
+
+    #[test]
+    fn lagging_member_adds_nothing_that_is_stored() {
+        let start = Instant::now();
+        let mut pending = Pending::new(5, false, start);
+        pending.found(&part(5, 9), start);
+        pending.add(entries(5..=7), mark(7), start);
+        assert_eq!((pending.next(), pending.records().count()), (10, 0));
     }
 
     #[test]

@@ -2,14 +2,23 @@
 
 use std::path::Path;
 
-use super::druid::{self, ChangesError, Shortfall};
+use jiff::Timestamp;
+
+use super::catalog::Catalog;
+use super::cursor::{AHEAD, Cursor, Database};
+use super::druid::{self, ChangesError};
+use super::error::RecoveryError;
+use super::history::{History, TimelineId};
+use super::marks::{index_at, time_of};
 use super::moment::Moment;
-use super::object::SNAPSHOTS;
-use super::replay::{BATCH, Progress, Recovered, Recovery, ReplayError, read_part};
-use super::store::{Store, StoreError};
-use super::timeline::{Chain, Target, Timeline, Unrecoverable, timelines};
+use super::object::{Full, Part};
+use super::plan::{Plan, Refusal, has_deltas, outside, plan};
+use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
+use super::store::{Prefetch, Store, StoreError};
+use super::timeline::{Period, Target, Timeline, Unrecoverable};
 use super::tools::Tools;
 use crate::member::ClusterId;
+use crate::pb::backuppb::Mark;
 
 /// Why a moment can't be recovered.
 #[derive(Debug, thiserror::Error)]
@@ -44,58 +53,35 @@ pub enum RecoverError {
     NoRequests,
 }
 
+impl From<RecoveryError> for RecoverError {
+    fn from(error: RecoveryError) -> Self {
+        match error {
+            RecoveryError::Refused(Refusal::NoBackup { store, which }) => Self::None { store, which },
+            RecoveryError::Refused(Refusal::Unrecoverable(why)) => why.into(),
+            RecoveryError::Refused(Refusal::NoRequests) => Self::NoRequests,
+            RecoveryError::Changes { name, fault } => Self::Changes { name, fault },
+            RecoveryError::Replay(ReplayError::Store(error)) => error.into(),
+            other => other.into_replay_error().into(),
+        }
+    }
+}
+
 /// Returns the backups that contain a moment.
 pub async fn timeline(store: &Store, moment: Moment) -> Result<Timeline, RecoverError> {
-    let listed = store.list().await?;
-    let found = moment.timeline(timelines(listed.into_iter().map(|listed| listed.object)));
+    let catalog = Catalog::read(store).await?;
+    let timelines = catalog.select(moment.cluster).into_iter().map(|history| history.timeline.clone());
+    let found = Moment { cluster: None, ..moment }.timeline(timelines.collect());
     let which = moment.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
     found.ok_or_else(|| RecoverError::None { store: store.location().to_string(), which })
 }
 
 /// Checks that a moment can be recovered. Returns the backups that contain it, or `None` if they are etcd-druid's.
 pub async fn check(store: &Store, moment: Moment) -> Result<Option<Timeline>, RecoverError> {
-    match timeline(store, moment).await {
-        Ok(timeline) => {
-            let chain = whole_chain::<RecoverError>(&timeline, moment.target)?;
-            if let Target::Revision(wanted) = moment.target {
-                let last = last_revision(store, &timeline, &chain).await?;
-                if wanted > last {
-                    return Err(ReplayError::Revision { wanted, last }.into());
-                }
-            }
-            Ok(Some(timeline))
-        }
-        Err(RecoverError::None { .. }) if moment.cluster.is_none() => {
-            chain_of_druid(store, moment.target).await.map(|_| None)
-        }
-        Err(error) => Err(error),
-    }
+    let prepared = Prepared::read(store, moment, false).await?;
+    Ok(prepared.history().map(|history| history.timeline.clone()))
 }
 
-/// Returns the chain to a moment. One that ends at a gap doesn't lead to the newest state.
-pub(super) fn whole_chain<E>(timeline: &Timeline, target: Target) -> Result<Chain, E>
-where
-    E: From<Unrecoverable> + From<ReplayError>,
-{
-    let chain = timeline.chain_to(target)?;
-    match timeline.gap_after(&chain) {
-        Some(index) if target == Target::Latest => Err(ReplayError::Missing(index).into()),
-        _ => Ok(chain),
-    }
-}
-
-/// Returns the revision that a chain leads to.
-async fn last_revision(store: &Store, timeline: &Timeline, chain: &Chain) -> Result<i64, ReplayError> {
-    for part in chain.parts.iter().rev() {
-        if let Some(revision) = read_part(store, timeline.cluster, part).await?.revision() {
-            return Ok(revision);
-        }
-    }
-    Ok(chain.full.revision)
-}
-
-/// Recovers a moment in `scratch`, an empty directory. If the store has no backups of this program, or with `of_druid`, it
-/// uses those of etcd-druid.
+/// Recovers a moment in `scratch`, an empty directory. With `of_druid`, it uses only the backups of etcd-druid.
 pub async fn recover(
     store: &Store,
     moment: Moment,
@@ -104,88 +90,279 @@ pub async fn recover(
     scratch: &Path,
     progress: &(dyn Fn(Progress) + Sync),
 ) -> Result<Recovered, RecoverError> {
-    let timeline = if of_druid {
-        None
-    } else {
-        match timeline(store, moment).await {
-            Err(RecoverError::None { .. }) if moment.cluster.is_none() => None,
-            found => Some(found?),
+    let prepared = Prepared::read(store, moment, of_druid).await?;
+    Ok(prepared.recover(store, tools, scratch, progress).await?.recovered)
+}
+
+/// A plan, with what only the content of a few parts says.
+#[derive(Debug)]
+pub(crate) struct Prepared {
+    pub(crate) target: Target,
+    pub(crate) source: Source,
+    /// No backup in the store leads to a higher revision.
+    highest_revision: i64,
+}
+
+/// The objects that a recovery reads.
+#[derive(Debug)]
+pub(crate) enum Source {
+    /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay finds that entry.
+    Wal { history: Box<History>, fulls: Vec<Full>, last: Option<u64> },
+    /// Backups of etcd-druid, and the size of each delta.
+    Druid { chain: druid::Chain, sizes: Vec<u64> },
+}
+
+/// A recovered state, and which one it is.
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) recovered: Recovered,
+    /// Its timeline. `None` for backups of etcd-druid, which have no index either.
+    pub(crate) timeline: Option<TimelineId>,
+    /// The cluster had this state at some time in this period.
+    pub(crate) time: Period,
+    /// Why newer snapshots weren't used.
+    pub(crate) skipped: Vec<ReplayError>,
+    /// No backup in the store leads to a higher revision.
+    pub(super) highest_revision: i64,
+}
+
+impl Prepared {
+    /// Plans the recovery of a moment. With `of_druid`, only the backups of etcd-druid count.
+    pub(crate) async fn read(store: &Store, moment: Moment, of_druid: bool) -> Result<Self, RecoveryError> {
+        let mut catalog = Catalog::read(store).await?;
+        let target = moment.target;
+        if matches!(target, Target::Revision(_)) && (catalog.histories.len() > 1 || has_deltas(&catalog)) {
+            for history in &mut catalog.histories {
+                let newest = history.timeline.fulls.last().copied();
+                let Some(newest) = newest
+                    .filter(|full| history.indices().map(|(_, last)| last) == Some(history.reach(full).0))
+                else {
+                    continue;
+                };
+                // If it can't be read, the timeline may have any revision.
+                history.last_revision = read_last_revision(store, history, &newest).await.ok();
+            }
         }
-    };
-    let cluster = timeline.as_ref().map_or(ClusterId(0), |timeline| timeline.cluster);
-    let recovery = Recovery { store, cluster, tools, scratch, progress };
-    let Some(mut timeline) = timeline else { return recover_of_druid(&recovery, moment.target).await };
-    loop {
-        let chain = whole_chain::<RecoverError>(&timeline, moment.target)?;
-        let base = recovery.begin(&chain.full).await?;
-        // A snapshot also contains what was written while it was requested, which its name doesn't show.
-        let is_too_new = match moment.target {
-            Target::Revision(wanted) => base.revision > wanted,
-            Target::Before(index) => base.index >= index,
-            Target::Latest | Target::Time(_) => false,
+        let source = match plan(&catalog, moment, of_druid)? {
+            Plan::Wal { history, mut fulls } => {
+                let best = fulls.first().ok_or(Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
+                let last = find_index(store, history, best, target).await?;
+                fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).0));
+                Source::Wal { history: Box::new(history.clone()), fulls, last }
+            }
+            Plan::Druid(chain) => {
+                let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
+                let sizes = chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
+                Source::Druid { chain, sizes }
+            }
         };
-        if !is_too_new {
-            return Ok(recovery.advance(base, &chain, moment.target).await?);
+        Ok(Self { target, source, highest_revision: highest_revision(&catalog) })
+    }
+
+    /// Returns the timeline that it is from, unless the backups are etcd-druid's.
+    pub(crate) fn history(&self) -> Option<&History> {
+        match &self.source {
+            Source::Wal { history, .. } => Some(history),
+            Source::Druid { .. } => None,
         }
-        if timeline.fulls.first() == Some(&chain.full) {
-            let wanted = format!("a moment before revision {}", base.revision);
-            return Err(Unrecoverable::Outside { wanted, periods: timeline.periods() }.into());
+    }
+
+    /// Fails if the replay may show that a wanted revision isn't there. For those who can't afford to try.
+    pub(crate) async fn check_revision(&self, store: &Store) -> Result<(), RecoveryError> {
+        let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) = (&self.source, self.target)
+        else {
+            return Ok(());
+        };
+        let highest_in =
+            |full: &Full| full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least));
+        let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
+            let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
+            return Err(Refusal::UncertainRevision { wanted, certain }.into());
+        };
+        let last = read_last_revision(store, history, full).await?;
+        if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
+    }
+
+    /// Recovers the moment in `scratch`, an empty directory.
+    pub(crate) async fn recover(
+        &self,
+        store: &Store,
+        tools: &Tools,
+        scratch: &Path,
+        progress: &(dyn Fn(Progress) + Sync),
+    ) -> Result<Outcome, RecoveryError> {
+        let cluster = self.history().map_or(ClusterId(0), History::directory);
+        let recovery = Recovery { store, cluster, tools, scratch, progress };
+        let (recovered, time, skipped) = match &self.source {
+            Source::Wal { history, fulls, last } => {
+                let (full, base, skipped) = self.download_first(&recovery, fulls).await?;
+                let mut cursor = Cursor::new(&recovery, history, &full, base, *last);
+                cursor.advance_to_target(self.target, *last).await?;
+                let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let recovered = cursor.finish().await?;
+                let time = self.time_of_state(history, &full, &marks, recovered.index);
+                (recovered, time, skipped)
+            }
+            Source::Druid { chain, sizes } => {
+                let (recovered, time) = recover_of_druid(&recovery, chain, sizes, self.target).await?;
+                (recovered, time, Vec::new())
+            }
+        };
+        if let Target::Revision(expected) = self.target
+            && recovered.revision != expected
+        {
+            return Err(RecoveryError::Revision { found: recovered.revision, expected });
         }
-        timeline.fulls.retain(|full| *full != chain.full);
+        let highest_revision = self.highest_revision.max(recovered.revision);
+        Ok(Outcome {
+            recovered,
+            timeline: self.history().map(|history| history.id),
+            time,
+            skipped,
+            highest_revision,
+        })
+    }
+
+    /// Downloads the first snapshot that is whole, and not too new. Returns the damage of those before it, too.
+    async fn download_first(
+        &self,
+        recovery: &Recovery<'_>,
+        fulls: &[Full],
+    ) -> Result<(Full, Recovered, Vec<ReplayError>), RecoveryError> {
+        let (mut skipped, mut too_new) = (Vec::new(), None);
+        for full in fulls {
+            let base = match recovery.download_full(full).await {
+                Ok((base, _)) => base,
+                Err(error) if error.is_about_object() => {
+                    skipped.push(error);
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            // A snapshot also contains what was written while it was requested, which its name doesn't show.
+            too_new = match self.target {
+                Target::Revision(wanted) if base.revision > wanted => {
+                    Some(Refusal::EarlyRevision { wanted, first: base.revision })
+                }
+                Target::Before(index) if base.index >= index => {
+                    let last = self.history().map_or(base.index, |history| history.reach(full).0);
+                    Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
+                }
+                _ => return Ok((*full, base, skipped)),
+            };
+        }
+        let empty = || Refusal::from(Unrecoverable::Empty(recovery.cluster));
+        Err(skipped.into_iter().next().map_or_else(|| too_new.unwrap_or_else(empty).into(), Into::into))
+    }
+
+    /// Returns when the cluster had the state after an entry.
+    fn time_of_state(&self, history: &History, full: &Full, marks: &[Mark], index: u64) -> Period {
+        let (last, end) = history.reach(full);
+        let time = match self.target {
+            Target::Time(time) => time,
+            _ if index >= last => end,
+            _ if marks.is_empty() => full.taken,
+            _ => {
+                let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of);
+                let until = marks.iter().find(|mark| mark.index >= index).map(time_of);
+                let later =
+                    || history.timeline.parts.iter().map(|part| part.until).find(|until| *until > from);
+                let until = until.or_else(later).unwrap_or(end);
+                return Period { from: from.min(until), until };
+            }
+        };
+        Period { from: time, until: time }
     }
 }
 
-/// Recovers from a full snapshot of etcd-backup-restore, and the changes since then.
-async fn recover_of_druid(recovery: &Recovery<'_>, target: Target) -> Result<Recovered, RecoverError> {
-    let store = recovery.store;
-    let druid::Chain { full, changes } = chain_of_druid(store, target).await?;
-    let mut recovered = recovery.begin_with(&full.name).await?;
-    let (mut revision, mut batch, mut size) = (recovered.revision, Vec::new(), 0);
-    for change in changes {
-        let content = store.read(&change.name).await?;
-        let read = druid::read_delta(&change.name, &content, revision, target);
-        let delta = read.map_err(|fault| RecoverError::Changes { name: change.name, fault })?;
-        revision = delta.revision;
-        size += delta.requests.iter().map(Vec::len).sum::<usize>();
-        batch.extend(delta.requests);
-        if size >= BATCH {
-            recovered = recovery.advance_by(recovered, std::mem::take(&mut batch)).await?;
-            size = 0;
-        }
-    }
-    recovered = recovery.advance_by(recovered, batch).await?;
-    if recovered.revision != revision {
-        let what = format!("the deltas lead to revision {revision}, but it reached {}", recovered.revision);
-        return Err(recovery.replay_failed(&what).into());
-    }
-    match target {
-        Target::Revision(wanted) if recovered.revision < wanted => {
-            Err(ReplayError::Revision { wanted, last: recovered.revision }.into())
-        }
-        _ => Ok(recovered),
-    }
-}
-
-/// Returns the backups of etcd-druid that contain a moment.
-async fn chain_of_druid(store: &Store, target: Target) -> Result<druid::Chain, RecoverError> {
-    let which = match target {
-        Target::Latest => String::new(),
-        Target::Time(time) => format!(" from before {time}"),
-        Target::Revision(revision) => format!(" from before revision {revision}"),
-        Target::Before(_) => return Err(RecoverError::NoRequests),
+/// Returns the last entry that a moment contains. `None` for a revision.
+pub(super) async fn find_index(
+    store: &Store,
+    history: &History,
+    full: &Full,
+    target: Target,
+) -> Result<Option<u64>, RecoveryError> {
+    let time = match target {
+        Target::Latest => return Ok(Some(history.reach(full).0)),
+        Target::Before(index) => return Ok(Some(index.saturating_sub(1))),
+        Target::Revision(_) => return Ok(None),
+        Target::Time(time) => time,
     };
-    let none = |which| RecoverError::None { store: store.location().to_string(), which };
-    let names = store.names(SNAPSHOTS).await?;
-    let chain = druid::chain(&names, target).ok_or_else(|| none(which))?;
-    match druid::find_shortfall(&names, &chain, target) {
-        None => Ok(chain),
-        Some(Shortfall::Gap { after }) => Err(none(format!(
-            " of revision {}, so the wanted state is unknown: to accept the loss of all later writes, recover with \
-             --revision {after}",
-            after + 1
-        ))),
-        Some(Shortfall::End { newest }) => {
-            Err(none(format!(" from after {newest}: choose an earlier time, or none for the newest state")))
+    let mut marks = vec![mark_of(full)];
+    if time <= history.reach(full).1 && time > full.taken {
+        for part in history.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
+            marks.extend(read_part(store, history.directory(), part).await?.marks());
         }
     }
+    match index_at(&marks, time) {
+        Ok(index) => Ok(Some(index.min(history.reach(full).0))),
+        Err(Some(gap)) => Err(Refusal::Unmarked { time, gap }.into()),
+        Err(None) => Err(outside(time, history.periods()).into()),
+    }
+}
+
+/// Returns what a snapshot says about the time at which it was taken.
+pub(super) fn mark_of(full: &Full) -> Mark {
+    Mark { time: full.taken.as_millisecond(), index: full.at_least, revision: full.revision }
+}
+
+/// Returns the revision of the last mark that the WAL after a snapshot has.
+async fn read_last_revision(store: &Store, history: &History, full: &Full) -> Result<i64, ReplayError> {
+    let parts: Vec<Part> = history.timeline.chain(full).parts;
+    for part in parts.iter().rev() {
+        if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {
+            return Ok(revision.max(full.revision));
+        }
+    }
+    Ok(full.revision)
+}
+
+/// Returns a revision that no backup in a store exceeds.
+fn highest_revision(catalog: &Catalog) -> i64 {
+    let own = catalog.histories.iter().flat_map(|history| {
+        let last = history.indices().map_or(0, |(_, last)| last);
+        history.described().map(move |full| full.revision.saturating_add_unsigned(last - full.at_least))
+    });
+    let foreign = catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
+    own.chain(foreign).max().unwrap_or_default()
+}
+
+/// Recovers from a full snapshot of etcd-backup-restore, and the deltas since then.
+async fn recover_of_druid(
+    recovery: &Recovery<'_>,
+    chain: &druid::Chain,
+    sizes: &[u64],
+    target: Target,
+) -> Result<(Recovered, Period), RecoveryError> {
+    let names = chain.changes.iter().map(|delta| delta.name.clone());
+    let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()), AHEAD);
+    let (base, _) = recovery.download(&chain.full.name).await?;
+    let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
+    let at = |time: Timestamp| Period { from: time, until: time };
+    let mut time = at(chain.full.taken);
+    for druid::Snapshot { name, taken, revision, .. } in &chain.changes {
+        let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
+        let delta = delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault })?;
+        if target == Target::Latest && delta.revision < *revision {
+            let fault = ChangesError::Missing(delta.revision + 1);
+            return Err(RecoveryError::Changes { name: name.clone(), fault });
+        }
+        if delta.revision > expected {
+            time = if delta.revision < *revision {
+                Period { from: time.until, until: *taken }
+            } else {
+                at(*taken)
+            };
+        }
+        expected = delta.revision;
+        for request in delta.requests {
+            database.apply(request).await?;
+        }
+    }
+    let (database, found) = database.finish().await?;
+    if found != expected {
+        return Err(RecoveryError::Revision { found, expected });
+    }
+    let time = if let Target::Time(wanted) = target { at(wanted) } else { time };
+    Ok((Recovered { database, index: base.index, revision: found }, time))
 }

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, Patch, PatchParams};
 use serde_json::json;
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::ship::State;
 use crate::kubernetes::{Cluster, Target};
@@ -18,6 +18,8 @@ use crate::text::{escaped, shortened};
 const NEWER: SignedDuration = SignedDuration::from_mins(5);
 /// Time between two attempts to write a report.
 const AGAIN: Duration = Duration::from_secs(10);
+/// How long a fault must last to be reported. The backup starts before its member does.
+const LASTING: Duration = Duration::from_secs(15);
 /// Maximum length of a fault, in characters.
 pub(super) const FAULT_MAX: usize = 500;
 
@@ -34,9 +36,14 @@ pub struct OwnPod {
 
 /// Reports every change that matters, for ever. Faults are only logged: a backup goes on without its report.
 pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
+    // A fault that is there from the start is that of the process before this one.
+    let mut lasts_at = states.borrow().fault.as_ref().map(|_| Instant::now());
     let mut reported = State::default();
     loop {
-        let state = states.borrow_and_update().clone();
+        let mut state = states.borrow_and_update().clone();
+        lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + LASTING));
+        let early = lasts_at.filter(|at| Instant::now() < *at);
+        state.fault = state.fault.filter(|_| early.is_none());
         if matters(&reported, &state) {
             match write(&pod, &state).await {
                 Ok(()) => reported = state,
@@ -47,9 +54,11 @@ pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
                 }
             }
         }
-        if states.changed().await.is_err() {
+        tokio::select! {
+            Ok(()) = states.changed() => {}
+            () = sleep_until(early.unwrap_or_else(Instant::now)), if early.is_some() => {}
             // Nothing changes any more. The process is about to end.
-            std::future::pending::<()>().await;
+            else => std::future::pending().await,
         }
     }
 }
@@ -63,11 +72,17 @@ fn matters(reported: &State, state: &State) -> bool {
     is_newer
         || reported.from != state.from
         || reported.verified != state.verified
-        || reported.fault != state.fault
+        || reported.fault.as_deref().map(without_digits) != state.fault.as_deref().map(without_digits)
         || reported.requested != state.requested
 }
 
-async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
+/// The message of a fault has times and names that differ at each attempt.
+fn without_digits(text: &str) -> String {
+    text.replace(|character: char| character.is_ascii_digit(), "")
+}
+
+/// Writes a report once.
+pub(crate) async fn write(pod: &OwnPod, state: &State) -> Result<(), String> {
     let cluster = Cluster::connect(None).await.map_err(|error| error.to_string())?;
     let client = cluster.ok_or("the pod has no service account token")?.client;
     let text = |time: Option<Timestamp>| time.map(|time| format!("{time:.0}"));

@@ -1,13 +1,22 @@
 //! The requests in a log: which can be replayed, and how they are shown to a person who looks for the moment to recover.
 
+use std::collections::BTreeSet;
+
 use prost::Message as _;
 
 use crate::pb::walpb::operation;
-use crate::pb::walpb::{Alarm, DeleteRange, Entry, Operation, Request, RequestHeader};
+use crate::pb::walpb::{Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader};
 use crate::text::quoted;
 
 /// A member with this id never exists. Its alarm marks the end of a replay.
 const ABSENT_MEMBER: u64 = u64::MAX;
+/// Actions of a request about an alarm.
+const RAISE: i32 = 1;
+const DISARM: i32 = 2;
+/// Type of the alarm NOSPACE.
+pub(super) const NO_SPACE: i32 = 1;
+/// A longer request is no alarm, whatever the name of its user. In bytes.
+const ALARM_MAX: usize = 512;
 
 /// Returns whether an entry must be replayed. The others are about the members of the old cluster, or are requests of the
 /// v2 API, which etcd 3.7 can't read.
@@ -26,11 +35,41 @@ fn replayed(entry: &Entry) -> Option<Request> {
 /// Returns requests that change the database and leave no trace: an alarm, and its end. etcd saves the position of the
 /// last change only, so that after these it must save the position of the last of them.
 pub fn end_marks() -> [Vec<u8>; 2] {
-    [1, 2].map(|action| {
-        let alarm = Alarm { action, member_id: ABSENT_MEMBER, alarm: 1 };
-        let header = RequestHeader { id: ABSENT_MEMBER };
-        Request { header: Some(header), alarm: Some(alarm), ..Request::default() }.encode_to_vec()
-    })
+    end_marks_with(NO_SPACE)
+}
+
+/// Returns such requests with an alarm of this type. While another type is raised, etcd 3.5 would forget that one.
+pub(super) fn end_marks_with(alarm: i32) -> [Vec<u8>; 2] {
+    [RAISE, DISARM].map(|action| encode_alarm(Alarm { action, member_id: ABSENT_MEMBER, alarm }))
+}
+
+/// Applies a request to a set of alarms, each with its member and its type.
+pub(super) fn track_alarms(alarms: &mut BTreeSet<(u64, i32)>, request: &[u8]) {
+    let alarm = Some(request).filter(|request| request.len() < ALARM_MAX);
+    match alarm.and_then(|request| Request::decode(request).ok()?.alarm) {
+        Some(Alarm { action: RAISE, member_id, alarm: alarm @ 1.. }) => alarms.insert((member_id, alarm)),
+        Some(Alarm { action: DISARM, member_id, alarm }) => alarms.remove(&(member_id, alarm)),
+        _ => false,
+    };
+}
+
+/// Returns the request that clears a member's alarm of this type.
+pub(super) fn disarm(member_id: u64, alarm: i32) -> Vec<u8> {
+    encode_alarm(Alarm { action: DISARM, member_id, alarm })
+}
+
+fn encode_alarm(alarm: Alarm) -> Vec<u8> {
+    let header = RequestHeader { id: ABSENT_MEMBER };
+    Request { header: Some(header), alarm: Some(alarm), ..Request::default() }.encode_to_vec()
+}
+
+/// Whether an entry revokes a lease. The WAL doesn't say which keys that deletes.
+pub(crate) fn revokes_lease(entry: &Entry) -> bool {
+    replayed(entry).is_some_and(|request| request.lease_revoke.is_some())
+}
+
+fn is_login(entry: &Entry) -> bool {
+    Authentication::decode(entry.data.as_slice()).is_ok_and(|request| request.login.is_some())
 }
 
 /// What a request does, for a person.
@@ -64,8 +103,11 @@ impl Description {
             format!("end lease {:x}, which deletes its keys", lease.id)
         } else if request.lease_grant.is_some() || request.lease_checkpoint.is_some() {
             return None;
-        } else if request.alarm.is_some() {
-            "raise or disarm an alarm".to_owned()
+        } else if let Some(alarm) = request.alarm {
+            // Listing the alarms is a request in the WAL, too.
+            [RAISE, DISARM].contains(&alarm.action).then(|| "raise or disarm an alarm".to_owned())?
+        } else if is_login(entry) {
+            return None;
         } else {
             "change users, roles or authentication".to_owned()
         };
@@ -217,6 +259,9 @@ mod tests {
         }
         let lease = Request { lease_grant: Some(LeaseGrant { ttl: 9, id: 1 }), ..Request::default() };
         assert_eq!(Description::of(&entry(lease)), None);
+        let mut login = entry(Request::default());
+        login.data.extend(Authentication { header: None, login: Some(Empty {}) }.encode_to_vec());
+        assert_eq!(Description::of(&login), None);
     }
 
     #[test]

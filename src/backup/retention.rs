@@ -7,8 +7,16 @@ use jiff::civil::{Date, ISOWeekDate, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
+use super::catalog::Catalog;
+use super::history::History;
+use super::label::Label;
 use super::object::{Full, Note, Object};
 use super::timeline::Timeline;
+use crate::member::ClusterId;
+
+/// For how long the last state of a timeline stays after another one has taken its place. A cluster that was replaced by
+/// mistake, such as by an empty one, may have no other copy.
+const REPLACED: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// Which full snapshots to keep, as etcd-backup-restore does it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +101,72 @@ impl Retention {
         let notes = notes.map(|note| Object::Note(timeline.cluster, *note));
         parts.chain(expired.map(|full| Object::Full(timeline.cluster, *full))).chain(notes).collect()
     }
+
+    /// Returns the names of all objects in a store that the backup of the timeline `current` deletes, in their order.
+    pub(super) fn expired_names(&self, catalog: &Catalog, current: ClusterId, now: Timestamp) -> Vec<String> {
+        if catalog.find(current).is_none_or(|history| history.timeline.fulls.is_empty()) {
+            return Vec::new();
+        }
+        let (mut objects, mut labels) = (Vec::new(), Vec::new());
+        for history in &catalog.histories {
+            let id = history.directory();
+            let (its_objects, its_labels) = match history.replaced().filter(|_| id != current) {
+                Some(at) if now.duration_since(at) > REPLACED.max(self.log) => everything(history),
+                None if id != current => continue,
+                _ => self.expired_of(history, now),
+            };
+            objects.extend(its_objects);
+            labels.extend(its_labels.iter().map(|label| label.name(id)));
+        }
+        // Two members that take a snapshot of the same revision in the same second describe one file.
+        let is_needed = |name: &String| {
+            let describes = |history: &History, full: &Full| {
+                full.snapshot_name() == *name && !objects.contains(&Object::Full(history.directory(), *full))
+            };
+            catalog.histories.iter().any(|history| history.described().any(|full| describes(history, full)))
+        };
+        // A description goes before its snapshot, so that none describes a missing one.
+        let names = objects.iter().flat_map(|object| match object {
+            Object::Full(id, full) => {
+                [Some(full.name(*id)), Some(full.snapshot_name()).filter(|name| !is_needed(name))]
+            }
+            Object::Part(id, part) => [Some(part.name(*id)), None],
+            Object::Note(id, note) => [Some(note.name(*id)), None],
+        });
+        names.flatten().chain(labels).collect()
+    }
+
+    fn expired_of(&self, history: &History, now: Timestamp) -> (Vec<Object>, Vec<Label>) {
+        let timeline = &history.timeline;
+        let mut objects = self.expired(timeline, now);
+        let last_deleted = objects.iter().filter_map(|object| match object {
+            Object::Part(_, part) => Some(part.last),
+            _ => None,
+        });
+        let last_deleted = last_deleted.max().unwrap_or_default();
+        let is_old = |full: &&Full| {
+            timeline.fulls.iter().any(|later| later.taken > full.taken && later.at_least >= full.at_most)
+        };
+        objects
+            .extend(history.unusable.iter().filter(is_old).map(|full| Object::Full(timeline.cluster, *full)));
+        let labels = history.labels.iter().filter(|label| match label {
+            Label::Unmarked(unmarked) => unmarked.after < last_deleted,
+            Label::Hash(check) => check.index <= last_deleted,
+            Label::Replaced(at) => Some(*at) < history.end(),
+            Label::TimelineOf(_) => false,
+        });
+        (objects, labels.copied().collect())
+    }
+}
+
+/// Returns all objects of a timeline. The label that has let them expire comes last.
+fn everything(history: &History) -> (Vec<Object>, Vec<Label>) {
+    let Timeline { cluster: id, parts, notes, .. } = &history.timeline;
+    let parts = parts.iter().map(|part| Object::Part(*id, *part));
+    let fulls = history.described().map(|full| Object::Full(*id, *full));
+    let mut labels = history.labels.clone();
+    labels.sort_by_key(|label| matches!(label, Label::Replaced(_)));
+    (parts.chain(fulls).chain(notes.iter().map(|note| Object::Note(*id, *note))).collect(), labels)
 }
 
 #[cfg(test)]
@@ -102,7 +176,6 @@ mod tests {
     use super::super::object::Part;
     use super::super::timeline::{Target, timelines};
     use super::*;
-    use crate::member::ClusterId;
 
     const CLUSTER: ClusterId = ClusterId(7);
     const HOUR: i64 = 3600;
@@ -195,6 +268,48 @@ mod tests {
                 "12-19 23:50",
             ]
         );
+    }
+
+    fn names(objects: &[Object]) -> Vec<String> {
+        let names = objects.iter().flat_map(|object| match object {
+            Object::Full(id, full) => vec![full.name(*id), full.snapshot_name()],
+            Object::Part(id, part) => vec![part.name(*id)],
+            Object::Note(id, note) => vec![note.name(*id)],
+        });
+        names.collect()
+    }
+
+    const LEAST: Retention = Retention { fulls: Fulls::Newest(0), log: SignedDuration::ZERO };
+
+    #[test]
+    fn replaced_timeline_keeps_its_last_state_for_30_days() {
+        let (new, replaced) = (ClusterId(1 << 40), 25 * HOUR);
+        let successor = Full { at_least: 1, at_most: 1, revision: 9, taken: at(replaced) };
+        let label = Label::Replaced(at(replaced)).name(CLUSTER);
+        let left = |days: i64, more: Vec<String>| {
+            let mut all = [names(&day()), more].concat();
+            let expired =
+                LEAST.expired_names(&Catalog::of_names(all.clone()), new, at(replaced + days * 24 * HOUR));
+            all.retain(|name| !expired.contains(name));
+            Catalog::of_names(all).find(CLUSTER).map(|old| (old.timeline.fulls.len(), old.timeline.newest()))
+        };
+        let successor = names(&[Object::Full(new, successor)]);
+        let both = [successor.clone(), vec![label.clone()]].concat();
+        let end = Some(at(24 * HOUR));
+        assert_eq!(left(30, both.clone()), Some((1, end)));
+        assert_eq!(left(31, both), None);
+        assert_eq!(left(31, successor), Some((24, end)), "nothing says that it was replaced");
+        assert_eq!(left(31, vec![label]), Some((24, end)), "its successor has no snapshot");
+    }
+
+    #[test]
+    fn lost_snapshot_lets_no_other_one_expire() {
+        let mut all = names(&day());
+        all.retain(|name| *name != format!("v2/Full-00000000-00000001-{}.gz", 23 * HOUR));
+        let expired = LEAST.expired_names(&Catalog::of_names(all.clone()), CLUSTER, at(99 * HOUR));
+        all.retain(|name| !expired.contains(name));
+        let periods = Catalog::of_names(all).find(CLUSTER).unwrap().periods();
+        assert_eq!((periods[0].from, periods[0].until), (at(22 * HOUR), at(24 * HOUR)));
     }
 
     proptest! {

@@ -1,24 +1,30 @@
 //! Takes full snapshots: streams a member's database into the store, compressed, and checks it on the way.
 
-use std::io::{self, Write as _};
+use std::collections::VecDeque;
+use std::io;
+use std::num::NonZero;
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
-use flate2::Compression;
-use flate2::write::GzEncoder;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use tokio::task::{JoinHandle, spawn_blocking};
+use tokio_util::sync::CancellationToken;
 
+use super::compression::{Block, Gzip};
 use super::object::Full;
 use super::store::{Store, StoreError, Upload};
 use crate::etcd_client::endpoint::{KeyHash, Snapshot};
-use crate::etcd_client::{Endpoint, Fault};
+use crate::etcd_client::{Endpoint, Fault, Kind};
 use crate::member::{ClusterId, MemberId};
-use crate::text::hexadecimal;
+use crate::pb::walpb::Entry;
+use crate::text::{hexadecimal, sha256};
 
 /// The version of a description.
 const VERSION: u32 = 1;
-/// How much is compressed before it goes to the upload, in bytes.
-const BUFFER: usize = 256 * 1024;
+/// How much is compressed in one piece, in bytes.
+const BLOCK: usize = 1024 * 1024;
+/// Most cores that compress at the same time. The member on the same node needs some, too.
+const CORES_MAX: usize = 4;
 
 /// The description of a full snapshot, in JSON.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,7 +40,7 @@ pub struct Description {
     pub size: u64,
     /// The SHA-256 of the database, in hexadecimal.
     pub sha256: String,
-    /// What the cluster contained soon afterwards. A recovered copy is compared with it.
+    /// What the cluster contained then, or soon afterwards. A recovered copy is compared with it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Check>,
 }
@@ -61,50 +67,110 @@ pub enum SnapshotError {
     /// The content has another checksum than etcd sent.
     #[error("the snapshot of {0} was damaged on the way: its SHA-256 is wrong")]
     Damaged(String),
-    /// It can't be compressed.
-    #[error("can't compress the snapshot: {0}")]
+    /// It can't be compressed, or was interrupted.
+    #[error("can't complete the snapshot: {0}")]
     Compression(#[from] io::Error),
+}
+
+/// Tells an entry from every other one: a request has an id with the time at which it was made.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Fingerprint {
+    pub(super) index: u64,
+    term: u64,
+    sha256: String,
+}
+
+impl Fingerprint {
+    pub(super) fn of(entry: &Entry) -> Self {
+        Self { index: entry.index, term: entry.term, sha256: sha256(&entry.data) }
+    }
+}
+
+/// A description as it is stored. [`Description`] can't get new fields, since other crates construct it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Stored {
+    #[serde(flatten)]
+    pub(super) description: Description,
+    /// The last request before the snapshot. A member whose WAL has it continues the snapshot's history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) entry: Option<Fingerprint>,
+}
+
+/// A snapshot that is in the store, and belongs to no timeline yet.
+pub(super) struct Taken {
+    pub(super) cluster: ClusterId,
+    pub(super) full: Full,
+    description: Description,
+}
+
+impl Taken {
+    /// Adds it to the timeline in a directory.
+    pub(super) async fn describe(
+        self,
+        store: &Store,
+        directory: ClusterId,
+        entry: Option<Fingerprint>,
+    ) -> Result<Full, SnapshotError> {
+        let json = serde_json::to_vec(&Stored { description: self.description, entry });
+        store.create(&self.full.name(directory), json.map_err(io::Error::from)?.into()).await?;
+        Ok(self.full)
+    }
 }
 
 /// Takes a full snapshot of the member behind an endpoint, and puts it into the store.
 pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full), SnapshotError> {
+    let taken = upload(endpoint, store, &CancellationToken::new()).await?;
+    let cluster = taken.cluster;
+    Ok((cluster, taken.describe(store, cluster, None).await?))
+}
+
+/// Uploads a snapshot of a member that has a quorum. If `stop` is cancelled, nothing of it stays in the store.
+pub(super) async fn upload(
+    endpoint: &Endpoint,
+    store: &Store,
+    stop: &CancellationToken,
+) -> Result<Taken, SnapshotError> {
+    confirm_quorum(endpoint).await?;
     let before = endpoint.status().await?;
     let header = before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
     // With its first piece, etcd has chosen the state that it sends.
     let first = snapshot.next().await?.unwrap_or_default();
-    let at_most = endpoint.status().await?.raft_applied_index;
-    let at_least = before.raft_applied_index;
-    let full = Full { at_least, at_most, revision: header.revision, taken: now_in_seconds() };
-    let name = full.snapshot_name();
-    let mut upload = store.upload(&name)?;
-    let (size, sha256) = match copy(first, &mut snapshot, &mut upload, endpoint.url()).await {
+    let taken = now_in_seconds();
+    let (at_least, at_most) = (before.raft_applied_index, endpoint.status().await?.raft_applied_index);
+    let full = Full { at_least, at_most, revision: header.revision, taken };
+    let mut upload = store.upload(&full.snapshot_name())?;
+    let copied = stop.run_until_cancelled(async {
+        // The snapshot has this revision, so that it can be compared without any WAL.
+        let hash = async { Ok(endpoint.hash(header.revision).await) };
+        tokio::try_join!(copy(first, &mut snapshot, &mut upload, endpoint.url()), hash)
+    });
+    let stopped = || Err(io::Error::other("the backup is stopping").into());
+    let ((size, sha256), hash) = match copied.await.unwrap_or_else(stopped) {
         Ok(copied) => copied,
         Err(error) => {
             upload.abort().await;
             return Err(error);
         }
     };
-    upload.finish().await?;
-    let check = match check(endpoint).await {
-        Ok(check) => Some(check),
-        Err(fault) => {
-            tracing::info!(%fault, "a copy that is recovered from this snapshot can't be compared with the cluster");
-            None
-        }
-    };
-    let description = Description {
-        version: VERSION,
-        etcd: before.version,
-        member: MemberId(header.member_id),
-        size,
-        sha256,
-        check,
-    };
-    let cluster = ClusterId(header.cluster_id);
-    let json = serde_json::to_vec(&description).map_err(io::Error::from)?;
-    store.create(&full.name(cluster), json.into()).await?;
-    Ok((cluster, full))
+    if !upload.finish_if_new().await? {
+        return Err(io::Error::other("another member has just taken one of the same revision").into());
+    }
+    let hash =
+        hash.inspect_err(|fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"));
+    let check = hash.ok().map(|hash| Check { index: at_least, hash });
+    let member = MemberId(header.member_id);
+    let description = Description { version: VERSION, etcd: before.version, member, size, sha256, check };
+    Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
+}
+
+/// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum.
+pub(super) async fn confirm_quorum(endpoint: &Endpoint) -> Result<(), Fault> {
+    match endpoint.read().await {
+        // etcd checks the user after it has waited.
+        Err(fault) if fault.kind == Kind::Authentication => Ok(()),
+        read => read,
+    }
 }
 
 /// Returns the current time in seconds, rounded up: what the snapshot contains was there at that time.
@@ -120,23 +186,34 @@ async fn copy(
     upload: &mut Upload,
     url: &str,
 ) -> Result<(u64, String), SnapshotError> {
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    let mut checked = Checked::new();
-    let mut piece = Some(first);
-    while let Some(bytes) = piece {
-        checked.update(&bytes);
-        encoder.write_all(&bytes)?;
-        if encoder.get_ref().len() >= BUFFER {
-            upload.write(&std::mem::take(encoder.get_mut())).await?;
+    let cores = std::thread::available_parallelism().map_or(1, NonZero::get).min(CORES_MAX);
+    let mut blocks: VecDeque<JoinHandle<io::Result<Block>>> = VecDeque::new();
+    let (mut gzip, mut checked, mut plain) = (Gzip::default(), Checked::new(), first);
+    upload.write(&Gzip::HEADER).await?;
+    let mut is_last = false;
+    while !is_last {
+        match snapshot.next().await? {
+            Some(piece) => plain.extend(piece),
+            None => is_last = true,
         }
-        piece = snapshot.next().await?;
+        if plain.len() >= BLOCK || is_last {
+            checked.update(&plain);
+            let block = std::mem::take(&mut plain);
+            blocks.push_back(spawn_blocking(move || Block::compress(&block)));
+        }
+        while (is_last || blocks.len() > cores)
+            && let Some(block) = blocks.pop_front()
+        {
+            upload.write(&gzip.add(block.await.map_err(io::Error::from)??)).await?;
+        }
     }
     let copied = checked.finish().ok_or_else(|| SnapshotError::Damaged(url.to_owned()))?;
-    upload.write(&encoder.finish()?).await?;
+    upload.write(&gzip.finish()).await?;
     Ok(copied)
 }
 
-async fn check(endpoint: &Endpoint) -> Result<Check, Fault> {
+/// Returns the hash of what the member contains now.
+pub(super) async fn check(endpoint: &Endpoint) -> Result<Check, Fault> {
     let revision = endpoint.status().await?.header.map_or(0, |header| header.revision);
     let hash = endpoint.hash(revision).await?;
     Ok(Check { index: endpoint.status().await?.raft_applied_index, hash })
@@ -181,7 +258,6 @@ impl Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::sha256;
 
     #[test]
     fn checksum_follows_the_database() {

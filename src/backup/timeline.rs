@@ -1,10 +1,12 @@
-//! Which moments can be recovered from the objects in a store, and from which of them.
+//! The snapshots and the WAL of one timeline, and which of its parts follow each other without a gap.
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::history::History;
 use super::object::{Full, Note, Object, Part};
+use super::plan::{Refusal, choose_fulls};
 use crate::member::ClusterId;
 
 /// The backups of one cluster.
@@ -78,6 +80,9 @@ pub enum Unrecoverable {
 }
 
 fn shown(periods: &[Period]) -> String {
+    if periods.is_empty() {
+        return "nothing, since there is no full snapshot".to_owned();
+    }
     let texts = periods.iter().map(|Period { from, until }| format!("{from:.0} to {until:.0}"));
     texts.collect::<Vec<_>>().join(", ")
 }
@@ -152,30 +157,16 @@ impl Timeline {
     /// Returns the log that follows a full snapshot without a gap.
     pub fn chain(&self, full: &Full) -> Chain {
         let mut chain = Chain { full: *full, parts: Vec::new() };
-        let mut last = full.at_least;
+        let (mut last, mut until) = (full.at_least, full.taken);
         for part in &self.parts {
             // A part without entries still says that there were none until then.
-            let adds = part.last > last || (part.last == last && part.until > chain.until());
+            let adds = part.last > last || (part.last == last && part.until > until);
             if adds && part.first <= last + 1 {
                 chain.parts.push(*part);
-                last = part.last;
+                (last, until) = (part.last, until.max(part.until));
             }
         }
         chain
-    }
-
-    /// Returns the first entry that is missing after a chain, if the store has later ones.
-    pub(super) fn gap_after(&self, chain: &Chain) -> Option<u64> {
-        let next = chain.last() + 1;
-        self.parts.iter().any(|part| part.first > next).then_some(next)
-    }
-
-    /// Returns the newest moment that can be recovered from a chain, if not from a later snapshot. The log is read every
-    /// second. So a snapshot may be newer than the last part, although the log has every entry before it.
-    fn until(&self, chain: &Chain) -> Timestamp {
-        let last = chain.last();
-        let continued = self.fulls.iter().filter(|full| full.at_least <= last).map(|full| full.taken);
-        continued.fold(chain.until(), Timestamp::max)
     }
 
     /// Returns the newest moment that can be recovered, or `None` without a full snapshot.
@@ -183,39 +174,63 @@ impl Timeline {
         self.periods().last().map(|period| period.until)
     }
 
-    /// Returns the periods in which every moment can be recovered, the oldest first.
+    /// Returns the periods that its snapshots and its WAL cover, the oldest first.
     pub fn periods(&self) -> Vec<Period> {
-        let mut periods: Vec<Period> = Vec::new();
-        for full in &self.fulls {
-            let period = Period { from: full.taken, until: self.until(&self.chain(full)) };
-            match periods.last_mut().filter(|before| before.until >= period.from) {
-                Some(before) => before.until = before.until.max(period.until),
-                None => periods.push(period),
-            }
-        }
-        periods
+        Runs::of(&self.parts).periods(&self.fulls)
     }
 
     /// Returns what is needed to recover a moment.
     pub fn chain_to(&self, target: Target) -> Result<Chain, Unrecoverable> {
-        let outside = |wanted: String| Unrecoverable::Outside { wanted, periods: self.periods() };
-        // The newest full snapshot before the moment needs the shortest log.
-        let before = |is_before: &dyn Fn(&Full) -> bool| {
-            self.fulls.iter().rev().find(|full| is_before(full)).map(|full| self.chain(full))
+        let history = History::new(self.clone(), Vec::new(), |_| true);
+        let wanted = match (choose_fulls(&history, target), target) {
+            (Ok(fulls), _) => {
+                return fulls.first().map(|full| self.chain(full)).ok_or(Unrecoverable::Empty(self.cluster));
+            }
+            (Err(Refusal::Unrecoverable(why)), _) => return Err(why),
+            (_, Target::Latest) => "the newest state".to_owned(),
+            (_, Target::Time(time)) => time.to_string(),
+            (_, Target::Before(index)) => format!("the state before entry {index}"),
+            (_, Target::Revision(revision)) => format!("revision {revision}"),
         };
-        match target {
-            _ if self.fulls.is_empty() => Err(Unrecoverable::Empty(self.cluster)),
-            Target::Latest => before(&|_| true).ok_or(Unrecoverable::Empty(self.cluster)),
-            Target::Time(time) => before(&|full| full.taken <= time)
-                .filter(|chain| self.until(chain) >= time)
-                .ok_or_else(|| outside(time.to_string())),
-            Target::Before(index) => before(&|full| full.at_most < index)
-                .filter(|chain| chain.last() + 1 >= index)
-                .ok_or_else(|| outside(format!("the state before entry {index}"))),
-            // The names of parts don't say which revisions they lead to.
-            Target::Revision(revision) => before(&|full| full.revision <= revision)
-                .ok_or_else(|| outside(format!("revision {revision}"))),
+        Err(Unrecoverable::Outside { wanted, periods: self.periods() })
+    }
+}
+
+/// The stretches of a WAL that have no gap, each as if it were one part, in their order.
+#[derive(Clone, Debug)]
+pub(super) struct Runs(Vec<Part>);
+
+impl Runs {
+    /// Joins parts that are in the order of their entries.
+    pub(super) fn of(parts: &[Part]) -> Self {
+        let mut runs: Vec<Part> = Vec::new();
+        for part in parts {
+            match runs.last_mut().filter(|run| part.first <= run.last.saturating_add(1)) {
+                Some(run) => (run.last, run.until) = (run.last.max(part.last), run.until.max(part.until)),
+                None => runs.push(*part),
+            }
         }
+        Self(runs)
+    }
+
+    /// Returns the last entry and the last time that the WAL after a snapshot leads to.
+    pub(super) fn reach(&self, full: &Full) -> (u64, Timestamp) {
+        let run = self.0.get(self.0.partition_point(|run| run.last < full.at_least));
+        let run = run.filter(|run| run.first <= full.at_least.saturating_add(1));
+        run.map_or((full.at_least, full.taken), |run| (run.last, run.until.max(full.taken)))
+    }
+
+    /// Returns the periods that these snapshots and the WAL after them cover, the oldest first.
+    pub(super) fn periods(&self, fulls: &[Full]) -> Vec<Period> {
+        let period = |full: &Full| Period { from: full.taken, until: self.reach(full).1 };
+        let mut periods: Vec<Period> = fulls.iter().map(period).collect();
+        periods.sort_by_key(|period| period.from);
+        periods.dedup_by(|next, before| {
+            let follows = next.from <= before.until;
+            before.until = if follows { before.until.max(next.until) } else { before.until };
+            follows
+        });
+        periods
     }
 }
 
@@ -263,10 +278,11 @@ mod tests {
     }
 
     #[test]
-    fn snapshot_may_be_newer_than_the_last_part() {
-        let timeline = timeline(&[full(0, 0, 100), part(1, 30, 110), full(30, 30, 112)]);
-        assert_eq!(timeline.periods(), [Period { from: at(100), until: at(112) }]);
-        assert_eq!(timeline.chain_to(Target::Time(at(111))).unwrap().full.at_least, 0);
+    fn time_between_the_wal_and_a_snapshot_is_unknown() {
+        let timeline = timeline(&[full(0, 0, 100), part(1, 30, 110), full(30, 30, 150)]);
+        let period = |from, until| Period { from: at(from), until: at(until) };
+        assert_eq!(timeline.periods(), [period(100, 110), period(150, 150)]);
+        assert!(timeline.chain_to(Target::Time(at(130))).is_err());
     }
 
     #[test]
@@ -311,6 +327,7 @@ mod tests {
                 prop_assert!(chain.parts.iter().any(|part| part.first <= index && index <= part.last));
             }
             // Nothing that continues it was left out.
+            prop_assert_eq!(Runs::of(&timeline.parts).reach(&chain.full).0, chain.last());
             let next = chain.last() + 1;
             prop_assert!(!timeline.parts.iter().any(|part| part.first <= next && part.last >= next));
         }

@@ -4,16 +4,16 @@ use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Duration;
 
+use rustix::process::Signal;
 use tokio::net::TcpSocket;
 use tokio::process::{Child, Command};
-use tokio::time::{Instant, sleep};
 
+use super::replica::Replica;
 use crate::etcd::{Minor, Release};
-use crate::etcd_client::Endpoint;
 use crate::etcd_client::endpoint::KeyHash;
 use crate::text::tail;
 
@@ -26,16 +26,16 @@ const ALONE: &str = "alone";
 const NOWHERE: &str = "http://127.0.0.1:1";
 /// Lets the system choose a port.
 pub const ANY_PORT: &str = "http://127.0.0.1:0";
-/// How long etcd may take until it serves a database.
-const SERVES: Duration = Duration::from_mins(5);
-/// Time between two attempts.
-const LOOK: Duration = Duration::from_millis(100);
+/// The subcommand of `backup` that runs a program which exits with its parent.
+pub(crate) const EXEC: &str = "exec";
 
 /// etcd and etcdutl.
 #[derive(Clone, Debug)]
 pub struct Tools {
     etcd: PathBuf,
     etcdutl: PathBuf,
+    /// This program, if it starts the others.
+    launcher: Option<PathBuf>,
     /// The release of etcd.
     pub release: Release,
 }
@@ -93,6 +93,12 @@ impl Etcd {
     /// Returns an error if it has ended.
     pub fn check(&mut self) -> Result<(), ToolsError> {
         match self.process.try_wait() {
+            Ok(Some(status)) if status.signal() == Some(Signal::KILL.as_raw()) => Err(ToolsError::Etcd {
+                what: "it was killed, probably for lack of memory: raise the limit, for an Etcd in \
+                       spec.etcd.resources.limits.memory"
+                    .to_owned(),
+                said: "nothing about it".to_owned(),
+            }),
             Ok(Some(status)) => Err(self.failed(&format!("it has ended ({status})"))),
             Ok(None) | Err(_) => Ok(()),
         }
@@ -111,7 +117,7 @@ impl Etcd {
 }
 
 /// Returns an error with what an etcd wrote last to its log file.
-pub(super) fn etcd_failed(log: &Path, what: &str) -> ToolsError {
+fn etcd_failed(log: &Path, what: &str) -> ToolsError {
     let said = std::fs::read_to_string(log).unwrap_or_default();
     ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
 }
@@ -132,7 +138,7 @@ pub struct Member {
 }
 
 /// Revisions that a recovered cluster skips. A cluster that writes a thousand times a second needs eleven days for them.
-const BUMP: u64 = 1_000_000_000;
+pub(super) const BUMP: u64 = 1_000_000_000;
 
 impl Member {
     /// Returns the first member of a recovered cluster.
@@ -163,18 +169,55 @@ impl Tools {
         let (etcd, etcdutl) = (find("etcd")?, find("etcdutl")?);
         let said = output(command(&etcd).arg("--version"), &etcd).await?.1;
         match Release::of_binary(&said).filter(|release| release.minor >= OLDEST) {
-            Some(release) => Ok(Self { etcd, etcdutl, release }),
+            Some(release) => Ok(Self { etcd, etcdutl, launcher: None, release }),
             None => Err(ToolsError::Release { path: etcd, said: tail(&said) }),
         }
     }
 
+    /// Lets its programs exit with this process, even if that is killed. This process must be etcd-warden.
+    pub(crate) fn tied_to_this_process(self) -> Self {
+        Self { launcher: std::env::current_exe().ok().filter(|path| path.is_file()), ..self }
+    }
+
+    fn command(&self, path: &Path) -> Command {
+        let Some(launcher) = &self.launcher else { return command(path) };
+        let mut command = command(launcher);
+        command.args(["backup", EXEC, "--"]).arg(path);
+        command
+    }
+
     /// Starts etcd with a data directory that [`Tools::restore`] has created. Its peers can't reach it.
     pub fn start(&self, data: &Path, client_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
+        self.spawn(self.command(&self.etcd), data, [client_url, ANY_PORT], log)
+    }
+
+    /// Does the same for an etcd that takes entries at `peer_url`, and keeps few of them. `memory` is the limit of the
+    /// container, in bytes.
+    pub(super) fn start_follower(
+        &self,
+        data: &Path,
+        peer_url: &str,
+        memory: Option<u64>,
+        log: &Path,
+    ) -> Result<Etcd, ToolsError> {
+        let mut command = self.command(&self.etcd);
+        // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
+        command.args(["--pre-vote=true", "--snapshot-count=5000", "--max-wals=0"]);
+        command.envs(memory.map(|memory| ("GOMEMLIMIT", (memory / 2).to_string())));
+        self.spawn(command, data, [ANY_PORT, peer_url], log)
+    }
+
+    fn spawn(
+        &self,
+        mut command: Command,
+        data: &Path,
+        [client_url, peer_url]: [&str; 2],
+        log: &Path,
+    ) -> Result<Etcd, ToolsError> {
         let not_run = |cause| ToolsError::NotRun { path: self.etcd.clone(), cause };
-        let mut command = command(&self.etcd);
         command.args(["--name", ALONE, "--quota-backend-bytes=-1", "--unsafe-no-fsync", "--log-level=warn"]);
         command.args(["--listen-client-urls", client_url, "--advertise-client-urls", client_url]);
-        command.args(["--listen-peer-urls", ANY_PORT, "--initial-advertise-peer-urls", NOWHERE]);
+        command.args(["--listen-peer-urls", peer_url, "--initial-advertise-peer-urls", NOWHERE]);
         command.arg("--socket-reuse-port");
         command.arg("--data-dir").arg(data).stdout(Stdio::null()).stderr(File::create(log).map_err(not_run)?);
         // A terminal's interrupt must not reach it before this process.
@@ -185,22 +228,9 @@ impl Tools {
     /// Returns the hash of all keys in a database. An etcd with a copy of it computes the hash.
     pub async fn hash(&self, database: &Path, scratch: &Path, revision: i64) -> Result<KeyHash, ToolsError> {
         let data = scratch.join("hash");
-        self.restore(database, &data, &Member::alone(0)).await?;
-        let port = reserve_port().map_err(|cause| ToolsError::NotRun { path: self.etcd.clone(), cause });
-        let (_reserved, address) = port?;
-        let url = format!("http://{address}");
-        let mut etcd = self.start(&data, &url, &scratch.join("hash.log"))?;
-        let endpoint = Endpoint::new(&url, None, None).map_err(|fault| etcd.failed(&fault.to_string()))?;
-        let since = Instant::now();
-        let hash = loop {
-            match endpoint.hash(revision).await {
-                Ok(hash) => break hash,
-                Err(fault) if since.elapsed() > SERVES => return Err(etcd.failed(&fault.to_string())),
-                Err(_) => etcd.check()?,
-            }
-            sleep(LOOK).await;
-        };
-        etcd.kill().await?;
+        let mut replica = Replica::start(self, database, &data).await?;
+        let hash = replica.hash(revision).await?;
+        replica.stop().await?;
         let deleted = std::fs::remove_dir_all(&data);
         deleted.map_err(|cause| ToolsError::NotRun { path: data, cause })?;
         Ok(hash)
@@ -213,7 +243,7 @@ impl Tools {
         directory: &Path,
         member: &Member,
     ) -> Result<(), ToolsError> {
-        let mut command = command(&self.etcdutl);
+        let mut command = self.command(&self.etcdutl);
         command.args(["snapshot", "restore"]).arg(database).arg("--skip-hash-check");
         command.arg("--data-dir").arg(directory).args(["--name", &member.name]);
         command.args(["--initial-cluster", &member.initial_cluster]);
@@ -223,14 +253,17 @@ impl Tools {
             command.arg(format!("--bump-revision={bump}")).arg("--mark-compacted");
         }
         let (has_succeeded, said) = output(&mut command, &self.etcdutl).await?;
-        let directory = directory.to_owned();
-        if has_succeeded { Ok(()) } else { Err(ToolsError::Restore { directory, said: reason(&said) }) }
+        if has_succeeded {
+            return Ok(());
+        }
+        let remedy = if said.contains("unknown flag: --bump") { "; use etcdutl 3.5.10 or later" } else { "" };
+        Err(ToolsError::Restore { directory: directory.to_owned(), said: reason(&said) + remedy })
     }
 }
 
 /// Returns a port of the loopback network that no other program gets as long as the socket exists. etcd can listen on it,
 /// since both share their port.
-fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
+pub(super) fn reserve_port() -> io::Result<(TcpSocket, SocketAddr)> {
     let socket = TcpSocket::new_v4()?;
     socket.set_reuseport(true)?;
     socket.bind((Ipv4Addr::LOCALHOST, 0).into())?;

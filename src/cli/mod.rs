@@ -136,15 +136,31 @@ impl Failure {
 
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let cli = match parse(arguments.into_iter().collect()) {
-        Ok(cli) => cli,
-        Err(error) => {
+    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    let done = match backup::intercept(&arguments).ok_or_else(|| parse(arguments)) {
+        Ok(done) => done,
+        Err(Ok(cli)) => run_command(cli.command),
+        Err(Err(error)) => {
             // clap returns help and version as errors, too. If they can't be printed, nothing can be done.
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
-    let done = match cli.command {
+    let status = match done {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(failure) => {
+            if !matches!(failure, Failure::Reported(_) | Failure::ReaderGone) {
+                telemetry::write(format!("error: {failure}\n").as_bytes());
+            }
+            ExitCode::from(failure.status())
+        }
+    };
+    telemetry::finish();
+    status
+}
+
+fn run_command(command: Command) -> Result<(), Failure> {
+    match command {
         Command::Serve(args) => serve::run(*args),
         Command::Controller(args) => controller::run(*args),
         Command::Agent(args) => agent::run(*args),
@@ -160,18 +176,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Explain(args) => explain::run(&args),
         Command::Completions(args) => completions::run(&args),
         Command::Man(args) => man::run(&args),
-    };
-    let status = match done {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
-            if !matches!(failure, Failure::Reported(_) | Failure::ReaderGone) {
-                telemetry::write(format!("error: {failure}\n").as_bytes());
-            }
-            ExitCode::from(failure.status())
-        }
-    };
-    telemetry::finish();
-    status
+    }
 }
 
 /// Runs a long-running command. Afterwards the process can exit even if a task is still blocked on a disk.

@@ -12,13 +12,13 @@ use kube::core::{DynamicObject, ObjectMeta};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::backup::MomentArgs;
+use super::backup::{MomentArgs, describe_plan};
 use super::output::print_as_is;
 use super::which::{EtcdArgs, Named, failed, message, tell};
 use super::{Failure, run_until_done};
 use crate::backup::moment::Moment;
-use crate::backup::recover;
-use crate::backup::timeline::{Target as Wanted, Timeline};
+use crate::backup::recover::Prepared;
+use crate::backup::timeline::Target as Wanted;
 use crate::controller::Etcd;
 use crate::controller::render::{backup_store, claim_name, claim_template};
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
@@ -49,6 +49,9 @@ pub(super) struct Args {
     /// Doesn't look for the backup first. For a store that this machine can't reach
     #[arg(long, help_heading = CHECKS)]
     unchecked: bool,
+    /// Prints what would happen, and changes nothing
+    #[arg(long, help_heading = CHECKS)]
+    dry_run: bool,
 }
 
 pub(super) fn run(args: Args) -> Result<(), Failure> {
@@ -64,10 +67,12 @@ async fn restore(args: Args) -> Result<(), Failure> {
     // Without a store, the new cluster would never begin.
     backup_store(&etcd).map_err(Failure::Failed)?;
     let mut moment = args.moment.moment();
-    let timeline = if args.unchecked { None } else { check(&named, &etcd, moment).await? };
+    let prepared = if args.unchecked { None } else { check(&named, &etcd, moment).await? };
+    let history = prepared.as_ref().and_then(Prepared::history);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
         // A recovered cluster counts its own, so that the number alone would soon mean another one.
-        let cluster = moment.cluster.or_else(|| timeline.as_ref().map(|timeline| timeline.cluster));
+        let cluster = history.map(|history| history.id.directory()).filter(|_| moment.cluster.is_none());
+        let cluster = cluster.or(moment.cluster);
         moment.cluster = Some(cluster.ok_or_else(|| {
             Failure::Usage(
                 "--before and --revision need the --cluster that backup log shows, since the store isn't checked"
@@ -75,7 +80,7 @@ async fn restore(args: Args) -> Result<(), Failure> {
             )
         })?);
     }
-    let until = timeline.and_then(|timeline| timeline.newest());
+    let until = history.and_then(|history| history.timeline.newest());
     new.annotations_mut().insert(RESTORE.to_owned(), moment.to_string());
     // The API server rejects what it would reject later, while the cluster still runs.
     let dry_run = PostParams { dry_run: true, ..PostParams::default() };
@@ -84,6 +89,10 @@ async fn restore(args: Args) -> Result<(), Failure> {
         Ok(_) | Err(_) => {}
     }
     print_as_is(warning(&named, &etcd, moment, until).as_bytes())?;
+    print_as_is(prepared.as_ref().map(describe_plan).unwrap_or_default().as_bytes())?;
+    if args.dry_run {
+        return Ok(());
+    }
     if !args.yes {
         confirm(&named.name)?;
     }
@@ -183,10 +192,14 @@ fn copy(found: &DynamicObject, template: &str) -> Result<DynamicObject, String> 
     Ok(new)
 }
 
-/// Checks that the store of an Etcd has the backup. Returns the backups that contain it, if they can be seen from here.
-async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Timeline>, Failure> {
+/// Checks that the store of an Etcd has the backup. Returns the plan, if the store can be seen from here.
+async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
-    recover::check(&store, moment).await.map_err(|error| {
+    let checked = async {
+        let prepared = Prepared::read(&store, moment, false).await?;
+        prepared.check_revision(&store).await.map(|()| Some(prepared))
+    };
+    checked.await.map_err(|error| {
         Failure::Failed(format!(
             "{error}\nNothing was changed. If only this machine can't reach the store, add --unchecked"
         ))

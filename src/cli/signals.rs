@@ -34,7 +34,8 @@ impl Signals {
         self.next().await
     }
 
-    async fn next(&mut self) -> u8 {
+    /// Returns the number of the next signal.
+    pub(super) async fn next(&mut self) -> u8 {
         let kind = tokio::select! {
             _ = self.terminate.recv() => SignalKind::terminate(),
             _ = self.interrupt.recv() => SignalKind::interrupt(),

@@ -52,20 +52,39 @@ enum Fault {
 
 /// Returns how far the database in a file goes.
 pub fn position(path: &Path) -> Result<Position, DatabaseError> {
-    let read = || -> Result<Position, Fault> {
-        let database = Database::open(File::open(path)?)?;
+    read(path, |database| {
         let index = database.bucket(b"meta")?.get(b"consistent_index")?;
-        let last = database.bucket(b"key")?.last()?;
         Ok(Position {
             // etcd 3.4 begins without an index.
-            index: index
-                .and_then(|value| Some(u64::from_be_bytes(value.try_into().ok()?)))
-                .unwrap_or_default(),
-            // The first key of an empty store gets revision 2.
-            revision: last.and_then(|key| Some(i64::from_be_bytes(bytes(&key, 0)?))).unwrap_or(1),
+            index: index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default(),
+            // The first key of an empty store gets revision 2. A compaction can remove the last change, if that was a
+            // deletion.
+            revision: database.last_change()?.unwrap_or(1).max(database.compacted()?),
         })
-    };
-    read().map_err(|fault| DatabaseError { path: path.to_owned(), fault })
+    })
+}
+
+/// Returns the revision that a database was last compacted at, or 0.
+pub(crate) fn compacted(path: &Path) -> Result<i64, DatabaseError> {
+    read(path, Database::compacted)
+}
+
+/// Returns the revision of the last change that a database still has, which is what etcdutl adds a bump to.
+pub(crate) fn last_change(path: &Path) -> Result<i64, DatabaseError> {
+    read(path, |database| Ok(database.last_change()?.unwrap_or_default()))
+}
+
+/// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a second page.
+pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
+    read(path, |database| {
+        let page = database.bucket(b"alarm")?.leaf(|_| 0)?;
+        Ok(entries(&page)?.iter().map(|entry| entry.key.to_vec()).collect())
+    })
+}
+
+fn read<T>(path: &Path, read: impl FnOnce(&Database) -> Result<T, Fault>) -> Result<T, DatabaseError> {
+    let found = File::open(path).map_err(Fault::from).and_then(|file| read(&Database::open(file)?));
+    found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
 }
 
 /// Whether no etcd uses a data directory. etcd closes its log before the database.
@@ -107,6 +126,15 @@ impl Database {
         });
         let newest = newest.ok_or(Fault::Damaged("it has no root"))?;
         Ok(Self { file, page_size: newest.page_size, root: Tree::Page(newest.page) })
+    }
+
+    fn compacted(&self) -> Result<i64, Fault> {
+        let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
+        Ok(revision.and_then(|value| bytes(&value, 0)).map(i64::from_be_bytes).unwrap_or_default())
+    }
+
+    fn last_change(&self) -> Result<Option<i64>, Fault> {
+        Ok(self.bucket(b"key")?.last()?.and_then(|key| bytes(&key, 0)).map(i64::from_be_bytes))
     }
 
     fn page(&self, number: u64) -> Result<Vec<u8>, Fault> {

@@ -10,8 +10,8 @@ use std::path::{Path, PathBuf};
 
 use prost::Message as _;
 
-use super::wal::{self, CHECKSUM, ENTRY, ENTRY_MAX, STATE, WalError};
-use crate::pb::walpb::{Entry, HardState};
+use super::wal::{self, CHECKSUM, ENTRY, ENTRY_MAX, SNAPSHOT, STATE, WalError};
+use crate::pb::walpb::{Entry, HardState, Snapshot};
 
 /// How much of a log is read at once, in bytes. This limits the memory if there is much to catch up with.
 const AT_ONCE: u64 = 16 * 1024 * 1024;
@@ -38,7 +38,8 @@ pub enum FollowError {
 /// Reads the entries of a log in their order, and later those that etcd has appended since.
 #[derive(Debug)]
 pub struct Follower {
-    data: PathBuf,
+    /// The directory with the log's files.
+    directory: PathBuf,
     /// Index of the entry that is returned next.
     next: u64,
     place: Option<Place>,
@@ -57,19 +58,35 @@ struct Place {
     offset: u64,
     /// Checksum of all records before it, or `None` at the beginning of a file, which repeats it.
     checksum: Option<u32>,
+    /// Where the record before it begins.
+    previous: u64,
 }
 
 impl Place {
     fn begin_of(file: PathBuf) -> Self {
-        Self { file, offset: 0, checksum: None }
+        Self { file, offset: 0, checksum: None, previous: 0 }
+    }
+
+    /// Whether the file still has the record before it. That record's checksum covers the whole log.
+    fn is_unchanged(&self) -> Result<bool, WalError> {
+        let Some(checksum) = self.checksum else { return Ok(true) };
+        let mut file = wal::open(&self.file)?;
+        let sought = file.seek(SeekFrom::Start(self.previous));
+        sought.map_err(|cause| WalError::Unreadable { path: self.file.clone(), cause })?;
+        Ok(wal::record(&mut file, ENTRY_MAX).is_ok_and(|record| record.crc == checksum))
     }
 }
 
 impl Follower {
     /// Creates a follower of the log in a data directory that begins with entry `next`.
     pub fn new(data: &Path, next: u64) -> Self {
+        Self::in_directory(&wal::directory(data), next)
+    }
+
+    /// Does the same with the directory of the log's files.
+    pub(crate) fn in_directory(directory: &Path, next: u64) -> Self {
         Self {
-            data: data.to_owned(),
+            directory: directory.to_owned(),
             next,
             place: None,
             committed: 0,
@@ -106,9 +123,11 @@ impl Follower {
 
     /// Reads the next records. Returns whether these were the last ones.
     fn read(&mut self) -> Result<bool, FollowError> {
-        let files = wal::files(&self.data)?.unwrap_or_default();
+        let files = wal::files_in(&self.directory)?.unwrap_or_default();
         let mut place = match self.place.take() {
-            Some(place) => place,
+            Some(place) if place.is_unchanged()? => place,
+            // Another data directory has taken its place.
+            Some(_) => return Err(FollowError::Replaced(self.next.saturating_sub(1))),
             None => Place::begin_of(self.file_of_next(&files)?),
         };
         let mut left = AT_ONCE;
@@ -138,7 +157,7 @@ impl Follower {
         let oldest = files.first().map(|file| wal::first_index(file));
         found.cloned().ok_or_else(|| match oldest {
             Some(found) => FollowError::Gap { next: self.next, found },
-            None => WalError::NoFile(self.data.clone()).into(),
+            None => WalError::NoFile(self.directory.clone()).into(),
         })
     }
 
@@ -158,7 +177,7 @@ impl Follower {
             if checksum != record.crc {
                 break;
             }
-            place.checksum = Some(checksum);
+            (place.checksum, place.previous) = (Some(checksum), place.offset);
             place.offset = reader
                 .stream_position()
                 .map_err(|cause| WalError::Unreadable { path: place.file.clone(), cause })?;
@@ -169,6 +188,9 @@ impl Follower {
                     self.committed = self.committed.max(state.commit);
                     self.unconfirmed.retain(|(index, _)| *index > state.commit);
                 }
+                SNAPSHOT => {
+                    self.check_snapshot(Snapshot::decode(record.data.as_slice()).unwrap_or_default())?
+                }
                 _ => {}
             }
             if place.offset >= end {
@@ -178,9 +200,19 @@ impl Follower {
         Ok(())
     }
 
+    /// Fails if the member has received a snapshot. Entries before it in the log may never have been committed.
+    fn check_snapshot(&self, Snapshot { index, term }: Snapshot) -> Result<(), FollowError> {
+        let is_own = self.waiting.iter().any(|entry| (entry.index, entry.term) == (index, term));
+        if index < self.next || is_own {
+            return Ok(());
+        }
+        Err(FollowError::Gap { next: self.next, found: index + 1 })
+    }
+
     /// Adds an entry, which replaces all that were read with its index or a higher one.
     fn take(&mut self, entry: Entry) -> Result<(), FollowError> {
         if entry.index < self.next {
+            self.waiting.clear();
             let returned = self.unconfirmed.iter().find(|(index, _)| *index == entry.index);
             return match returned {
                 Some((index, term)) if *term != entry.term => Err(FollowError::Replaced(*index)),
@@ -321,6 +353,29 @@ mod tests {
         assert!(matches!(log.follow(1).entries(9, 1), Err(FollowError::Gap { next: 1, found: 10 })));
         let nowhere = tempfile::tempdir().unwrap();
         assert!(matches!(Follower::new(nowhere.path(), 1).entries(1, 1), Err(FollowError::Wal(_))));
+    }
+
+    #[test]
+    fn entries_that_a_snapshot_replaces_are_not_returned() {
+        for (snapshot_term, is_gap) in [(2, false), (3, true)] {
+            let mut log = Log::new();
+            (1..=3).for_each(|index| log.entry(index, 2));
+            let record = log.record(SNAPSHOT, Snapshot { index: 3, term: snapshot_term }.encode_to_vec());
+            log.write(&record);
+            log.commit(3);
+            assert_eq!(log.follow(1).entries(3, usize::MAX).is_err(), is_gap, "term {snapshot_term}");
+        }
+    }
+
+    #[test]
+    fn another_log_in_the_same_place_is_noticed() {
+        let (mut log, mut other) = (Log::new(), Log::new());
+        (1..=3).for_each(|index| log.entry(index, 2));
+        (1..=9).for_each(|index| other.entry(index, 3));
+        let mut follower = log.follow(1);
+        assert_eq!(indices(&mut follower, 3), [1, 2, 3]);
+        fs::copy(other.file(), log.file()).unwrap();
+        assert!(matches!(follower.entries(9, usize::MAX), Err(FollowError::Replaced(3))));
     }
 
     #[test]

@@ -68,8 +68,18 @@ pub enum WalError {
 
 /// Returns the member and the cluster that the log in a data directory belongs to, or `None` if there is no log.
 pub fn read(data: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
-    let Some(files) = files(data)? else { return Ok(None) };
-    let Some(file) = files.into_iter().next() else { return Err(WalError::NoFile(data.join(DIRECTORY))) };
+    read_in(&directory(data))
+}
+
+/// Returns where etcd has its log, unless it runs with `--wal-dir`.
+pub(crate) fn directory(data: &Path) -> PathBuf {
+    data.join(DIRECTORY)
+}
+
+/// Returns the member and the cluster of the log files in a directory, or `None` if there is no such directory.
+pub(crate) fn read_in(directory: &Path) -> Result<Option<(MemberId, ClusterId)>, WalError> {
+    let Some(files) = files_in(directory)? else { return Ok(None) };
+    let Some(file) = files.into_iter().next() else { return Err(WalError::NoFile(directory.to_owned())) };
     match metadata(open(&file)?) {
         Ok(ids) => Ok(Some(ids)),
         Err(fault) => Err(WalError::Damaged { path: file, fault }),
@@ -114,9 +124,13 @@ pub fn open(file: &Path) -> Result<File, WalError> {
 
 /// Returns the log's files, the oldest first, or `None` if there is no log.
 pub fn files(data: &Path) -> Result<Option<Vec<PathBuf>>, WalError> {
-    let directory = data.join(DIRECTORY);
-    let unreadable = |cause| WalError::Unreadable { path: directory.clone(), cause };
-    let entries = match fs::read_dir(&directory) {
+    files_in(&directory(data))
+}
+
+/// Returns the log files in a directory, the oldest first, or `None` if there is no such directory.
+pub(crate) fn files_in(directory: &Path) -> Result<Option<Vec<PathBuf>>, WalError> {
+    let unreadable = |cause| WalError::Unreadable { path: directory.to_owned(), cause };
+    let entries = match fs::read_dir(directory) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(unreadable(error)),

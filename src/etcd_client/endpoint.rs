@@ -1,6 +1,7 @@
 //! A client of one etcd endpoint. Every call has a timeout. Requests aren't balanced over endpoints, since each member
 //! answers for itself.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -12,7 +13,9 @@ use crate::member::{Alarm, ClusterId, MemberId};
 
 use crate::etcd::Release;
 use crate::etcd_client::Fault;
+use crate::etcd_client::login::Login;
 use crate::etcd_client::tls::Files;
+use crate::pb::etcdserverpb::auth_client::AuthClient;
 use crate::pb::etcdserverpb::cluster_client::ClusterClient;
 use crate::pb::etcdserverpb::kv_client::KvClient;
 use crate::pb::etcdserverpb::maintenance_client::MaintenanceClient;
@@ -40,6 +43,7 @@ const CHANGE: Duration = Duration::from_secs(10);
 pub struct Endpoint {
     url: String,
     channel: Channel,
+    login: Option<Arc<Login>>,
 }
 
 /// The answer to a linearizable request for the member list.
@@ -83,7 +87,33 @@ impl Endpoint {
             }
             _ => dialled,
         };
-        Ok(Self { url: url.to_owned(), channel: dialled.connect_lazy() })
+        Ok(Self { url: url.to_owned(), channel: dialled.connect_lazy(), login: None })
+    }
+
+    /// Lets it log in for what a backup asks: status, reads, hashes and snapshots.
+    pub(crate) fn with_user(self, name: &str, password: &str) -> Self {
+        Self { login: Some(Arc::new(Login::new(name, password))), ..self }
+    }
+
+    /// Adds the user's token to a request, after a login if there is none.
+    async fn as_user<T>(&self, mut request: Request<T>) -> Result<Request<T>, Fault> {
+        let Some(login) = &self.login else { return Ok(request) };
+        if login.token().is_none() {
+            let mut client = AuthClient::new(self.channel.clone());
+            match timeout(CHANGE, client.authenticate(login.request())).await {
+                Ok(Ok(answer)) => login.remember(answer.into_inner().token),
+                Ok(Err(status)) if status.message().contains("is not enabled") => {
+                    login.remember(String::new())
+                }
+                Ok(Err(status)) => return Err(Fault::of_status(&self.url, &status)),
+                Err(_) => return Err(Fault::late(&self.url, CHANGE)),
+            }
+        }
+        if let Some(token) = login.token().filter(|token| !token.is_empty()) {
+            let token = token.parse().map_err(|_| Fault::odd(&self.url, "a token that is no text"))?;
+            request.metadata_mut().insert("token", token);
+        }
+        Ok(request)
     }
 
     /// Returns the endpoint's URL.
@@ -94,7 +124,8 @@ impl Endpoint {
     /// Returns the status of the member behind the endpoint.
     pub async fn status(&self) -> Result<StatusResponse, Fault> {
         let mut client = MaintenanceClient::new(self.channel.clone());
-        self.answer(ANSWER, client.status(bounded(StatusRequest {}, ANSWER))).await
+        let request = self.as_user(bounded(StatusRequest {}, ANSWER)).await?;
+        self.answer(ANSWER, client.status(request)).await
     }
 
     /// Returns the member list, confirmed by a quorum. `release` is the release of the member behind the endpoint:
@@ -113,7 +144,8 @@ impl Endpoint {
     pub async fn read(&self) -> Result<(), Fault> {
         let request = RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true };
         let mut client = KvClient::new(self.channel.clone());
-        self.answer(READ, client.range(bounded(request, READ))).await.map(drop)
+        let request = self.as_user(bounded(request, READ)).await?;
+        self.answer(READ, client.range(request)).await.map(drop)
     }
 
     /// Returns the alarms that are raised in the cluster.
@@ -172,7 +204,7 @@ impl Endpoint {
     /// Returns a hash of all keys at a revision. Only voters answer.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, Fault> {
         let mut client = MaintenanceClient::new(self.channel.clone());
-        let request = bounded(HashKvRequest { revision }, HASH);
+        let request = self.as_user(bounded(HashKvRequest { revision }, HASH)).await?;
         let answer = self.answer(HASH, client.hash_kv(request)).await?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
@@ -181,7 +213,8 @@ impl Endpoint {
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
         let mut client = MaintenanceClient::new(self.channel.clone());
         // It may take long, so that only the time between two pieces is limited.
-        let pieces = self.answer(ANSWER, client.snapshot(SnapshotRequest {})).await?;
+        let request = self.as_user(Request::new(SnapshotRequest {})).await?;
+        let pieces = self.answer(ANSWER, client.snapshot(request)).await?;
         Ok(Snapshot { url: self.url.clone(), pieces })
     }
 
@@ -204,11 +237,16 @@ impl Endpoint {
         time: Duration,
         call: impl Future<Output = Result<tonic::Response<T>, Status>>,
     ) -> Result<T, Fault> {
-        match timeout(time, call).await {
-            Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(Fault::of_status(&self.url, &status)),
-            Err(_) => Err(Fault::late(&self.url, time)),
+        let fault = match timeout(time, call).await {
+            Ok(Ok(answer)) => return Ok(answer.into_inner()),
+            Ok(Err(status)) => Fault::of_status(&self.url, &status),
+            Err(_) => Fault::late(&self.url, time),
+        };
+        // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
+        if let Some(login) = &self.login {
+            login.forget();
         }
+        Err(fault)
     }
 }
 

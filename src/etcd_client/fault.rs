@@ -65,6 +65,7 @@ const WORDS: &[(&str, Kind)] = &[
     ("user name is empty", Kind::Authentication),
     ("invalid auth token", Kind::Authentication),
     ("permission denied", Kind::Authentication),
+    ("revision of auth store is old", Kind::Authentication),
     ("certificate", Kind::Certificate),
     ("CertificateRequired", Kind::Certificate),
     // The server answers without TLS.
@@ -112,6 +113,10 @@ impl Fault {
     /// Creates the fault for an endpoint that can't even be connected to, because its URL or certificates are unusable.
     pub fn of_setup(url: &str, error: &dyn Error) -> Self {
         let text = causes(error);
+        if text.contains("UnsupportedCertVersion") {
+            let text = "the client certificate has X.509 version 1: issue it again, with extendedKeyUsage=clientAuth";
+            return Self { kind: Kind::Certificate, message: format!("{url}: {text}") };
+        }
         let certificate = text.contains("ertificate") || text.contains("key");
         let kind = if certificate { Kind::Certificate } else { Kind::Unreachable };
         Self { kind, message: format!("{url}: {}", tail(&text)) }
@@ -167,8 +172,8 @@ const fn remedy(kind: Kind) -> &'static str {
     match kind {
         Kind::Certificate => " (compare the CA and the names in the certificates of both sides)",
         Kind::Authentication => {
-            " (the cluster demands a user, which is not supported: let the certificate's common name be one, or disable \
-             authentication)"
+            " (the cluster demands a user with the role root: let the client certificate's common name be one, or give \
+             backup run --user)"
         }
         _ => "",
     }

@@ -4,10 +4,12 @@
 //! |---|---|
 //! | `endpoint` | requests to one member |
 //! | `fault` | what a failed request means |
+//! | `login` | a user with a password |
 //! | `tls` | certificates |
 
 pub mod endpoint;
 pub mod fault;
+mod login;
 pub mod tls;
 
 pub use endpoint::{Endpoint, List};

@@ -45,6 +45,27 @@ pub struct Entry {
     #[prost(bytes = "vec", tag = "4")]
     pub data: ::prost::alloc::vec::Vec<u8>,
 }
+/// raftpb.Message of type MsgApp: entries that a leader sends to a follower.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Append {
+    #[prost(int32, tag = "1")]
+    pub r#type: i32,
+    #[prost(uint64, tag = "2")]
+    pub to: u64,
+    #[prost(uint64, tag = "3")]
+    pub from: u64,
+    #[prost(uint64, tag = "4")]
+    pub term: u64,
+    /// Term and index of the entry before these.
+    #[prost(uint64, tag = "5")]
+    pub log_term: u64,
+    #[prost(uint64, tag = "6")]
+    pub index: u64,
+    #[prost(message, repeated, tag = "7")]
+    pub entries: ::prost::alloc::vec::Vec<Entry>,
+    #[prost(uint64, tag = "8")]
+    pub commit: u64,
+}
 /// A request of the v2 API, as far as it tells itself from one of v3: there, 2 and 3 are messages.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct V2Request {
@@ -86,6 +107,23 @@ pub struct Request {
 pub struct RequestHeader {
     #[prost(uint64, tag = "1")]
     pub id: u64,
+}
+/// The fields of the same request that concern authentication.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Authentication {
+    #[prost(message, optional, tag = "100")]
+    pub header: ::core::option::Option<UserHeader>,
+    #[prost(message, optional, tag = "1012")]
+    pub login: ::core::option::Option<Empty>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UserHeader {
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(string, tag = "2")]
+    pub username: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "3")]
+    pub auth_revision: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Put {

@@ -22,7 +22,7 @@ pub fn store_in(cluster: &Cluster) -> (PathBuf, String) {
     (store, text)
 }
 
-fn put(cluster: &Cluster, key: &str) {
+pub fn put(cluster: &Cluster, key: &str) {
     let put = json!({"key": STANDARD.encode(key), "value": "eA=="});
     until("the cluster accepts writes", || cluster.ask(0, "/v3/kv/put", &put).is_some());
 }
@@ -257,7 +257,7 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     // A part is missing.
     fs::remove_file(middle).unwrap();
     let error = fail(&cluster, &["export", &text, file, "--before", &(part.last + 2).to_string()]);
-    assert!(error.contains("can't be recovered. What can be: "), "{error}");
+    assert!(error.contains("can't be recovered. What can be: --before "), "{error}");
     // The full snapshot was changed.
     let full = fs::read_dir(store.join("v2")).unwrap().next().unwrap().unwrap().path();
     let mut content = fs::read(&full).unwrap();

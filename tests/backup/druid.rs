@@ -3,7 +3,6 @@
 use std::fs::{self, File};
 use std::io::Write as _;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -16,8 +15,10 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::bad_luck::store_in;
+use super::client::Client;
 use super::cluster::Cluster;
-use super::exact::{export, recovered_revision, wait_until};
+use super::druid_files;
+use super::exact::{export, put, recovered_revision, start_backup, wait_until};
 use super::program::succeed;
 
 fn compress(path: &Path, content: &[u8]) {
@@ -26,9 +27,8 @@ fn compress(path: &Path, content: &[u8]) {
     encoder.finish().unwrap();
 }
 
-fn etcdctl(cluster: &Cluster, arguments: &[&str]) {
-    let mut command = Command::new(cluster.tools.join("etcdctl"));
-    let output = command.args(["--endpoints", &cluster.url(0)]).args(arguments).output().unwrap();
+pub fn etcdctl(cluster: &Cluster, arguments: &[&str]) {
+    let output = cluster.etcdctl(0, arguments);
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
@@ -142,4 +142,42 @@ fn time_of_deleted_deltas_is_rejected() {
     let error = export(&cluster, &text, &["--at", &time.to_string()]).unwrap_err();
     assert!(error.contains(&format!("--revision {first}")), "{error}");
     assert_eq!(recovered_revision(&cluster, &text, &["--revision", &first.to_string()]), first);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn newer_backups_of_etcd_druid_in_the_same_prefix_count() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &[]);
+    let own = put(&cluster);
+    backup.stop();
+    wait_until(Timestamp::now() + Duration::from_secs(4));
+    take_full(&cluster, &store.join("v2"), put(&cluster), &[]);
+    let last = write_delta(&store.join("v2"), &change(&cluster, &json!("0")));
+
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+    for wanted in [own, last - 1] {
+        assert_eq!(recovered_revision(&cluster, &text, &["--revision", &wanted.to_string()]), wanted);
+    }
+    let listed = succeed(&cluster, &["list", &text]);
+    assert!(listed.contains("Every second") && listed.contains("etcd-druid"), "{listed}");
+}
+
+#[test]
+#[ignore = "needs etcd-druid's files: tests/run druid"]
+fn backup_that_etcdbrctl_wrote_has_the_expected_keys() {
+    let store = druid_files::data().join("backup");
+    let expected: Value = serde_json::from_slice(&fs::read(store.join("expected.json")).unwrap()).unwrap();
+    let time = ["--at", expected["earlier"]["time"].as_str().unwrap()];
+    for (name, moment) in [("newest", &[][..]), ("earlier", &time)] {
+        let mut cluster = Cluster::start("3.6", 1);
+        let data = cluster.directory().join("recovered");
+        let restore = ["restore", store.to_str().unwrap(), data.to_str().unwrap(), "--keep-revisions"];
+        succeed(&cluster, &[&restore, moment].concat());
+        cluster.replace_by(&data);
+        let found = Client::new(cluster.client(0)).range().unwrap();
+        assert_eq!(found["kvs"], expected[name]["kvs"], "{name}");
+        assert_eq!(revision(&found), expected[name]["revision"].as_i64().unwrap());
+    }
 }

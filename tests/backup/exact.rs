@@ -45,11 +45,11 @@ pub fn wait_until(time: Timestamp) {
 }
 
 /// Writes a key, and returns the revision in etcd's response.
-fn put(cluster: &Cluster) -> i64 {
+pub fn put(cluster: &Cluster) -> i64 {
     revision(&cluster.ask(0, "/v3/kv/put", &json!({"key": "a2V5", "value": "eA=="})).unwrap())
 }
 
-fn start_backup(cluster: &Cluster, store: &str, flags: &[&str]) -> Backup {
+pub fn start_backup(cluster: &Cluster, store: &str, flags: &[&str]) -> Backup {
     let backup = Backup::start(cluster, 0, store, flags);
     until("there is a full snapshot", || backup.log().contains("uploads the log"));
     backup
@@ -64,6 +64,7 @@ async fn back_up_in_parts(cluster: &Cluster, store: &Path) -> Vec<(PathBuf, Part
     backup.stop();
     let part = |(path, object)| if let Object::Part(_, part) = object { Some((path, part)) } else { None };
     let mut parts: Vec<(PathBuf, Part)> = objects(store).into_iter().filter_map(part).collect();
+    parts.retain(|(_, part)| part.first <= part.last);
     parts.sort();
     parts
 }

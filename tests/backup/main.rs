@@ -6,12 +6,17 @@
 #[cfg(test)]
 mod bad_luck;
 #[cfg(test)]
+mod client;
+#[cfg(test)]
 mod cluster;
 #[cfg(test)]
 #[path = "../cluster/harness/dice.rs"]
 mod dice;
 #[cfg(test)]
 mod druid;
+#[cfg(test)]
+#[path = "../support/druid.rs"]
+mod druid_files;
 #[cfg(test)]
 #[path = "../support/etcds.rs"]
 mod etcds;
@@ -23,9 +28,25 @@ mod gateway;
 #[cfg(test)]
 mod history;
 #[cfg(test)]
+mod independent;
+#[cfg(test)]
+mod members;
+#[cfg(test)]
+mod processes;
+#[cfg(test)]
 mod program;
 #[cfg(test)]
 mod providers;
 #[cfg(test)]
+mod relay;
+#[cfg(test)]
+mod released;
+#[cfg(test)]
+mod s3;
+#[cfg(test)]
 #[path = "../support/seed.rs"]
 mod seed;
+#[cfg(test)]
+mod stores;
+#[cfg(test)]
+mod timelines;

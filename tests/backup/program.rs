@@ -25,7 +25,7 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Returns a command with etcd's programs in its `PATH`.
-fn command(directories: &[&Path]) -> Command {
+pub fn command(directories: &[&Path]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
     let path: OsString = std::env::join_paths(directories).unwrap();
     command.env_clear().env("PATH", path).arg("backup").stdin(Stdio::null());
@@ -74,6 +74,14 @@ impl Backup {
 
     pub fn log(&self) -> String {
         fs::read_to_string(&self.log).unwrap()
+    }
+
+    pub fn pid(&self) -> Pid {
+        Pid::from_child(&self.process)
+    }
+
+    pub fn is_running(&mut self) -> bool {
+        self.process.try_wait().unwrap().is_none()
     }
 
     /// Asks it to end, as an administrator or a kubelet does.

@@ -16,16 +16,18 @@ use super::cluster::{Cluster, Network};
 use super::etcds::part;
 use super::gateway::post;
 use super::program::{Backup, succeed, until};
+use super::relay::read_head;
 
 /// The account of azurite and its published key.
 const ACCOUNT: &str = "devstoreaccount1";
 const KEY: &str = "Eby8vdM02xNOcqFlqUwJPLlmEtlCDXJ1OUzFT50uSRZ6IFsuFq2UVErCz4I6tq/K1SZFPTOtr/KBHBeksoGMGw==";
 
 /// A server with a container `backups`. It is killed when this is dropped.
-struct Server {
+pub struct Server {
     process: Child,
-    address: SocketAddr,
-    directory: tempfile::TempDir,
+    pub address: SocketAddr,
+    pub directory: tempfile::TempDir,
+    _network: Network,
 }
 
 impl Drop for Server {
@@ -39,14 +41,29 @@ impl Server {
     /// Starts a program that bed parts contain.
     fn start(name: &str, command: impl FnOnce(&Path, SocketAddr, &Path) -> Command) -> Self {
         let (part, directory) = (part(name), tempfile::tempdir().unwrap());
-        let address = SocketAddr::from((Network::next().address(0), 9000));
+        let network = Network::next();
+        let address = SocketAddr::from((network.address(0), 9000));
         let mut command = command(&part, address, directory.path());
         let log = File::create(directory.path().join("log")).unwrap();
         let process =
             command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
-        let server = Self { process, address, directory };
+        let server = Self { process, address, directory, _network: network };
         until("the store listens", || TcpStream::connect(address).is_ok());
         server
+    }
+
+    /// Starts an S3 server, which keeps the objects as files in `data/backups`. Returns the credentials, too.
+    pub fn start_s3() -> (Self, PathBuf) {
+        let server = Self::start("s3", |part, address, directory| {
+            fs::create_dir_all(directory.join("data/backups")).unwrap();
+            let mut command = Command::new(part.join("versitygw"));
+            command.args(["--port", &address.to_string(), "--quiet", "posix"]).arg(directory.join("data"));
+            command.env("ROOT_ACCESS_KEY", "me").env("ROOT_SECRET_KEY", "hidden-key");
+            command
+        });
+        let files = [("region", "us-east-1\n"), ("accessKeyID", "me\n"), ("secretAccessKey", "hidden-key\n")];
+        let credentials = server.credentials(&files);
+        (server, credentials)
     }
 
     /// Writes the files of a Secret.
@@ -87,15 +104,8 @@ async fn whole_way(store: &str, flags: &[&str], megabytes: usize) {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs etcd: tests/run backup"]
 async fn s3_has_the_whole_way() {
-    let server = Server::start("s3", |part, address, directory| {
-        fs::create_dir_all(directory.join("data/backups")).unwrap();
-        let mut command = Command::new(part.join("versitygw"));
-        command.args(["--port", &address.to_string(), "posix"]).arg(directory.join("data"));
-        command.env("ROOT_ACCESS_KEY", "me").env("ROOT_SECRET_KEY", "hidden-key");
-        command
-    });
-    let files = [("region", "us-east-1\n"), ("accessKeyID", "me\n"), ("secretAccessKey", "hidden-key\n")];
-    let (credentials, url) = (server.credentials(&files), format!("http://{}", server.address));
+    let (server, credentials) = Server::start_s3();
+    let url = format!("http://{}", server.address);
     let flags = ["--credentials", credentials.to_str().unwrap(), "--endpoint-url", &url];
     whole_way("s3://backups/etcd/main", &flags, 12).await;
 }
@@ -185,17 +195,4 @@ fn translate_request(mut client: TcpStream, address: SocketAddr, server: SocketA
     write!(client, "{line}\r\n{tag}{headers}")?;
     io::copy(&mut server, &mut client)?;
     client.shutdown(Shutdown::Both)
-}
-
-/// Reads the first line of a message, and its headers with the empty line after them.
-fn read_head(stream: &mut TcpStream) -> io::Result<(String, String)> {
-    let mut head = Vec::new();
-    while !head.ends_with(b"\r\n\r\n") {
-        let mut byte = [0];
-        stream.read_exact(&mut byte)?;
-        head.extend(byte);
-    }
-    let head = String::from_utf8_lossy(&head);
-    let (line, headers) = head.split_once("\r\n").unwrap_or_default();
-    Ok((line.to_owned(), headers.to_owned()))
 }

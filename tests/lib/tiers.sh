@@ -12,7 +12,7 @@ agent      | etcd     | Linux root go         | agent               | agents wit
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
 smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
-druid      |          | Linux root go data    | druid cluster       | etcd-druid's own CRD and examples
+druid      |          | Linux root go data    | druid cluster backup | etcd-druid's own CRD and examples
 rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
 kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
 rustdoc    | extras   |                       |                     | documentation of the source

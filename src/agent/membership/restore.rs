@@ -12,8 +12,8 @@ use tokio_util::sync::CancellationToken;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::run::{Agent, Next};
-use crate::backup::recover::recover;
-use crate::backup::replay::Progress;
+use crate::backup::recover::Prepared;
+use crate::backup::replay::{Progress, Recovered};
 use crate::backup::store::{Credentials, Location, Store};
 use crate::backup::tools::{Member, Tools};
 use crate::member::{BootstrapPermit, RestoreRequest, WaitReason};
@@ -83,10 +83,16 @@ async fn recover_in(
     let report = |now| {
         progress.send_replace(Some(now));
     };
-    let recovered = recover(&store, request.moment.parse()?, false, &tools, scratch, &report).await?;
+    let prepared = Prepared::read(&store, request.moment.parse()?, false).await?;
+    let outcome = prepared.recover(&store, &tools, scratch, &report).await?;
+    for damage in &outcome.skipped {
+        tracing::warn!(%damage, "an older snapshot was used instead");
+    }
     let directory = scratch.join("member");
-    tools.restore(&recovered.database, &directory, member).await?;
-    tracing::info!(revision = recovered.revision, "the backup is recovered");
+    let starts_at = outcome.restore(&tools, &directory, member).await?;
+    let (cluster, time) = (outcome.timeline.map(|id| id.to_string()), outcome.time.until);
+    let Recovered { index, revision, .. } = outcome.recovered;
+    tracing::info!(cluster, %time, index, revision, starts_at, "the backup is recovered");
     Ok(directory)
 }
 

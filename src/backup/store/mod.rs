@@ -1,6 +1,8 @@
 //! An object store with backups: S3 and what speaks its protocol, Azure, Google Cloud Storage, or a directory.
 
+mod download;
 mod providers;
+mod upload;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,23 +10,24 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use object_store::local::LocalFileSystem;
 use object_store::path::Path as ObjectPath;
-use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt as _, PutMode, RetryConfig, WriteMultipart};
+use object_store::{ObjectStore, RetryConfig};
 
+pub(crate) use self::download::Prefetch;
 use self::providers::{azure, google, s3};
-use super::cipher::{CipherError, Keys, NoKey, Opener, Sealer};
+pub use self::upload::Upload;
+use super::cipher::{CipherError, Keys, NoKey};
 use super::object::{OWN, Object};
 use crate::kubernetes::causes;
 use crate::text::{escaped, sha256};
 
-/// Size of an upload's parts, in bytes. S3 accepts 10,000 of them, which is enough for 80 GB.
-const CHUNK: usize = 8 * 1024 * 1024;
-/// Number of parts that are uploaded at the same time. This limits the memory.
-const AT_ONCE: usize = 2;
+/// How long a store may be silent. No request has a total timeout, since a large snapshot can take hours.
+const SILENCE: Duration = Duration::from_secs(30);
 
 /// Types of object stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,12 +164,13 @@ impl Credentials {
     ) -> Result<Self, StoreError> {
         let mut found = BTreeMap::new();
         for (name, text) in files {
+            let text = text.trim_start_matches('\u{feff}');
             // The file of a Google service account is used as it is.
             if Path::new(&name).extension().is_some_and(|extension| extension == "json")
                 && name != SERVICE_ACCOUNT
             {
                 let fields: BTreeMap<String, serde_json::Value> =
-                    serde_json::from_str(&text).map_err(|error| {
+                    serde_json::from_str(text).map_err(|error| {
                         StoreError::Credentials(format!("can't read {name} of {origin}: {error}"))
                     })?;
                 let text = |value: serde_json::Value| {
@@ -206,27 +210,33 @@ impl Credentials {
 /// A mounted Secret with credentials, as it was when they were read.
 #[derive(Clone, Debug)]
 pub struct Mounted {
-    directory: PathBuf,
+    /// Directories, and single files.
+    paths: Vec<PathBuf>,
     hash: Option<String>,
 }
 
 impl Mounted {
     /// Remembers what is in a directory.
     pub fn new(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), hash: hash(directory) }
+        Self::of_paths(vec![directory.to_owned()])
+    }
+
+    /// Remembers what is in several directories and files.
+    pub(crate) fn of_paths(paths: Vec<PathBuf>) -> Self {
+        Self { hash: hash(&paths), paths }
     }
 
     /// Whether it contains something else now.
     pub fn has_changed(&self) -> bool {
-        hash(&self.directory).is_some_and(|hash| Some(hash) != self.hash)
+        hash(&self.paths).is_some_and(|hash| Some(hash) != self.hash)
     }
 }
 
-/// Returns the hash of all files in a directory, or `None` if one can't be read.
-fn hash(directory: &Path) -> Option<String> {
+/// Returns the hash of all files at these paths, or `None` if one can't be read.
+fn hash(paths: &[PathBuf]) -> Option<String> {
     let mut files = BTreeMap::new();
-    for entry in fs::read_dir(directory).ok()? {
-        let path = entry.ok()?.path();
+    for entry in paths.iter().flat_map(|path| walkdir::WalkDir::new(path).max_depth(1)) {
+        let path = entry.ok()?.into_path();
         if path.is_file() {
             files.insert(path.clone(), sha256(&fs::read(path).ok()?));
         }
@@ -261,8 +271,10 @@ pub enum StoreError {
         /// What is wrong.
         cause: CipherError,
     },
-    /// A directory is gone.
-    #[error("the directory {0} is gone: is its volume mounted?")]
+    /// A directory doesn't exist, or is gone.
+    #[error(
+        "there is no directory {0}: create it, mount its volume, or write a URL such as s3://bucket/path"
+    )]
     Gone(String),
     /// A request failed.
     #[error("{location}: can't {action}: {}{}", escaped(&causes(.cause)), remedy(.cause))]
@@ -274,6 +286,18 @@ pub enum StoreError {
         /// The client's error.
         cause: object_store::Error,
     },
+}
+
+impl StoreError {
+    /// Whether an object doesn't exist.
+    pub(super) const fn is_not_found(&self) -> bool {
+        matches!(self, Self::Request { cause: object_store::Error::NotFound { .. }, .. })
+    }
+
+    /// Whether one object is gone or unreadable, while the store works.
+    pub(super) const fn is_about_object(&self) -> bool {
+        self.is_not_found() || matches!(self, Self::Cipher { .. })
+    }
 }
 
 fn remedy(error: &object_store::Error) -> &'static str {
@@ -292,6 +316,8 @@ pub struct Store {
     objects: Arc<dyn ObjectStore>,
     location: Location,
     keys: Option<Keys>,
+    /// Whether the store has answered that it has no conditional writes.
+    rejects_conditions: Arc<AtomicBool>,
 }
 
 /// An object in a store, with its size.
@@ -325,10 +351,14 @@ impl Store {
             }
             Provider::Directory => {
                 let path = PathBuf::from(container);
+                if !path.is_dir() {
+                    return Err(StoreError::Gone(container.to_owned()));
+                }
                 Arc::new(LocalFileSystem::new_with_prefix(path).map_err(setup)?.with_fsync(true))
             }
         };
-        Ok(Self { objects, location, keys: credentials.encryption_keys.clone() })
+        let keys = credentials.encryption_keys.clone();
+        Ok(Self { objects, location, keys, rejects_conditions: Arc::default() })
     }
 
     /// Returns where it is.
@@ -356,47 +386,52 @@ impl Store {
 
     /// Lists what etcd-warden has written.
     pub async fn list(&self) -> Result<Vec<Listed>, StoreError> {
-        Ok(own(self.found(self.objects.list(Some(&self.path(OWN)))).await?))
+        self.list_own(OWN, None).await
     }
 
     /// Lists the objects of a directory whose names come after `name`.
     pub async fn list_after(&self, directory: &str, name: &str) -> Result<Vec<Listed>, StoreError> {
-        let found = self.objects.list_with_offset(Some(&self.path(directory)), &self.path(name));
-        Ok(own(self.found(found).await?))
+        self.list_own(directory, Some(name)).await
+    }
+
+    async fn list_own(&self, directory: &str, after: Option<&str>) -> Result<Vec<Listed>, StoreError> {
+        let mut found = Vec::new();
+        let add = |name: &str, size| found.extend(Object::parse(name).map(|object| Listed { object, size }));
+        self.visit(directory, after, add).await?;
+        Ok(found)
     }
 
     /// Lists the names of all objects in a directory, also those of other programs.
     pub async fn names(&self, directory: &str) -> Result<Vec<String>, StoreError> {
-        let found = self.found(self.objects.list(Some(&self.path(directory)))).await?;
-        Ok(found.into_iter().map(|(name, _)| name).collect())
+        let mut names = Vec::new();
+        self.visit(directory, None, |name, _| names.push(name.to_owned())).await?;
+        Ok(names)
     }
 
-    /// Returns the names of objects below the prefix, with their sizes.
-    async fn found(
+    /// Calls `visit` with the name and the size of each object in a directory, or of those after a name.
+    pub(super) async fn visit(
         &self,
-        found: BoxStream<'static, object_store::Result<ObjectMeta>>,
-    ) -> Result<Vec<(String, u64)>, StoreError> {
+        directory: &str,
+        after: Option<&str>,
+        mut visit: impl FnMut(&str, u64),
+    ) -> Result<(), StoreError> {
         self.must_exist()?;
+        let mut found = match after {
+            Some(name) => self.objects.list_with_offset(Some(&self.path(directory)), &self.path(name)),
+            None => self.objects.list(Some(&self.path(directory))),
+        };
         let prefix = format!("{}/", self.path(""));
         let prefix = prefix.trim_start_matches('/');
-        let named = found.map_ok(|found| {
-            let name = found.location.as_ref();
-            (name.strip_prefix(prefix).unwrap_or(name).to_owned(), found.size)
-        });
-        named.try_collect().await.map_err(self.failed("list its objects".to_owned()))
-    }
-
-    /// Creates an object. If there is one with its name, that one stays: a name says what an object contains.
-    pub async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
-        let Some(mut sealer) = self.sealer(name)? else { return self.put(name, content).await };
-        let encrypted = sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
-        self.put(name, encrypted.map_err(self.cipher(name))?.into()).await
-    }
-
-    /// Begins to encrypt an object, if there is a key.
-    fn sealer(&self, name: &str) -> Result<Option<Sealer>, StoreError> {
-        let sealer = self.keys.as_ref().map(|keys| Sealer::new(keys, name));
-        sealer.transpose().map_err(self.cipher(name))
+        loop {
+            match within(SILENCE, found.try_next()).await {
+                Ok(Some(object)) => {
+                    let name = object.location.as_ref();
+                    visit(name.strip_prefix(prefix).unwrap_or(name), object.size);
+                }
+                Ok(None) => return Ok(()),
+                Err(error) => return Err(self.failed("list its objects".to_owned())(error)),
+            }
+        }
     }
 
     fn cipher(&self, name: &str) -> impl Fn(CipherError) -> StoreError + use<> {
@@ -404,147 +439,38 @@ impl Store {
         move |cause| StoreError::Cipher { location: location.clone(), name: name.clone(), cause }
     }
 
-    async fn put(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
-        self.must_exist()?;
-        let created = self.objects.put_opts(&self.path(name), content.into(), PutMode::Create.into()).await;
-        match created {
-            Ok(_)
-            | Err(object_store::Error::AlreadyExists { .. } | object_store::Error::Precondition { .. }) => {
-                Ok(())
-            }
-            Err(error) => Err(self.failed(format!("create {name}"))(error)),
-        }
-    }
-
-    /// Begins to upload an object of unknown size. It exists only once the upload is finished.
-    pub fn upload(&self, name: &str) -> Result<Upload, StoreError> {
-        let sealer = self.sealer(name)?;
-        Ok(Upload { store: self.clone(), name: name.to_owned(), small: BytesMut::new(), large: None, sealer })
-    }
-
-    /// Reads a small object.
-    pub async fn read(&self, name: &str) -> Result<Bytes, StoreError> {
-        let (_, pieces) = self.stream(name).await?;
-        let content = pieces.try_fold(BytesMut::new(), async |mut content, piece| {
-            content.extend_from_slice(&piece);
-            Ok(content)
-        });
-        content.await.map(BytesMut::freeze)
-    }
-
-    /// Reads an object piece by piece. Returns its size, too.
-    pub async fn stream(
-        &self,
-        name: &str,
-    ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {
-        let found = self.objects.get(&self.path(name)).await.map_err(self.failed(format!("read {name}")))?;
-        let (store, action) = (self.clone(), format!("read {name}"));
-        let size = found.meta.size;
-        let pieces = found.into_stream().map_err(move |error| store.failed(action.clone())(error));
-        let (opener, cipher) = (Opener::new(self.keys.as_ref(), name), self.cipher(name));
-        let plain = stream::try_unfold(
-            (pieces.boxed(), Some(opener), cipher),
-            async |(mut pieces, opener, cipher)| {
-                let Some(mut opener) = opener else { return Ok(None) };
-                let (plain, opener) = match pieces.try_next().await? {
-                    Some(piece) => (opener.update(&piece).map_err(&cipher)?, Some(opener)),
-                    None => (opener.finish().map_err(&cipher)?, None),
-                };
-                Ok(Some((Bytes::from(plain), (pieces, opener, cipher))))
-            },
-        );
-        Ok((size, plain.boxed()))
-    }
-
     /// Deletes objects, in this order. Those that don't exist any more are fine.
     pub async fn delete(&self, names: Vec<String>) -> Result<(), StoreError> {
         let paths: Vec<_> = names.iter().map(|name| Ok(self.path(name))).collect();
         let mut deleted = self.objects.delete_stream(stream::iter(paths).boxed());
-        while let Some(result) = deleted.next().await {
-            match result {
-                Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
+        loop {
+            match within(SILENCE, deleted.try_next()).await {
+                Ok(Some(_)) | Err(object_store::Error::NotFound { .. }) => {}
+                Ok(None) => return Ok(()),
                 Err(error) => return Err(self.failed("delete expired backups".to_owned())(error)),
             }
         }
-        Ok(())
     }
 }
 
-/// Returns the objects that etcd-warden has written.
-fn own(found: Vec<(String, u64)>) -> Vec<Listed> {
-    found
-        .into_iter()
-        .filter_map(|(name, size)| Some(Listed { object: Object::parse(&name)?, size }))
-        .collect()
+/// Waits for a request for at most `time`.
+async fn within<T>(
+    time: Duration,
+    request: impl Future<Output = object_store::Result<T>>,
+) -> object_store::Result<T> {
+    let late = |_| Err(generic(format!("no answer within {} s", time.as_secs())));
+    tokio::time::timeout(time, request).await.unwrap_or_else(late)
 }
 
-/// An object that is being uploaded. A small one takes a single request.
-#[derive(Debug)]
-pub struct Upload {
-    store: Store,
-    name: String,
-    /// Everything, as long as it is small.
-    small: BytesMut,
-    large: Option<WriteMultipart>,
-    sealer: Option<Sealer>,
-}
-
-impl Upload {
-    /// Adds bytes. Waits while too many are on their way.
-    pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
-        match &mut self.sealer {
-            Some(sealer) => {
-                let encrypted = sealer.update(bytes).map_err(self.store.cipher(&self.name))?;
-                self.send(&encrypted).await
-            }
-            None => self.send(bytes).await,
-        }
-    }
-
-    async fn send(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
-        if let Some(large) = &mut self.large {
-            large.write(bytes);
-            let waited = large.wait_for_capacity(AT_ONCE).await;
-            return waited.map_err(self.store.failed(format!("write {}", self.name)));
-        }
-        self.small.extend_from_slice(bytes);
-        if self.small.len() >= CHUNK {
-            self.store.must_exist()?;
-            let upload = self.store.objects.put_multipart(&self.store.path(&self.name)).await;
-            let upload = upload.map_err(self.store.failed(format!("create {}", self.name)))?;
-            let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
-            large.put(self.small.split().freeze());
-        }
-        Ok(())
-    }
-
-    /// Completes the object.
-    pub async fn finish(mut self) -> Result<(), StoreError> {
-        if let Some(sealer) = self.sealer.take() {
-            let end = sealer.finish().map_err(self.store.cipher(&self.name))?;
-            self.send(&end).await?;
-        }
-        match self.large {
-            Some(large) => {
-                let finished = large.finish().await;
-                finished.map(drop).map_err(self.store.failed(format!("write {}", self.name)))
-            }
-            None => self.store.put(&self.name, self.small.freeze()).await,
-        }
-    }
-
-    /// Deletes what was uploaded so far.
-    pub async fn abort(self) {
-        if let Some(large) = self.large
-            && let Err(error) = large.abort().await
-        {
-            tracing::warn!(%error, name = self.name, "the rest of an interrupted upload stays in the store");
-        }
-    }
+fn generic(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> object_store::Error {
+    object_store::Error::Generic { store: "store", source: cause.into() }
 }
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
+
+    use super::upload::CHUNK;
     use super::*;
 
     #[test]

@@ -1,9 +1,8 @@
 //! Configures the client of each provider, and checks every value that becomes a host, a header or a path.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
@@ -11,8 +10,6 @@ use url::Url;
 
 use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 
-/// Timeout for a request: long enough for a part on a slow line.
-const REQUEST: Duration = Duration::from_mins(5);
 /// Key of a Google store's URL in a Secret.
 const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
 
@@ -76,7 +73,7 @@ fn is_plain(endpoint: &str) -> bool {
 fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOptions, StoreError> {
     endpoint.map(check_endpoint).transpose()?;
     let mut options =
-        ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout(REQUEST);
+        ClientOptions::new().with_allow_http(endpoint.is_some_and(is_plain)).with_timeout_disabled();
     // The client doesn't work without any certificate, also where it needs none.
     if rustls_native_certs::load_native_certs().certs.is_empty() {
         let known = webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter();
@@ -96,7 +93,11 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
 }
 
 pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<AmazonS3Builder, StoreError> {
-    let endpoint = endpoint.or_else(|| credentials.get("endpoint"));
+    let variable = |name: &str| std::env::var(name).ok().filter(|_| credentials.files.is_empty());
+    let of_variable =
+        ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"].into_iter().find_map(variable);
+    let of_variable = of_variable.as_deref().filter(|endpoint| !endpoint.is_empty());
+    let endpoint = endpoint.or_else(|| credentials.get("endpoint")).or(of_variable);
     let options = client(credentials, endpoint)?;
     let mut builder = if credentials.files.is_empty() {
         AmazonS3Builder::from_env()
@@ -117,6 +118,12 @@ pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<Am
     }
     if let Some(endpoint) = endpoint {
         builder = builder.with_endpoint(endpoint);
+    }
+    // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject them.
+    let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
+    let checksums = checksums.or_else(|| variable("AWS_REQUEST_CHECKSUM_CALCULATION"));
+    if !checksums.is_some_and(|when| when.eq_ignore_ascii_case("when_required")) {
+        builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     if let Some(key) = credentials.get("sseCustomerKey") {
         builder = builder.with_ssec_encryption(key);

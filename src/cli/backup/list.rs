@@ -2,43 +2,72 @@
 
 use std::fmt::Write as _;
 
-use super::{StoreArgs, failed, shown, total};
+use serde_json::{Value, json};
+
+use super::monitor::{Findings, MonitorArgs};
+use super::{StoreArgs, failed, shown, shown_timeline};
+use crate::backup::catalog::Catalog;
 use crate::backup::druid;
-use crate::backup::object::{Object, SNAPSHOTS};
-use crate::backup::timeline::{Target, Timeline, timelines};
+use crate::backup::history::History;
+use crate::backup::moment::Moment;
+use crate::backup::plan::{Plan, has_deltas, newest_foreign, plan};
+use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::cli::output::print_as_is;
 use crate::text::size;
+
+const LATEST: Moment = Moment { target: Target::Latest, cluster: None };
 
 /// The flags of `backup list`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
   etcd-warden backup list s3://backups/main
-  etcd-warden backup list /mnt/backups")]
+  etcd-warden backup list /mnt/backups --max-age 10m --output json
+
+It reads only the names of the objects; backup verify reads their content. It ends with status 1
+if the newest state can't be recovered.")]
 pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
+    #[command(flatten)]
+    monitor: MonitorArgs,
 }
 
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
-    let store = args.store.open().await?;
-    let listed = store.list().await.map_err(failed)?;
-    let timelines = timelines(listed.iter().map(|listed| listed.object));
-    if timelines.is_empty() {
-        let names = store.names(SNAPSHOTS).await.map_err(failed)?;
-        if let Some(chain) = druid::chain(&names, Target::Latest) {
-            return print_as_is(describe_druid(&chain).as_bytes());
-        }
-        return Err(Failure::Failed(format!("{} has no backup", store.location())));
+    let mut findings = Findings::default();
+    let result = async {
+        let catalog = Catalog::read(&args.store.open().await?).await.map_err(failed)?;
+        findings = describe_all(&catalog);
+        let newest = match plan(&catalog, LATEST, false).map_err(failed)? {
+            Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
+            Plan::Druid(chain) => Some(chain.changes.last().unwrap_or(&chain.full).taken),
+        };
+        findings.newest = newest;
+        newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
+    };
+    let result = result.await;
+    args.monitor.print("list", findings, result)
+}
+
+fn describe_all(catalog: &Catalog) -> Findings {
+    let histories = catalog.select(None);
+    let mut text = histories.iter().map(|history| describe(history)).collect::<Vec<_>>().concat();
+    let mut json = serde_json::Map::new();
+    json.insert("timelines".to_owned(), histories.iter().map(|history| to_json(history)).collect());
+    // A snapshot whose upload was cut off before its description looks like one of etcd-druid's.
+    let is_newest =
+        |foreign: druid::Snapshot| histories.last().and_then(|own| own.end()) < Some(foreign.taken);
+    if (has_deltas(catalog) || newest_foreign(catalog).is_some_and(is_newest))
+        && let Ok(Plan::Druid(chain)) = plan(catalog, LATEST, true)
+    {
+        text.push_str(&describe_druid(&chain));
+        let newest = chain.changes.last().unwrap_or(&chain.full);
+        json.insert(
+            "etcdDruid".to_owned(),
+            json!({"until": newest.taken.to_string(), "revision": newest.revision}),
+        );
     }
-    let mut text = String::new();
-    for timeline in &timelines {
-        let log = total(&listed, |object| matches!(object, Object::Part(of, _) if *of == timeline.cluster));
-        // Writing to a string can't fail.
-        let _ = write!(text, "{}", describe(timeline, log));
-    }
-    print_as_is(text.as_bytes())
+    Findings { text, json, newest: None }
 }
 
 /// Describes the newest backup that etcd-druid has taken.
@@ -53,22 +82,51 @@ fn describe_druid(chain: &druid::Chain) -> String {
     )
 }
 
-/// Describes the backups of a cluster. `log` is the size of its log in the store.
-fn describe(timeline: &Timeline, log: u64) -> String {
-    let mut text =
-        format!("Cluster {}. Times are UTC.\n\nEvery second can be recovered:\n", timeline.cluster);
-    for period in timeline.periods() {
+/// Describes the backups of a timeline. Writing to a string can't fail.
+fn describe(history: &History) -> String {
+    let mut text = format!("Cluster {}. Times are UTC.\n\n", shown_timeline(history.id));
+    if let Some(replaced) = history.replaced() {
+        let _ = writeln!(text, "Replaced by a later cluster or timeline: {}\n", shown(replaced));
+    }
+    let periods = history.periods();
+    text.push_str(if periods.is_empty() {
+        "Nothing can be recovered.\n"
+    } else {
+        "Every second can be recovered:\n"
+    });
+    for period in &periods {
         let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
     }
-    if let Some(verified) = timeline.verified() {
+    if let Some(verified) = history.timeline.verified() {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
     }
-    let _ = write!(text, "\nFull snapshots, and {} of log:\n  TAKEN                REVISION\n", size(log));
-    for full in &timeline.fulls {
+    let wal = size(history.sizes.values().sum());
+    let _ = write!(text, "\nFull snapshots, and {wal} of log:\n  TAKEN                REVISION\n");
+    for full in &history.timeline.fulls {
         let _ = writeln!(text, "  {}  {}", shown(full.taken), full.revision);
+    }
+    for full in &history.unusable {
+        let _ =
+            writeln!(text, "  Not usable: {} is missing, or behind an earlier one.", full.snapshot_name());
     }
     text.push('\n');
     text
+}
+
+fn to_json(history: &History) -> Value {
+    let periods = history.periods().into_iter();
+    let snapshots = history.timeline.fulls.iter().map(|full| {
+        json!({"taken": full.taken.to_string(), "revision": full.revision, "name": full.snapshot_name()})
+    });
+    json!({
+        "cluster": history.id.cluster,
+        "timeline": history.id.number,
+        "periods": periods.map(|period| json!({"from": period.from.to_string(), "until": period.until.to_string()})).collect::<Value>(),
+        "snapshots": snapshots.collect::<Value>(),
+        "walBytes": history.sizes.values().sum::<u64>(),
+        "verified": history.timeline.verified().map(|at| at.to_string()),
+        "replaced": history.replaced().map(|at| at.to_string()),
+    })
 }
 
 #[cfg(test)]
@@ -81,14 +139,16 @@ mod tests {
 
     #[test]
     fn periods_and_snapshots_are_listed() {
-        let at = |second: i64| Timestamp::from_second(1_766_224_000 + second).unwrap();
+        let (id, at) =
+            (ClusterId(0xcdf8), |second: i64| Timestamp::from_second(1_766_224_000 + second).unwrap());
         let full = |index, second| Full { at_least: index, at_most: index, revision: 7, taken: at(second) };
-        let timeline = Timeline {
-            cluster: ClusterId(0xcdf8),
-            fulls: vec![full(1, 0), full(90, 9000)],
-            parts: vec![Part { first: 2, last: 50, until: at(3600) }],
-            notes: vec![Note::Verified { until: at(3600), at: at(4000) }],
-        };
+        let mut names: Vec<String> = [full(1, 0), full(90, 9000)]
+            .iter()
+            .flat_map(|full| [full.name(id), full.snapshot_name()])
+            .collect();
+        names.push(full(40, 3000).name(id));
+        names.push(Part { first: 2, last: 50, until: at(3600) }.name(id));
+        names.push(Note::Verified { until: at(3600), at: at(4000) }.name(id));
         let expected = "\
 Cluster cdf8. Times are UTC.
 
@@ -98,12 +158,13 @@ Every second can be recovered:
 
 Proved to be recoverable: 2025-12-20 10:53:20
 
-Full snapshots, and 1.5 KiB of log:
+Full snapshots, and 512 B of log:
   TAKEN                REVISION
   2025-12-20 09:46:40  7
   2025-12-20 12:16:40  7
+  Not usable: v2/Full-00000000-00000007-1766227000.gz is missing, or behind an earlier one.
 
 ";
-        assert_eq!(describe(&timeline, 1536), expected);
+        assert_eq!(describe_all(&Catalog::of_names(names)).text, expected);
     }
 }

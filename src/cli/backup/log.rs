@@ -6,9 +6,17 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{ClusterArgs, StoreArgs, failed, shown, time};
-use crate::backup::replay::read_part;
-use crate::backup::request::Description;
+use super::{ClusterArgs, StoreArgs, failed, shown, shown_timeline, time, warn};
+use crate::backup::catalog::Catalog;
+use crate::backup::cursor::prefetch;
+use crate::backup::history::History;
+use crate::backup::marks::time_of;
+use crate::backup::object::Part;
+use crate::backup::plan::Refusal;
+use crate::backup::replay::{ReplayError, parse_part};
+use crate::backup::request::{Description, revokes_lease};
+use crate::backup::store::Store;
+use crate::backup::timeline::Period;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
@@ -23,6 +31,7 @@ Examples:
   etcd-warden backup log s3://backups/main --around 14:05
   etcd-warden backup log s3://backups/main --around 2h --within 10m --key /registry/secrets/shop/
 
+It shows what was requested, also if etcd denied it or its condition failed.
 To recover the state before a request, give its INDEX to `backup restore --before`.")]
 pub(super) struct Args {
     #[command(flatten)]
@@ -35,53 +44,117 @@ pub(super) struct Args {
     /// How long before and after it
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration, help_heading = REQUESTS)]
     within: Duration,
-    /// Only requests that write or delete keys with this beginning
+    /// Only requests that write or delete keys with this beginning, and leases that end
     #[arg(long, value_name = "KEY", default_value = "", hide_default_value = true, help_heading = REQUESTS)]
     key: String,
 }
 
 pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
-    let timeline = args.cluster.choose(&store).await?;
+    let catalog = Catalog::read(&store).await.map_err(failed)?;
     let within = SignedDuration::try_from(args.within).unwrap_or(SignedDuration::MAX);
     let from = args.around.saturating_sub(within).unwrap_or(Timestamp::MIN);
-    let to = args.around.saturating_add(within).unwrap_or(Timestamp::MAX);
+    let window = Period { from, until: args.around.saturating_add(within).unwrap_or(Timestamp::MAX) };
+    let histories = catalog.select(args.cluster.id());
+    let which =
+        args.cluster.cluster.map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
+    let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
+    let end = histories.last().and_then(|newest| newest.end()).ok_or_else(none)?;
+    let mut sections = Vec::new();
+    for history in &histories {
+        let parts = parts_of(history, window);
+        let found = find_requests(&store, history, &parts, (window, &args.key)).await.map_err(failed)?;
+        for (before, after) in
+            parts.iter().zip(parts.iter().skip(1)).filter(|(before, after)| after.first > before.last + 1)
+        {
+            warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
+        }
+        if !found.is_empty() {
+            let id = if histories.len() > 1 { history.id.to_string() } else { shown_timeline(history.id) };
+            sections.push(describe(&id, found));
+        }
+    }
+    let ends = format!(
+        "the backup ends at {} UTC, and backup run may not have uploaded later requests yet",
+        shown(end)
+    );
+    if sections.is_empty() {
+        let (from, until) = (shown(window.from), shown(window.until));
+        let why = if end < window.until { format!(": {ends}") } else { String::new() };
+        return Err(Failure::Failed(format!(
+            "the log has no such request from {from} to {until} (UTC){why}"
+        )));
+    }
+    if end < args.around {
+        warn(&ends);
+    }
+    print_as_is(sections.join("\n").as_bytes())
+}
+
+/// Returns the parts that can have entries of a time.
+fn parts_of(history: &History, window: Period) -> Vec<Part> {
+    let parts = &history.timeline.parts;
+    // An entry's time is between the marks around it, which may be in the parts before and after its own.
+    let first = history.parts_around(window.from).first().map_or(0, |part| part.first);
+    let last = parts.iter().filter(|part| part.until > window.until).map(|part| part.last).min();
+    let is_near = |part: &&Part| part.first >= first && last.is_none_or(|last| part.last <= last);
+    parts.iter().filter(is_near).copied().collect()
+}
+
+/// Returns the requests of a time by their index, each with the period in which it was applied.
+async fn find_requests(
+    store: &Store,
+    history: &History,
+    parts: &[Part],
+    (window, key): (Period, &str),
+) -> Result<BTreeMap<u64, (Period, String)>, ReplayError> {
     // Two members may have uploaded the same entries.
-    let mut found = BTreeMap::new();
-    // A part may end before the mark that says when its last entries were applied.
-    let begin = timeline.parts.iter().position(|part| part.until >= from).unwrap_or(timeline.parts.len());
-    let mut waiting = Vec::new();
-    for part in timeline.parts.iter().skip(begin.saturating_sub(1)) {
-        let content = read_part(&store, timeline.cluster, part).await.map_err(failed)?;
-        let mut is_over = false;
-        for record in content.records {
+    let (mut found, mut waiting) = (BTreeMap::new(), Vec::new());
+    let mut before = history.timeline.fulls.first().map(|full| full.taken);
+    let mut add = |waiting: &mut Vec<(u64, String)>, from: Option<Timestamp>, until: Timestamp| {
+        let applied = Period { from: from.unwrap_or(until).min(until), until };
+        for (index, text) in
+            waiting.drain(..).filter(|_| applied.until >= window.from && applied.from <= window.until)
+        {
+            found.entry(index).or_insert((applied, text));
+        }
+    };
+    let mut fetched = prefetch(store, history, parts);
+    for part in parts {
+        for record in parse_part(history.directory(), part, &fetched.next().await?)?.records {
             match record.content {
-                Some(Content::Entry(entry)) => waiting.push(entry),
-                // They were applied by then, and not at the mark before.
+                Some(Content::Entry(entry)) => {
+                    let is_wanted =
+                        |request: &Description| request.concerns(key.as_bytes()) || revokes_lease(&entry);
+                    waiting.extend(
+                        Description::of(&entry).filter(is_wanted).map(|request| (entry.index, request.text)),
+                    );
+                }
                 Some(Content::Mark(mark)) => {
-                    let time = Timestamp::from_millisecond(mark.time).unwrap_or(part.until);
-                    is_over = time > to;
-                    let applied = waiting.drain(..).filter(|_| (from..=to).contains(&time));
-                    let described = applied.filter_map(|entry| Some((entry.index, Description::of(&entry)?)));
-                    let wanted =
-                        described.filter(|(_, description)| description.concerns(args.key.as_bytes()));
-                    found.extend(wanted.map(|(index, description)| (index, (time, description.text))));
+                    add(&mut waiting, before.replace(time_of(&mark)), time_of(&mark))
                 }
                 None => {}
             }
         }
-        if is_over {
-            break;
+    }
+    // The member has stopped before the next mark.
+    if let Some(last) = before {
+        add(&mut waiting, before, last);
+    }
+    Ok(found)
+}
+
+/// Describes the requests of a timeline. Writing to a string can't fail.
+fn describe(id: &str, found: BTreeMap<u64, (Period, String)>) -> String {
+    let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
+    let mut explained = None;
+    for (index, (applied, request)) in found {
+        let Period { from, until } = applied;
+        if until.duration_since(from).as_secs() > 2 && explained.replace(until) != Some(until) {
+            let _ =
+                writeln!(text, "(Those with the next time were applied between {} and then.)", shown(from));
         }
+        let _ = writeln!(text, "{index:<9}  {}  {request}", shown(until));
     }
-    if found.is_empty() {
-        let (from, to) = (shown(from), shown(to));
-        return Err(Failure::Failed(format!("the log has no such request from {from} to {to} (UTC)")));
-    }
-    let mut text = format!("Cluster {}\n\nINDEX      TIME (UTC)           REQUEST\n", timeline.cluster);
-    for (index, (time, request)) in found {
-        // Writing to a string can't fail.
-        let _ = writeln!(text, "{index:<9}  {}  {request}", shown(time));
-    }
-    print_as_is(text.as_bytes())
+    text
 }

@@ -1,10 +1,13 @@
 //! `backup`: backs an etcd up to an object store, and recovers it. It needs no Kubernetes.
 
+mod child;
 mod list;
 mod log;
+mod monitor;
 mod now;
 mod recover;
 mod run;
+mod scratch;
 mod verify;
 
 use std::io::{IsTerminal as _, Write as _};
@@ -14,15 +17,17 @@ use std::str::FromStr;
 use clap::Subcommand;
 use jiff::Timestamp;
 
+pub(super) use self::child::intercept;
+pub(super) use self::recover::describe_plan;
+use self::scratch::until_signal;
 use super::which::ClusterAccess;
 use super::{Failure, run_until_done};
 use crate::backup::cipher::NoKey;
+use crate::backup::history::{TIMELINES_MAX, TimelineId};
 use crate::backup::moment::Moment;
-use crate::backup::object::Object;
-use crate::backup::recover::timeline;
 use crate::backup::replay::Progress;
-use crate::backup::store::{Credentials, Listed, Location, NoLocation, Store, StoreError};
-use crate::backup::timeline::{Target, Timeline};
+use crate::backup::store::{Credentials, Location, NoLocation, Store, StoreError};
+use crate::backup::timeline::Target;
 use crate::controller::Etcd;
 use crate::member::ClusterId;
 
@@ -62,20 +67,22 @@ enum Command {
     Restore(recover::RestoreArgs),
     /// Recover a moment in a file that etcdutl and etcd-backup-restore can read
     Export(recover::ExportArgs),
-    /// Recover the newest backup, and compare it with what the cluster contained
+    /// Recover all backups, and compare them with what the cluster contained
     Verify(verify::Args),
 }
 
 /// Runs the subcommand.
 pub(super) fn run(args: Args) -> Result<(), Failure> {
+    // A directory that is a store gets every Secret.
+    rustix::process::umask(rustix::fs::Mode::RWXG | rustix::fs::Mode::RWXO);
     match args.command {
         Command::Run(args) => run::run(*args),
         Command::Now(args) => run_until_done(now::now(args)),
         Command::List(args) => run_until_done(list::list(args)),
         Command::Log(args) => run_until_done(log::log(args)),
-        Command::Restore(args) => run_until_done(recover::restore(args)),
-        Command::Export(args) => run_until_done(recover::export(args)),
-        Command::Verify(args) => run_until_done(verify::verify(args)),
+        Command::Restore(args) => run_until_done(until_signal(recover::restore(args))),
+        Command::Export(args) => run_until_done(until_signal(recover::export(args))),
+        Command::Verify(args) => run_until_done(until_signal(verify::verify(args))),
     }
 }
 
@@ -163,16 +170,19 @@ impl StoreAccess {
 /// The flags that name one of the clusters in a store.
 #[derive(Debug, clap::Args)]
 struct ClusterArgs {
-    /// Cluster, if the store has several [default: the one with the newest backup]
+    /// Cluster, if the store has several [default: the one that has the moment]
     #[arg(long, value_name = "ID", help_heading = STORE)]
     cluster: Option<ClusterId>,
+    /// Timeline of that cluster, if it was rewound. `backup list` shows them
+    #[arg(long, value_name = "NUMBER", help_heading = STORE, requires = "cluster", value_parser = clap::value_parser!(u64).range(1..=TIMELINES_MAX))]
+    timeline: Option<u64>,
 }
 
 impl ClusterArgs {
-    /// Returns the backups of the cluster.
-    async fn choose(&self, store: &Store) -> Result<Timeline, Failure> {
-        let moment = Moment { target: Target::Latest, cluster: self.cluster };
-        timeline(store, moment).await.map_err(failed)
+    /// Returns the id that selects the cluster, or its timeline.
+    fn id(&self) -> Option<ClusterId> {
+        let cluster = self.cluster?;
+        Some(self.timeline.map_or(cluster, |number| TimelineId { cluster, number }.selector()))
     }
 }
 
@@ -200,7 +210,7 @@ impl MomentArgs {
             (.., Some(revision)) => Target::Revision(revision),
             (None, None, None) => Target::Latest,
         };
-        Moment { target, cluster: self.cluster.cluster }
+        Moment { target, cluster: self.cluster.id() }
     }
 }
 
@@ -221,9 +231,13 @@ fn shown(time: Timestamp) -> impl std::fmt::Display {
     time.strftime("%Y-%m-%d %H:%M:%S")
 }
 
-/// Returns the objects with their sizes added up.
-fn total(listed: &[Listed], is_counted: impl Fn(&Object) -> bool) -> u64 {
-    listed.iter().filter(|listed| is_counted(&listed.object)).map(|listed| listed.size).sum()
+/// Returns a timeline for people. Most clusters have only one.
+fn shown_timeline(id: TimelineId) -> String {
+    if id.number == 1 { id.cluster.to_string() } else { id.to_string() }
+}
+
+fn warn(message: &str) {
+    crate::telemetry::write(format!("warning: {message}\n").as_bytes());
 }
 
 /// Shows the progress of a recovery in one line of the terminal.

@@ -7,8 +7,10 @@ use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
 use super::{ClusterArgs, StoreArgs, failed, shown};
-use crate::backup::object::Note;
-use crate::backup::timeline::Timeline;
+use crate::backup::catalog::Catalog;
+use crate::backup::history::History;
+use crate::backup::object::{Note, OWN, Object};
+use crate::backup::plan::Refusal;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 
@@ -35,34 +37,52 @@ pub(super) struct Args {
 
 pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
-    let before = args.cluster.choose(&store).await?;
-    let note = Note::FullWanted(Timestamp::now());
-    store.create(&note.name(before.cluster), Bytes::new()).await.map_err(failed)?;
+    let catalog = Catalog::read(&store).await.map_err(failed)?;
+    let which = args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
+    let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
+    let history = catalog.select(args.cluster.id()).pop().ok_or_else(none)?;
+    let (directory, before) = (history.directory(), &history.timeline.fulls);
+    // Names have whole seconds. A snapshot with a later one than the note has begun after it.
+    let now = Timestamp::now();
+    sleep(
+        Duration::from_secs(1)
+            .saturating_sub(Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into())),
+    )
+    .await;
+    let at = Timestamp::from_second(now.as_second() + 1).unwrap_or(now);
+    let at = before.iter().map(|full| full.taken).fold(at, Timestamp::max);
+    let note = Note::FullWanted(at);
+    store.create(&note.name(directory), Bytes::new()).await.map_err(failed)?;
     print_as_is(b"Waits for the full snapshot, which begins within a minute.\n")?;
     let since = Instant::now();
     let new = loop {
         sleep(LOOK).await;
-        let now = args.cluster.choose(&store).await?;
-        // The request is deleted when it is done. Another snapshot may have been under way before it.
-        let is_done = !now.notes.contains(&note);
-        if let Some(full) = now.fulls.last().filter(|full| is_done && !before.fulls.contains(full)) {
-            break *full;
+        // The note is deleted when it is done, if the credentials may delete.
+        let notes = store.list_after(&Note::directory(directory), "").await.map_err(failed)?;
+        let is_done = notes.iter().all(|listed| listed.object != Object::Note(directory, note));
+        let fulls = store.list_after(&format!("{OWN}/{directory}/full"), "").await.map_err(failed)?;
+        let new = fulls.into_iter().filter_map(|listed| match listed.object {
+            Object::Full(_, full) if !before.contains(&full) && (is_done || full.taken > at) => Some(full),
+            _ => None,
+        });
+        if let Some(full) = new.max_by_key(|full| full.taken) {
+            break full;
         }
         if since.elapsed() > NO_ANSWER {
-            return Err(Failure::Failed(no_answer(&now)));
+            return Err(Failure::Failed(no_answer(history)));
         }
     };
     let text = format!("Took a full snapshot of {} UTC, revision {}.\n", shown(new.taken), new.revision);
     print_as_is(text.as_bytes())
 }
 
-fn no_answer(timeline: &Timeline) -> String {
-    let newest = timeline.newest().map(|newest| format!(" Its newest backup is of {} UTC.", shown(newest)));
+fn no_answer(history: &History) -> String {
+    let newest = history.end().map(|newest| format!(" Its newest backup was of {} UTC.", shown(newest)));
     format!(
         "no full snapshot was taken in {} minutes: does a program still back cluster {} up?{} The condition BackupReady of its \
          Etcd says what is wrong",
         NO_ANSWER.as_secs() / 60,
-        timeline.cluster,
+        history.id.cluster,
         newest.unwrap_or_default()
     )
 }

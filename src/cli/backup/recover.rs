@@ -1,16 +1,26 @@
 //! `backup restore` and `backup export`: recover a moment.
 
 use std::ffi::OsString;
-use std::fs;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use super::{ETCD, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress};
-use crate::backup::recover::recover;
-use crate::backup::replay::Recovered;
+use super::scratch::{Scratch, is_scratch, parent};
+use super::{
+    ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown, shown_timeline,
+    warn,
+};
+use crate::backup::cursor::parts_until;
+use crate::backup::recover::{Outcome, Prepared, Source};
+use crate::backup::replay::append_checksum;
+use crate::backup::timeline::{Period, Target};
 use crate::backup::tools::{Member, Tools};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
+use crate::text::size;
+
+/// etcd's own default, which only suits a cluster of one on this machine.
+const LOCAL_PEER_URL: &str = "http://localhost:2380";
 
 /// What to recover.
 #[derive(Debug, clap::Args)]
@@ -19,9 +29,12 @@ pub(super) struct SourceArgs {
     store: StoreArgs,
     #[command(flatten)]
     moment: MomentArgs,
-    /// Recovers from the backups that etcd-druid has taken [default: if there are no others]
+    /// Recovers from the backups that etcd-druid has taken [default: if they have the moment]
     #[arg(long, help_heading = STORE, conflicts_with_all = ["before", "cluster"])]
     etcd_druid: bool,
+    /// Prints which objects would be read, and creates nothing
+    #[arg(long, help_heading = MOMENT)]
+    dry_run: bool,
     #[command(flatten)]
     tools: ToolsArgs,
 }
@@ -37,7 +50,7 @@ pub(super) struct ToolsArgs {
 impl ToolsArgs {
     pub(super) async fn find(&self) -> Result<Tools, Failure> {
         let search = self.etcd_dir.clone().map(OsString::from).or_else(|| std::env::var_os("PATH"));
-        Tools::find(&search.unwrap_or_default()).await.map_err(failed)
+        Tools::find(&search.unwrap_or_default()).await.map(Tools::tied_to_this_process).map_err(failed)
     }
 }
 
@@ -53,14 +66,14 @@ member, start it, and add the others with etcdctl member add.")]
 pub(super) struct RestoreArgs {
     #[command(flatten)]
     source: SourceArgs,
-    /// The data directory to create
+    /// The data directory to create. It may be an empty one, such as a mount point
     #[arg(value_name = "DIRECTORY")]
     directory: PathBuf,
     /// Name of the member
     #[arg(long, value_name = "NAME", help_heading = ETCD, default_value = "default")]
     name: String,
     /// Peer URL of the member
-    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = "http://localhost:2380")]
+    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL)]
     initial_advertise_peer_urls: String,
     /// Keeps the revisions as they were. Clients that watched the old cluster, such as those of Kubernetes, then miss changes
     #[arg(long, help_heading = ETCD)]
@@ -83,78 +96,142 @@ pub(super) struct ExportArgs {
 
 pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     let directory = &args.directory;
-    if directory.exists() {
-        let message = format!("{} exists: give a new directory, nothing is overwritten", directory.display());
-        return Err(Failure::Usage(message));
+    let exists = fs::symlink_metadata(directory).is_ok();
+    if exists && !is_empty(directory) {
+        let name = directory.display();
+        return Err(Failure::Usage(format!(
+            "{name} exists: give a new or an empty directory, nothing is overwritten"
+        )));
     }
-    let scratch = Scratch::next_to(directory)?;
-    let (recovered, tools) = args.source.recover(&scratch.0).await?;
+    // On the target's file system, so that the result appears by one rename.
+    let place = if exists { directory } else { parent(directory) };
+    let Some((outcome, tools, scratch)) = args.source.recover(place).await? else { return Ok(()) };
     let (name, urls) = (args.name, args.initial_advertise_peer_urls);
     let token = format!("restored-{:016x}", fastrand::u64(..));
     let mut member = Member::restored(&name, format!("{name}={urls}"), urls, token);
-    if args.keep_revisions {
-        member.revision_bump = None;
-    }
-    tools.restore(&recovered.database, directory, &member).await.map_err(failed)?;
-    let text = format!(
-        "{}\nThe data directory {} is ready. Start etcd with it:\n  etcd --name {} --data-dir {} \
-         --initial-advertise-peer-urls {} …\n",
-        describe(&recovered),
+    member.revision_bump = member.revision_bump.filter(|_| !args.keep_revisions);
+    let made = scratch.path.join("data");
+    let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
+    let moved = if exists {
+        fs::rename(made.join("member"), directory.join("member"))
+    } else {
+        fs::rename(made, directory)
+    };
+    moved.and_then(|()| fs::File::open(place)?.sync_all()).map_err(|error| unwritten(directory, &error))?;
+    let mut text = format!(
+        "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with it:\n  etcd --name {} \
+         --data-dir {} --initial-advertise-peer-urls {} …\n",
+        describe(&outcome),
         directory.display(),
         member.name,
         directory.display(),
         member.peer_urls,
     );
+    if member.peer_urls == LOCAL_PEER_URL {
+        text.push_str("No other member can join it at that URL. If one is to, restore with --initial-advertise-peer-urls.\n");
+    }
     print_as_is(text.as_bytes())
 }
 
 pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     let file = &args.file;
-    if file.exists() {
-        let message = format!("{} exists: give a new file, nothing is overwritten", file.display());
-        return Err(Failure::Usage(message));
-    }
-    let scratch = Scratch::next_to(file)?;
-    let (recovered, _) = args.source.recover(&scratch.0).await?;
-    let written = recovered.export(file);
-    written.map_err(|error| Failure::Failed(format!("can't write {}: {error}", file.display())))?;
-    print_as_is(format!("{}\nThe snapshot is {}.\n", describe(&recovered), file.display()).as_bytes())
+    let must_be_new = || match fs::symlink_metadata(file) {
+        Ok(_) => {
+            Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
+        }
+        Err(_) => Ok(()),
+    };
+    must_be_new()?;
+    let Some((outcome, _, _scratch)) = args.source.recover(parent(file)).await? else { return Ok(()) };
+    let ((_, bump), database) = (outcome.bump().map_err(failed)?, &outcome.recovered.database);
+    append_checksum(database).map_err(|error| unwritten(file, &error))?;
+    must_be_new()?;
+    fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
+    let text = format!(
+        "{}The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
+         --bump-revision={bump} --mark-compacted\n",
+        describe(&outcome),
+        file.display()
+    );
+    print_as_is(text.as_bytes())
 }
 
-fn describe(recovered: &Recovered) -> String {
-    format!("Recovered revision {}.", recovered.revision)
+fn unwritten(path: &Path, error: &io::Error) -> Failure {
+    Failure::Failed(format!("can't write {}: {error}", path.display()))
+}
+
+/// Whether a directory has nothing but what a new file system and a killed recovery leave.
+fn is_empty(directory: &Path) -> bool {
+    let is_leftover = |entry: fs::DirEntry| entry.file_name() == "lost+found" || is_scratch(&entry);
+    fs::read_dir(directory).is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
+}
+
+fn describe(Outcome { recovered, timeline, time, .. }: &Outcome) -> String {
+    let Period { from, until } = *time;
+    // Marks are a second apart.
+    let time = if until.duration_since(from).as_secs() < 2 {
+        shown(until).to_string()
+    } else {
+        format!("between {} and {}", shown(from), shown(until))
+    };
+    let origin = timeline.map_or_else(
+        || "  from     backups of etcd-druid\n".to_owned(),
+        |id| format!("  cluster  {}\n  index    {}\n", shown_timeline(id), recovered.index),
+    );
+    format!("Recovered revision {}.\n{origin}  time     {time} UTC\n", recovered.revision)
+}
+
+/// Describes a plan. Writing to a string can't fail.
+pub(in crate::cli) fn describe_plan(Prepared { target, source, .. }: &Prepared) -> String {
+    let mut text = "Would recover:\n".to_owned();
+    let end = match source {
+        Source::Wal { history, fulls, last } => {
+            let _ = writeln!(text, "  cluster   {}", shown_timeline(history.id));
+            let Some(full) = fulls.first() else { return text };
+            let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.snapshot_name(), shown(full.taken));
+            let parts = parts_until(history, full, *last);
+            let bytes = size(parts.iter().filter_map(|part| history.sizes.get(part)).sum());
+            let bound = if last.is_some() { "" } else { "at most " };
+            let _ = writeln!(text, "  WAL       {bound}{} of its parts, {bytes}", parts.len());
+            for older in fulls.iter().skip(1).take(1) {
+                let _ = writeln!(text, "  fallback  {}", older.snapshot_name());
+            }
+            let _ = last.map(|last| writeln!(text, "  index     {last}"));
+            history.reach(full).1
+        }
+        Source::Druid { chain, sizes } => {
+            let (full, bytes) = (&chain.full, size(sizes.iter().sum()));
+            let _ = writeln!(text, "  from      backups of etcd-druid");
+            let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.name, shown(full.taken));
+            let _ = writeln!(text, "  deltas    {}, {bytes}", sizes.len());
+            chain.changes.last().unwrap_or(full).taken
+        }
+    };
+    let _ = match *target {
+        Target::Latest => writeln!(text, "  time      {} UTC", shown(end)),
+        Target::Time(time) => writeln!(text, "  time      {} UTC", shown(time)),
+        Target::Revision(revision) => writeln!(text, "  revision  {revision}"),
+        Target::Before(_) => Ok(()),
+    };
+    text
 }
 
 impl SourceArgs {
-    async fn recover(&self, scratch: &Path) -> Result<(Recovered, Tools), Failure> {
-        let (tools, store) = (self.tools.find().await?, self.store.open().await?);
-        let recovered =
-            recover(&store, self.moment.moment(), self.etcd_druid, &tools, scratch, &show_progress).await;
+    /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
+    async fn recover(&self, place: &Path) -> Result<Option<(Outcome, Tools, Scratch)>, Failure> {
+        let store = self.store.open().await?;
+        let prepared = Prepared::read(&store, self.moment.moment(), self.etcd_druid).await.map_err(failed)?;
+        if self.dry_run {
+            prepared.check_revision(&store).await.map_err(failed)?;
+            return print_as_is(describe_plan(&prepared).as_bytes()).map(|()| None);
+        }
+        let (tools, scratch) = (self.tools.find().await?, Scratch::create(place)?);
+        let outcome = prepared.recover(&store, &tools, &scratch.path, &show_progress).await;
         end_progress();
-        Ok((recovered.map_err(failed)?, tools))
-    }
-}
-
-/// A directory for the files of a recovery. It is deleted at the end.
-pub(super) struct Scratch(pub(super) PathBuf);
-
-impl Scratch {
-    /// Creates one next to what will be written, since there must be enough space.
-    pub(super) fn next_to(path: &Path) -> Result<Self, Failure> {
-        let parent =
-            path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."));
-        let scratch = parent.join(format!(".etcd-warden-{:08x}", fastrand::u32(..)));
-        match fs::DirBuilder::new().mode(0o700).create(&scratch) {
-            Ok(()) => Ok(Self(scratch)),
-            Err(error) => Err(Failure::Failed(format!("can't write to {}: {error}", parent.display()))),
+        let outcome = outcome.map_err(failed)?;
+        for damage in &outcome.skipped {
+            warn(&format!("{damage}; an older snapshot was used instead"));
         }
-    }
-}
-
-impl Drop for Scratch {
-    fn drop(&mut self) {
-        if let Err(error) = fs::remove_dir_all(&self.0) {
-            tracing::warn!(%error, directory = %self.0.display(), "can't be deleted, and isn't needed any more");
-        }
+        Ok(Some((outcome, tools, scratch)))
     }
 }

@@ -8,15 +8,17 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
+use super::child::earlier_fault;
 use super::{ETCD, StoreAccess, failed};
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
-use crate::backup::ship::{FullsDue, Settings, ShipError, Shipper, State, run as run_backup};
+use crate::backup::ship::{FullsDue, Options, Session, Settings, ShipError, Shipper, State};
 use crate::backup::store::{Location, Mounted, StoreError};
 use crate::cli::logs::LogArgs;
 use crate::cli::signals::Signals;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done};
+use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::Endpoint;
 use crate::etcd_client::tls::Files;
@@ -47,6 +49,9 @@ pub(super) struct Args {
     /// Data directory of the member, for its log
     #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
     data_dir: PathBuf,
+    /// Directory of its WAL, if etcd runs with this flag
+    #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
+    wal_dir: Option<PathBuf>,
     /// Client URL of the same member
     #[arg(long, value_name = "URL", help_heading = ETCD, default_value = "http://127.0.0.1:2379")]
     endpoint: String,
@@ -62,6 +67,12 @@ pub(super) struct Args {
     /// Key of the client certificate
     #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "cacert")]
     key: Option<PathBuf>,
+    /// User with the role root, if the cluster has authentication enabled
+    #[arg(long, value_name = "NAME", help_heading = ETCD, requires = "password_file")]
+    user: Option<String>,
+    /// File with that user's password
+    #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "user")]
+    password_file: Option<PathBuf>,
     /// Time between two uploads: the longest possible loss if all members are lost at once. 0s: only full snapshots
     #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "20s", value_parser = duration)]
     period: Duration,
@@ -71,6 +82,9 @@ pub(super) struct Args {
     /// Takes full snapshots at these times (UTC) instead: minute, hour, day, month, day of week
     #[arg(long, value_name = "CRON", help_heading = KEPT, value_parser = schedule, conflicts_with = "full_every")]
     full_schedule: Option<Schedule>,
+    /// Time between two hashes of all keys, which `backup verify` compares. 0s: only at full snapshots
+    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "1h", value_parser = duration)]
+    hash_every: Duration,
     /// Number of full snapshots to keep, or exponential: one of each hour, day and week
     #[arg(long, value_name = "NUMBER", help_heading = KEPT, default_value = "7", value_parser = fulls)]
     keep: Fulls,
@@ -123,15 +137,18 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 async fn back_up(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(failed)?;
-    let (state, stop) = (watch::Sender::new(State::default()), CancellationToken::new());
+    let state = watch::Sender::new(State { fault: earlier_fault(), ..State::default() });
+    let stop = CancellationToken::new();
     let connect = || args.shipper(&state);
     let pod = args.pod.own();
     if pod.is_none() {
         // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
         // out of service.
         args.location().map_err(|error| Failure::Usage(error.to_string()))?;
-        connect().map_err(failed)?;
+        args.check_member(&connect().map_err(failed)?).await?;
     }
+    let hash_every = Some(args.hash_every).filter(|every| !every.is_zero());
+    let mut session = Session::new(Options { wal: args.wal_dir.clone(), hash_every });
     let reports = async {
         match pod {
             Some(pod) => report::run(pod, state.subscribe()).await,
@@ -139,7 +156,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
         }
     };
     tokio::select! {
-        () = run_backup(connect, &state, &stop) => Ok(()),
+        () = Box::pin(session.run(connect, &state, &stop)) => Ok(()),
         () = reports => Ok(()),
         number = signals.end(stop.clone()) => Err(Failure::Signal(number)),
     }
@@ -167,10 +184,10 @@ impl Args {
         let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
         let every = FullsDue::Every(signed(self.full_every));
         let retention = Retention { fulls: self.keep, log: signed(self.keep_log) };
-        let credentials = self.access.credentials.as_deref().map(Mounted::new);
+        let secrets = [&self.access.credentials, &self.access.encryption_key, &self.password_file];
         Ok(Shipper {
-            credentials,
-            endpoint: Endpoint::new(&self.endpoint, self.files()?.as_ref(), self.server_name.as_deref())?,
+            credentials: Some(Mounted::of_paths(secrets.into_iter().flatten().cloned().collect())),
+            endpoint: self.connect()?,
             data: self.data_dir.clone(),
             store: self.access.open(&self.location()?)?,
             settings: Settings {
@@ -182,6 +199,42 @@ impl Args {
             requests: self.pod.requests.clone(),
             state: state.clone(),
         })
+    }
+
+    fn connect(&self) -> Result<Endpoint, ShipError> {
+        let endpoint = Endpoint::new(&self.endpoint, self.files()?.as_ref(), self.server_name.as_deref())?;
+        let (Some(user), Some(path)) = (&self.user, &self.password_file) else { return Ok(endpoint) };
+        let unreadable = |cause| ShipError::Certificate { path: path.clone(), cause };
+        let password = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
+        Ok(endpoint.with_user(user, password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])))
+    }
+
+    /// Fails if the flags don't fit a member that answers. One that doesn't may still be starting.
+    async fn check_member(&self, shipper: &Shipper) -> Result<(), Failure> {
+        let has_tls = self.endpoint.starts_with("https:");
+        if has_tls && self.cacert.is_none() {
+            return Err(Failure::Usage(
+                "for a member with TLS, give an --endpoint with https://, and --cacert, --cert and --key"
+                    .to_owned(),
+            ));
+        }
+        if let Err(fault) = shipper.endpoint.status().await {
+            let tls = if has_tls {
+                ""
+            } else {
+                ". If it has TLS, give an --endpoint with https://, and --cacert, --cert and --key"
+            };
+            tracing::warn!("the member doesn't answer: {fault}{tls}");
+            return Ok(());
+        }
+        let directory = self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir));
+        if shipper.settings.period.is_some() && wal::read_in(&directory).map_err(failed)?.is_none() {
+            return Err(Failure::Usage(format!(
+                "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
+                directory.display()
+            )));
+        }
+        Ok(())
     }
 
     /// Parses the store's URL. If clap did that, an invalid one would end a pod's container.

@@ -1,58 +1,176 @@
-//! `backup verify`: recovers the newest backup, and compares it with what the cluster contained.
+//! `backup verify`: recovers everything that `backup list` offers, and compares it with what the cluster contained.
 
-use std::path::PathBuf;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use jiff::Timestamp;
+use serde_json::{Value, json};
 
-use super::recover::{Scratch, ToolsArgs};
-use super::{ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown};
-use crate::backup::object::Note;
-use crate::backup::verify::{Outcome, verify as verify_newest};
+use super::monitor::{Findings, MonitorArgs};
+use super::recover::ToolsArgs;
+use super::scratch::Scratch;
+use super::{ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_timeline, warn};
+use crate::backup::catalog::Catalog;
+use crate::backup::error::RecoveryError;
+use crate::backup::history::History;
+use crate::backup::moment::Moment;
+use crate::backup::object::{Full, Note};
+use crate::backup::plan::{Plan, plan};
+use crate::backup::recover::Prepared;
+use crate::backup::replay::Recovery;
+use crate::backup::store::Store;
+use crate::backup::timeline::Target;
+use crate::backup::tools::Tools;
+use crate::backup::verify::Verified;
 use crate::cli::Failure;
-use crate::cli::output::print_as_is;
 
 /// The flags of `backup verify`.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Examples:
-  etcd-warden backup verify s3://backups/main
-  etcd-warden backup verify /mnt/backups --scratch-dir /mnt/space
+  etcd-warden backup verify s3://backups/main --max-age 10m
+  etcd-warden backup verify /mnt/backups --newest --scratch-dir /mnt/space
 
-It ends with status 1 if the backup can't be recovered, or differs.")]
+It ends with status 1 if anything that backup list offers can't be recovered, or differs.")]
 pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
+    /// Verifies only the newest snapshot and the WAL after it
+    #[arg(long, help_heading = super::STORE)]
+    newest: bool,
     #[command(flatten)]
     tools: ToolsArgs,
     /// Directory with twice the space of the database
     #[arg(long, value_name = "DIRECTORY", default_value = ".", help_heading = ETCD)]
     scratch_dir: PathBuf,
+    #[command(flatten)]
+    monitor: MonitorArgs,
 }
 
 pub(super) async fn verify(args: Args) -> Result<(), Failure> {
-    let (tools, store) = (args.tools.find().await?, args.store.open().await?);
-    let timeline = args.cluster.choose(&store).await?;
-    let scratch = Scratch::next_to(&args.scratch_dir.join("any"))?;
-    let verified = verify_newest(&store, &timeline, &tools, &scratch.0, &show_progress).await;
+    let mut findings = Findings::default();
+    let result = args.verify(&mut findings).await;
     end_progress();
-    let Outcome { recovered, until, compared } = verified.map_err(failed)?;
-    let now = Timestamp::now();
-    let note = Note::Verified { until, at: now };
-    if let Err(error) = store.create(&note.name(timeline.cluster), Bytes::new()).await {
-        tracing::warn!(%error, "the store doesn't say that its backup was proved");
+    args.monitor.print("verify", findings, result)
+}
+
+impl Args {
+    async fn verify(&self, findings: &mut Findings) -> Result<(), Failure> {
+        let (tools, store) = (self.tools.find().await?, self.store.open().await?);
+        let scratch = Scratch::create(&self.scratch_dir)?;
+        let mut catalog = Catalog::read(&store).await.map_err(failed)?;
+        let mut result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
+        if result.as_ref().is_err_and(RecoveryError::is_not_found) {
+            // It may have expired meanwhile. If it was lost, the plan or the listing shows that now.
+            catalog = Catalog::read(&store).await.map_err(failed)?;
+            *findings = Findings::default();
+            result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;
+        }
+        let proof = result.map_err(failed)?;
+        findings.newest.map_or(Ok(()), |newest| self.monitor.check_age(newest))?;
+        if let Some(name) = proof
+            && let Err(error) = store.create(&name, Bytes::new()).await
+        {
+            warn(&format!("the store doesn't record that its backup was verified: {error}"));
+        }
+        Ok(())
     }
-    let compared = match compared {
-        Some(revision) => format!("At revision {revision}, it contained exactly what the cluster did."),
-        None => "It can't be compared yet: the log doesn't reach the moment at which the cluster was hashed."
-            .to_owned(),
-    };
-    let text = format!(
-        "The newest backup, of {} UTC, can be recovered: revision {}.\n{compared}\n",
-        shown(until),
-        recovered.revision
+
+    /// Returns the name of the note that records the verification, if the newest backup was compared.
+    async fn verify_catalog(
+        &self,
+        (store, tools, scratch): (&Store, &Tools, &Path),
+        catalog: &Catalog,
+        findings: &mut Findings,
+    ) -> Result<Option<String>, RecoveryError> {
+        let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
+        let newest = plan(catalog, moment, false)?;
+        let (mut proof, mut timelines) = (None, Vec::new());
+        for history in catalog.select(moment.cluster) {
+            let (is_newest, fulls): (bool, &[Full]) = match &newest {
+                Plan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
+                    (true, fulls.get(..1).unwrap_or_default())
+                }
+                _ if self.newest || history.timeline.fulls.is_empty() => continue,
+                Plan::Wal { history: of, .. } => (of.id == history.id, &history.timeline.fulls),
+                Plan::Druid(_) => (false, &history.timeline.fulls),
+            };
+            let recovery =
+                Recovery { store, cluster: history.directory(), tools, scratch, progress: &show_progress };
+            let verified = Verified::of(&recovery, history, fulls).await?;
+            findings.text.push_str(&describe(history, fulls.len(), &verified));
+            timelines.push(to_json(history, fulls.len(), &verified));
+            if is_newest {
+                let Verified { until, recovered, is_newest_compared, .. } = verified;
+                findings.newest = Some(until);
+                findings.text.push_str(&describe_newest(until, recovered.revision, is_newest_compared));
+                findings.json.insert("compared".to_owned(), is_newest_compared.into());
+                let note = Note::Verified { until, at: Timestamp::now() };
+                proof = is_newest_compared.then(|| note.name(history.directory()));
+            }
+        }
+        findings.json.insert("timelines".to_owned(), timelines.into());
+        if let Plan::Druid(_) = newest {
+            let outcome = Prepared::read(store, moment, true)
+                .await?
+                .recover(store, tools, scratch, &show_progress)
+                .await?;
+            findings.newest = Some(outcome.time.until);
+            findings.text.push_str("Backups of etcd-druid: only the newest state was recovered.\n");
+            findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, false));
+            findings.json.insert("compared".to_owned(), false.into());
+        }
+        Ok(proof)
+    }
+}
+
+/// Describes what was verified of a timeline. Writing to a string can't fail.
+fn describe(history: &History, snapshots: usize, verified: &Verified) -> String {
+    let plural = if snapshots == 1 { "" } else { "s" };
+    let mut text = format!(
+        "Cluster {}: restored {snapshots} snapshot{plural}, and replayed the WAL until {} UTC.\n",
+        shown_timeline(history.id),
+        shown(verified.until)
     );
-    print_as_is(text.as_bytes())
+    let _ = match verified.compared.as_slice() {
+        [] => Ok(()),
+        [revision] => writeln!(text, "  The keys had the cluster's hash at revision {revision}."),
+        [first, .., last] => {
+            let count = verified.compared.len();
+            writeln!(
+                text,
+                "  The keys had the cluster's hash in {count} comparisons, from revision {first} to {last}."
+            )
+        }
+    };
+    for gap in &verified.unmarked {
+        let (from, until) = (shown(gap.from), shown(gap.until));
+        let _ =
+            writeln!(text, "  From {from} to {until} it has no times: recover with --before or --revision.");
+    }
+    text
+}
+
+fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String {
+    let limit = if is_compared {
+        ""
+    } else {
+        "It has no hash to be compared with, so it doesn't count as verified.\n"
+    };
+    format!("The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}", shown(until))
+}
+
+fn to_json(history: &History, snapshots: usize, verified: &Verified) -> Value {
+    json!({
+        "cluster": history.id.cluster,
+        "timeline": history.id.number,
+        "snapshots": snapshots,
+        "comparedRevisions": verified.compared,
+        "until": format!("{:.0}", verified.until),
+        "index": verified.recovered.index,
+        "revision": verified.recovered.revision,
+    })
 }

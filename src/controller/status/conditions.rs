@@ -361,7 +361,7 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
 }
 
 /// An Etcd that names a store expects backups.
-/// The age of the newest moment that can be recovered decides, since that is what a loss costs.
+/// They have failed if no member's backup works, or if the newest moment that can be recovered is too old.
 fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
     match Destination::of(observed.etcd) {
         Destination::None => return None,
@@ -381,6 +381,9 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
         .max();
     let fault = reports().find_map(|report| report.fault.as_deref());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
+    // The report of a pod that isn't ready may be old.
+    let works = |pod: &Pod| pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.fault.is_none());
+    let has_failed = fault.is_some() && !observed.pods.iter().any(works);
     let due = |until: Timestamp| next_backup(&observed.etcd.spec.backup, until);
     let is_late = |until: Timestamp| observed.now.duration_since(due(until)) > BACKUP_LATE;
     Some(match newest {
@@ -388,11 +391,18 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
             let message = format!("nothing after {until:.0} can be recovered{because}");
             finding(Reason::BackupFailed, message)
         }
+        Some((until, _)) if has_failed => {
+            let message =
+                format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
+            finding(Reason::BackupFailed, message)
+        }
         Some((until, from)) => {
             let message = format!("every second from {from} to {until:.0} can be recovered, at least");
             finding(Reason::BackupSucceeded, message)
         }
-        None if fault.is_some() => finding(Reason::BackupFailed, format!("there is no backup yet{because}")),
+        None if fault.is_some() => {
+            finding(Reason::BackupFailed, format!("no member reports a backup{because}"))
+        }
         None => finding(Reason::NotReported, "no member has reported a backup yet"),
     })
 }

@@ -1,0 +1,113 @@
+//! Downloads the full snapshot that a recovery starts from, and checks it.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::Path;
+
+use bytes::Bytes;
+use futures_util::StreamExt as _;
+use tokio::sync::mpsc::{Receiver, Sender, channel};
+use tokio::task::spawn_blocking;
+
+use super::compression::Decoder;
+use super::object::Full;
+use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
+use super::snapshot::{Checked, Description, Stored};
+use super::store::Store;
+use crate::data_dir::database::{self, Position};
+use crate::member::ClusterId;
+
+/// How much is decompressed at once, in bytes. Free pages of a database grow a thousandfold.
+const PIECE: usize = 16 * 1024;
+/// Number of pieces that wait between two threads.
+const QUEUE: usize = 2;
+
+/// Reads the description of a snapshot of the timeline in a directory.
+pub(super) async fn read_description(
+    store: &Store,
+    directory: ClusterId,
+    full: &Full,
+) -> Result<Stored, ReplayError> {
+    let name = full.name(directory);
+    let parsed = serde_json::from_slice(&store.read(&name).await?);
+    parsed.map_err(|error| ReplayError::Part { name, fault: io::Error::from(error).into() })
+}
+
+impl Recovery<'_> {
+    /// Downloads a snapshot of this timeline.
+    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Description), ReplayError> {
+        let description = read_description(self.store, self.cluster, full).await?.description;
+        self.can_read(&description.etcd)?;
+        let (mut base, sha256) = self.download_with_size(&full.snapshot_name(), description.size).await?;
+        // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
+        let entries = full.at_least..=full.at_most.saturating_add(1);
+        let is_of_peer = entries.contains(&base.index)
+            && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
+        if sha256 != description.sha256 && !is_of_peer {
+            return Err(ReplayError::Snapshot(full.snapshot_name()));
+        }
+        // A database's own index omits the last entries if they changed no key.
+        base.index = base.index.max(full.at_least);
+        Ok((base, description))
+    }
+
+    /// Downloads any snapshot. Returns its checksum, too.
+    pub(super) async fn download(&self, name: &str) -> Result<(Recovered, String), ReplayError> {
+        self.download_with_size(name, 0).await
+    }
+
+    async fn download_with_size(&self, name: &str, size: u64) -> Result<(Recovered, String), ReplayError> {
+        let path = self.scratch.join("base.db");
+        let write = |cause| ReplayError::Write { path: path.clone(), cause };
+        // It is left from another snapshot, if it exists.
+        let _ = fs::remove_file(&path);
+        check_space(self.scratch, size)?;
+        let (size, mut pieces) = self.store.stream(name).await?;
+        let (decoder, file) = (Decoder::of(name), create_private(&path).map_err(write)?);
+        let ((to_decode, compressed), (to_write, plain)) = (channel(QUEUE), channel(QUEUE));
+        let decoded = spawn_blocking(move || decode(decoder, compressed, &to_write));
+        let written = spawn_blocking(move || write_database(file, plain));
+        let mut read = 0;
+        while let Some(piece) = pieces.next().await.transpose()? {
+            read += piece.len() as u64;
+            (self.progress)(Progress::Snapshot(read.min(size), size));
+            if to_decode.send(piece).await.is_err() {
+                break;
+            }
+        }
+        drop(to_decode);
+        let (decoded, written) = (decoded.await?, written.await?.map_err(write)?);
+        let sha256 =
+            written.filter(|_| decoded.is_ok()).ok_or_else(|| ReplayError::Snapshot(name.to_owned()))?;
+        let Position { index, revision } = database::position(&path)?;
+        Ok((Recovered { database: path, index, revision }, sha256))
+    }
+}
+
+/// Checks that there is space for a database of this size. There are two copies of it at a time.
+fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
+    let needed = database.saturating_mul(2);
+    // If the system doesn't know its free space, the recovery may still succeed.
+    let Ok(statistics) = rustix::fs::statvfs(scratch) else { return Ok(()) };
+    let free = statistics.f_bavail.saturating_mul(statistics.f_frsize);
+    if free < needed { Err(ReplayError::Space { path: scratch.to_owned(), free, needed }) } else { Ok(()) }
+}
+
+fn decode(mut decoder: Decoder, mut compressed: Receiver<Bytes>, plain: &Sender<Vec<u8>>) -> io::Result<()> {
+    while let Some(bytes) = compressed.blocking_recv() {
+        for piece in bytes.chunks(PIECE) {
+            plain.blocking_send(decoder.decode(piece)?).map_err(io::Error::other)?;
+        }
+    }
+    plain.blocking_send(decoder.finish()?).map_err(io::Error::other)
+}
+
+/// Writes a snapshot without the checksum at its end. Returns that checksum, or `None` if it is wrong.
+fn write_database(mut file: File, mut plain: Receiver<Vec<u8>>) -> io::Result<Option<String>> {
+    let mut checked = Checked::new();
+    while let Some(bytes) = plain.blocking_recv() {
+        checked.update(&bytes);
+        file.write_all(&bytes)?;
+    }
+    checked.finish().map(|(length, sha256)| file.set_len(length).map(|()| sha256)).transpose()
+}

@@ -1,0 +1,116 @@
+//! What a store contains, by the names of its objects.
+
+use std::collections::BTreeMap;
+
+use super::history::{History, TimelineId};
+use super::label::Label;
+use super::object::{OWN, Object, Part, SNAPSHOTS};
+use super::store::{Store, StoreError};
+use super::timeline::{Timeline, timelines};
+use crate::member::ClusterId;
+
+/// The backups in a store.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Catalog {
+    /// The store, for messages.
+    pub(super) store: String,
+    /// The timelines, the one with the newest backup last.
+    pub(crate) histories: Vec<History>,
+    /// Names and sizes of the full snapshots, and of what etcd-backup-restore has written next to them.
+    pub(super) snapshots: BTreeMap<String, u64>,
+}
+
+/// Collects names one by one: a list of them all can be large.
+#[derive(Debug, Default)]
+pub(crate) struct Listing {
+    objects: Vec<Object>,
+    labels: BTreeMap<ClusterId, Vec<Label>>,
+    sizes: BTreeMap<ClusterId, BTreeMap<Part, u64>>,
+    snapshots: BTreeMap<String, u64>,
+}
+
+impl Listing {
+    /// Adds an object, with its size in bytes.
+    pub(crate) fn add(&mut self, name: &str, size: u64) {
+        if let Some(object) = Object::parse(name) {
+            if let Object::Part(id, part) = object {
+                self.sizes.entry(id).or_default().insert(part, size);
+            }
+            self.objects.push(object);
+        } else if let Some((id, label)) = Label::parse(name) {
+            self.labels.entry(id).or_default().push(label);
+        } else if name.starts_with(SNAPSHOTS) {
+            self.snapshots.insert(name.to_owned(), size);
+        }
+    }
+
+    /// Sorts the objects by timeline.
+    pub(crate) fn finish(self, store: String) -> Catalog {
+        let Self { objects, mut labels, mut sizes, snapshots } = self;
+        let mut found = timelines(objects);
+        let is_new = |id: &&ClusterId| found.iter().all(|timeline| timeline.cluster != **id);
+        let only_labelled: Vec<ClusterId> = labels.keys().filter(is_new).copied().collect();
+        found.extend(only_labelled.into_iter().map(Timeline::empty));
+        let history = |timeline: Timeline| {
+            let id = timeline.cluster;
+            let labels = labels.remove(&id).unwrap_or_default();
+            let mut history =
+                History::new(timeline, labels, |full| snapshots.contains_key(&full.snapshot_name()));
+            history.sizes = sizes.remove(&id).unwrap_or_default();
+            history
+        };
+        let mut histories: Vec<History> = found.into_iter().map(history).collect();
+        histories.sort_by_cached_key(|history| (history.end(), history.id.number));
+        Catalog { store, histories, snapshots }
+    }
+}
+
+impl Catalog {
+    /// Lists a store.
+    pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
+        let mut listing = Listing::default();
+        // In this order, since a description is created after its snapshot.
+        for directory in [OWN, SNAPSHOTS] {
+            store.visit(directory, None, |name, size| listing.add(name, size)).await?;
+        }
+        Ok(listing.finish(store.location().to_string()))
+    }
+
+    /// Returns the timelines with backups that an id stands for: one of them, or all of a cluster. Without an id, all.
+    pub(crate) fn select(&self, id: Option<ClusterId>) -> Vec<&History> {
+        let all = || self.histories.iter().filter(|history| history.end().is_some());
+        let Some(id) = id else { return all().collect() };
+        match all().find(|history| history.id.selector() == id) {
+            Some(history) => vec![history],
+            None => all().filter(|history| TimelineId::of(id, history.directory()).is_some()).collect(),
+        }
+    }
+
+    /// Returns the timeline in a directory.
+    pub(crate) fn find(&self, directory: ClusterId) -> Option<&History> {
+        self.histories.iter().find(|history| history.directory() == directory)
+    }
+
+    /// Returns the timeline of a cluster with the highest number, which may have no objects yet.
+    pub(super) fn current(&self, cluster: ClusterId) -> TimelineId {
+        let ids = self.histories.iter().filter_map(|history| TimelineId::of(cluster, history.directory()));
+        ids.max_by_key(|id| id.number).unwrap_or(TimelineId { cluster, number: 1 })
+    }
+
+    /// Returns the names of the objects among the snapshots that no timeline describes: those of etcd-backup-restore.
+    pub(crate) fn foreign(&self) -> Vec<String> {
+        let mut foreign = self.snapshots.clone();
+        for full in self.histories.iter().flat_map(History::described) {
+            foreign.remove(&full.snapshot_name());
+        }
+        foreign.into_keys().collect()
+    }
+
+    /// Returns a catalog of objects with these names.
+    #[cfg(test)]
+    pub(crate) fn of_names(names: impl IntoIterator<Item = String>) -> Self {
+        let mut listing = Listing::default();
+        names.into_iter().for_each(|name| listing.add(&name, 512));
+        listing.finish("s3://backups".to_owned())
+    }
+}

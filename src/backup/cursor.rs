@@ -1,0 +1,249 @@
+//! A database that moves forward through a timeline's WAL.
+
+use std::collections::VecDeque;
+use std::fs;
+use std::path::PathBuf;
+
+use super::error::RecoveryError;
+use super::history::History;
+use super::marks::revisions_at;
+use super::object::{Full, Part};
+use super::plan::Refusal;
+use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
+use super::replica::Replica;
+use super::request::is_replayed;
+use super::store::{Prefetch, Store};
+use super::timeline::Target;
+use crate::data_dir::database;
+use crate::etcd_client::endpoint::KeyHash;
+use crate::pb::backuppb::Mark;
+use crate::pb::backuppb::record::Content;
+use crate::pb::walpb::Entry;
+
+/// How much of the WAL is fetched ahead, in bytes as it is stored.
+pub(super) const AHEAD: u64 = 16 * 1024 * 1024;
+
+/// A database in the scratch directory. etcd runs on it from the first request on.
+pub(super) struct Database<'r> {
+    recovery: &'r Recovery<'r>,
+    file: PathBuf,
+    replica: Option<Replica>,
+}
+
+impl<'r> Database<'r> {
+    pub(super) const fn new(recovery: &'r Recovery<'r>, file: PathBuf) -> Self {
+        Self { recovery, file, replica: None }
+    }
+
+    async fn replica(&mut self) -> Result<&mut Replica, ReplayError> {
+        let replica = if let Some(replica) = self.replica.take() {
+            replica
+        } else {
+            let replica = Replica::start(self.recovery.tools, &self.file, &self.data()).await?;
+            // The data directory has a copy.
+            fs::remove_file(&self.file)
+                .map_err(|cause| ReplayError::Write { path: self.file.clone(), cause })?;
+            replica
+        };
+        Ok(self.replica.insert(replica))
+    }
+
+    fn data(&self) -> PathBuf {
+        self.recovery.scratch.join("replay")
+    }
+
+    pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), ReplayError> {
+        Ok(self.replica().await?.apply(request).await?)
+    }
+
+    /// Returns its revision, and the one that it is compacted at, once it contains every request.
+    async fn revisions(&mut self) -> Result<(i64, i64), ReplayError> {
+        let mut path = self.file.clone();
+        if let Some(replica) = &mut self.replica {
+            replica.flush().await?;
+            path = replica.database();
+        }
+        // A compaction may still move pages, so that a single read can fail or mislead.
+        let read = || Ok((database::position(&path)?.revision, database::compacted(&path)?));
+        let mut before: Result<_, ReplayError> = read();
+        for _ in 0..20 {
+            match (before, read()) {
+                (Ok(before), Ok(now)) if before == now => return Ok(now),
+                (_, now) => before = now,
+            }
+        }
+        before
+    }
+
+    /// Clears the alarms, which are those of members that no longer exist, and ends etcd. Returns file and revision.
+    pub(super) async fn finish(mut self) -> Result<(PathBuf, i64), ReplayError> {
+        if self.replica.is_some() || !database::alarms(&self.file)?.is_empty() {
+            self.replica().await?.clear_alarms().await?;
+        }
+        if let Some(replica) = self.replica.take() {
+            let (replayed, data) = (replica.database(), self.data());
+            replica.stop().await?;
+            let moved = fs::rename(replayed, &self.file).and_then(|()| fs::remove_dir_all(&data));
+            moved.map_err(|cause| ReplayError::Write { path: data, cause })?;
+        }
+        let revision = database::position(&self.file)?.revision;
+        Ok((self.file, revision))
+    }
+}
+
+/// Starts to fetch parts of a timeline.
+pub(crate) fn prefetch<'p>(
+    store: &Store,
+    history: &History,
+    parts: impl IntoIterator<Item = &'p Part>,
+) -> Prefetch {
+    // A part of unknown size is fetched alone.
+    let size = |part: &Part| history.sizes.get(part).copied().unwrap_or(AHEAD);
+    Prefetch::start(store, parts.into_iter().map(|part| (part.name(history.directory()), size(part))), AHEAD)
+}
+
+/// Returns the parts with the entries from after a snapshot up to `last`.
+pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> Vec<Part> {
+    let mut parts = history.timeline.chain(full).parts;
+    parts.retain(|part| {
+        part.first <= part.last && part.last > full.at_least && last.is_none_or(|last| part.first <= last)
+    });
+    parts
+}
+
+/// A database, and the WAL that follows it.
+pub(super) struct Cursor<'r> {
+    database: Database<'r>,
+    /// The last entry that the database contains.
+    index: u64,
+    /// The last entry that it can reach.
+    last: u64,
+    /// The parts that aren't read yet, and their content.
+    parts: VecDeque<Part>,
+    fetched: Prefetch,
+    /// The rest of the part that was read last.
+    entries: VecDeque<Entry>,
+    /// The parts that were read, each with its marks.
+    pub(super) read: Vec<(Part, Vec<Mark>)>,
+}
+
+impl<'r> Cursor<'r> {
+    /// Starts at a state that comes from a snapshot. `last` is the last entry that will be needed, if that is known.
+    pub(super) fn new(
+        recovery: &'r Recovery<'r>,
+        history: &History,
+        full: &Full,
+        base: Recovered,
+        last: Option<u64>,
+    ) -> Self {
+        let mut parts = parts_until(history, full, last);
+        parts.retain(|part| part.last > base.index);
+        Self {
+            database: Database::new(recovery, base.database),
+            index: base.index,
+            last: last.unwrap_or_else(|| history.reach(full).0),
+            fetched: prefetch(recovery.store, history, &parts),
+            parts: parts.into(),
+            entries: VecDeque::new(),
+            read: Vec::new(),
+        }
+    }
+
+    /// Goes on to a revision, or else to the entry `last`.
+    pub(super) async fn advance_to_target(
+        &mut self,
+        target: Target,
+        last: Option<u64>,
+    ) -> Result<(), RecoveryError> {
+        let Target::Revision(wanted) = target else {
+            return Ok(self.advance_to(last.unwrap_or(self.last)).await?);
+        };
+        let (revision, _) = self.advance_to_revision(wanted).await?;
+        if revision < wanted {
+            return Err(Refusal::LateRevision { wanted, last: revision }.into());
+        }
+        Ok(())
+    }
+
+    /// Goes on to a revision, as far as the WAL leads. Returns the revision, and the one that it is compacted at.
+    async fn advance_to_revision(&mut self, wanted: i64) -> Result<(i64, i64), ReplayError> {
+        loop {
+            let (revision, compacted) = self.database.revisions().await?;
+            let missing = u64::try_from(wanted.saturating_sub(revision)).unwrap_or_default();
+            if missing == 0 || self.index >= self.last {
+                return Ok((revision, compacted));
+            }
+            // A request adds one revision at most. So as many requests as revisions are missing never lead too far.
+            self.advance_to(self.index.saturating_add(missing).min(self.last)).await?;
+        }
+    }
+
+    /// Goes on to the state after an entry.
+    pub(super) async fn advance_to(&mut self, until: u64) -> Result<(), ReplayError> {
+        while self.index < until {
+            let Some(entry) = self.entries.pop_front() else {
+                self.read_part().await?;
+                continue;
+            };
+            if entry.index > self.index + 1 {
+                return Err(ReplayError::Missing(self.index + 1));
+            }
+            if entry.index > self.index {
+                self.index = entry.index;
+                if is_replayed(&entry) {
+                    self.database.apply(entry.data).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_part(&mut self) -> Result<(), ReplayError> {
+        let recovery = self.database.recovery;
+        (recovery.progress)(Progress::Log(self.index, self.last));
+        let part = self.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
+        let content = parse_part(recovery.cluster, &part, &self.fetched.next().await?)?;
+        recovery.can_read(&content.header.etcd)?;
+        self.read.push((part, content.marks().collect()));
+        self.entries.extend(content.records.into_iter().filter_map(|record| match record.content {
+            Some(Content::Entry(entry)) => Some(entry),
+            _ => None,
+        }));
+        Ok(())
+    }
+
+    /// Compares the keys with a hash of the cluster's. Returns `false` if the two cover different revisions.
+    pub(super) async fn compare(&mut self, expected: KeyHash) -> Result<bool, RecoveryError> {
+        let (revision, compacted) = self.advance_to_revision(expected.revision).await?;
+        if revision < expected.revision
+            || compacted != expected.compacted.max(0)
+            || compacted >= expected.revision
+        {
+            return Ok(false);
+        }
+        let found = self.database.replica().await?.hash(expected.revision).await?;
+        if found.hash != expected.hash {
+            let KeyHash { revision, hash, .. } = expected;
+            return Err(RecoveryError::Differs { revision, expected: hash, found: found.hash });
+        }
+        Ok(true)
+    }
+
+    /// Ends the replay, and checks that it has led to the revision that the marks have.
+    pub(super) async fn finish(self) -> Result<Recovered, RecoveryError> {
+        let Self { database, index, read, .. } = self;
+        let (database, found) = database.finish().await?;
+        let around = read.iter().rev().find_map(|(_, marks)| {
+            let at = marks.iter().rposition(|mark| mark.index <= index)?;
+            let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
+            Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
+        });
+        if let Some((earlier, later)) = around {
+            let (lowest, highest) = revisions_at(index, &earlier, &later);
+            if !(lowest..=highest).contains(&found) {
+                return Err(RecoveryError::Revision { found, expected: later.revision });
+            }
+        }
+        Ok(Recovered { database, index, revision: found })
+    }
+}

@@ -1,0 +1,73 @@
+//! Why a recovery or a verification fails.
+
+use super::druid::ChangesError;
+use super::plan::Refusal;
+use super::replay::ReplayError;
+use super::store::StoreError;
+use super::tools::ToolsError;
+
+/// Why a moment isn't recovered. The public error types can't get new variants, since other crates match on them.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RecoveryError {
+    /// The store doesn't have the moment.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// An object is damaged, or a step fails.
+    #[error(transparent)]
+    Replay(#[from] ReplayError),
+    /// A delta of etcd-backup-restore is damaged.
+    #[error("{name}: {fault}")]
+    Changes { name: String, fault: ChangesError },
+    /// The replay has led to another revision than the cluster had.
+    #[error(
+        "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two histories, or is \
+         damaged. Choose an earlier moment"
+    )]
+    Revision { found: i64, expected: i64 },
+    /// The replay has led to other keys than the cluster had.
+    #[error(
+        "the backup differs from the cluster: at revision {revision}, the hash of all keys was {expected:08x}, and is \
+         {found:08x}. Take a full snapshot now, and check the members' data: etcdctl endpoint hashkv --cluster"
+    )]
+    Differs { revision: i64, expected: u32, found: u32 },
+}
+
+impl From<StoreError> for RecoveryError {
+    fn from(error: StoreError) -> Self {
+        Self::Replay(error.into())
+    }
+}
+
+impl From<ToolsError> for RecoveryError {
+    fn from(error: ToolsError) -> Self {
+        Self::Replay(error.into())
+    }
+}
+
+impl RecoveryError {
+    /// Whether an object doesn't exist.
+    pub(crate) const fn is_not_found(&self) -> bool {
+        matches!(self, Self::Replay(ReplayError::Store(error)) if error.is_not_found())
+    }
+
+    /// Converts it for a public function. What has no variant there keeps its message.
+    pub(super) fn into_replay_error(self) -> ReplayError {
+        match self {
+            Self::Replay(error) => error,
+            Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
+            Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
+            other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),
+        }
+    }
+}
+
+impl ReplayError {
+    /// Whether one object is gone or damaged, so that another one may do.
+    pub(super) const fn is_about_object(&self) -> bool {
+        match self {
+            Self::Store(error) => error.is_about_object(),
+            Self::Part { .. } | Self::Snapshot(_) | Self::Database(_) => true,
+            _ => false,
+        }
+    }
+}

@@ -1,0 +1,186 @@
+//! A timeline as a store has it: which of its moments can be recovered, by the names of its objects.
+//!
+//! A cluster's first timeline is in a directory with the cluster's id. A cluster that is rewound and keeps its id begins
+//! another one, whose directory is that id plus the timeline's number.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use jiff::Timestamp;
+
+use super::label::Label;
+use super::marks::Unmarked;
+use super::object::{Full, Part};
+use super::snapshot::Check;
+use super::timeline::{Period, Runs, Timeline};
+use crate::member::ClusterId;
+
+/// Highest number of a timeline. The ids of two clusters are practically never this close.
+pub(crate) const TIMELINES_MAX: u64 = 0xffff;
+
+/// Names a timeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct TimelineId {
+    /// The cluster.
+    pub(crate) cluster: ClusterId,
+    /// Its number, from 1.
+    pub(crate) number: u64,
+}
+
+impl TimelineId {
+    /// Returns the timeline of a cluster that has this directory, if there is one.
+    pub(super) fn of(cluster: ClusterId, directory: ClusterId) -> Option<Self> {
+        let offset = directory.0.wrapping_sub(cluster.0);
+        (offset <= TIMELINES_MAX).then_some(Self { cluster, number: offset.max(1) })
+    }
+
+    /// Returns the id in the names of its objects.
+    pub(crate) const fn directory(self) -> ClusterId {
+        if self.number == 1 { self.cluster } else { self.selector() }
+    }
+
+    /// Returns the id that stands for this timeline alone in a [`super::moment::Moment`].
+    pub(crate) const fn selector(self) -> ClusterId {
+        ClusterId(self.cluster.0.wrapping_add(self.number))
+    }
+
+    /// Returns the flags that select it.
+    pub(crate) fn flags(self) -> String {
+        format!("--cluster {} --timeline {}", self.cluster, self.number)
+    }
+}
+
+impl fmt::Display for TimelineId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}, timeline {}", self.cluster, self.number)
+    }
+}
+
+/// The objects of a timeline.
+#[derive(Clone, Debug)]
+pub(crate) struct History {
+    pub(crate) id: TimelineId,
+    /// Its WAL, its notes, and the snapshots that a recovery can start from.
+    pub(crate) timeline: Timeline,
+    /// Snapshots of which only the description is left, or that are behind an earlier one.
+    pub(crate) unusable: Vec<Full>,
+    pub(super) labels: Vec<Label>,
+    /// The size of each part, in bytes.
+    pub(crate) sizes: BTreeMap<Part, u64>,
+    /// The highest revision that it can have, if that was read from its last part.
+    pub(super) last_revision: Option<i64>,
+    runs: Runs,
+}
+
+impl History {
+    /// Puts the objects of one directory together. `exists` says whether the store has a snapshot.
+    pub(super) fn new(mut timeline: Timeline, labels: Vec<Label>, exists: impl Fn(&Full) -> bool) -> Self {
+        let of_label = labels.iter().find_map(|label| match label {
+            Label::TimelineOf(cluster) => TimelineId::of(*cluster, timeline.cluster),
+            _ => None,
+        });
+        let id = of_label.unwrap_or(TimelineId { cluster: timeline.cluster, number: 1 });
+        timeline.fulls.sort_by_key(|full| (full.taken, full.at_most));
+        let (mut unusable, mut reached) = (Vec::new(), 0);
+        timeline.fulls.retain(|full| {
+            // Release 0.1.0 also took snapshots of a member without a quorum, and of a rewound cluster.
+            let is_usable = full.at_most >= reached && exists(full);
+            reached = reached.max(full.at_least);
+            unusable.extend((!is_usable).then_some(*full));
+            is_usable
+        });
+        let runs = Runs::of(&timeline.parts);
+        Self { id, timeline, unusable, labels, sizes: BTreeMap::new(), last_revision: None, runs }
+    }
+
+    /// Returns the id in the names of its objects.
+    pub(crate) const fn directory(&self) -> ClusterId {
+        self.timeline.cluster
+    }
+
+    /// Returns all snapshots that have a description.
+    pub(super) fn described(&self) -> impl Iterator<Item = &Full> {
+        self.timeline.fulls.iter().chain(&self.unusable)
+    }
+
+    /// Returns the last entry and the last time that the WAL after a snapshot leads to.
+    pub(crate) fn reach(&self, full: &Full) -> (u64, Timestamp) {
+        self.runs.reach(full)
+    }
+
+    /// Returns the lowest and the highest index that any object has. `None` if there are only notes.
+    pub(super) fn indices(&self) -> Option<(u64, u64)> {
+        let fulls = self.described().map(|full| (full.at_least, full.at_least));
+        let parts = self.timeline.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
+        fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
+    }
+
+    /// Returns the time of its newest snapshot or part, whether or not that can be recovered.
+    pub(crate) fn end(&self) -> Option<Timestamp> {
+        let parts = self.timeline.parts.iter().map(|part| part.until);
+        self.described().map(|full| full.taken).chain(parts).max()
+    }
+
+    /// Returns when another timeline took its place, unless it went on afterwards.
+    pub(crate) fn replaced(&self) -> Option<Timestamp> {
+        let end = self.end();
+        let times = self.labels.iter().filter_map(|label| match label {
+            Label::Replaced(at) if Some(*at) >= end => Some(*at),
+            _ => None,
+        });
+        times.min()
+    }
+
+    /// Returns the times without marks.
+    pub(crate) fn unmarked(&self) -> impl Iterator<Item = Unmarked> {
+        self.labels.iter().filter_map(|label| match label {
+            Label::Unmarked(unmarked) => Some(*unmarked),
+            _ => None,
+        })
+    }
+
+    /// Returns the hashes that were taken along the WAL.
+    pub(super) fn hashes(&self) -> impl Iterator<Item = Check> {
+        self.labels.iter().filter_map(|label| match label {
+            Label::Hash(check) => Some(*check),
+            _ => None,
+        })
+    }
+
+    /// Returns the periods in which every whole second can be recovered, the oldest first.
+    pub(crate) fn periods(&self) -> Vec<Period> {
+        let mut unmarked: Vec<Unmarked> = self.unmarked().collect();
+        unmarked.sort_unstable();
+        let taken = self.timeline.fulls.iter().map(|full| full.taken.as_second());
+        let mut seconds: Vec<(i64, i64)> = taken.map(|second| (second, second)).collect();
+        for Period { mut from, until } in self.runs.periods(&self.timeline.fulls) {
+            for gap in unmarked.iter().filter(|gap| gap.from < until) {
+                seconds.push((round_up(from), gap.last_known().as_second().min(until.as_second())));
+                from = from.max(gap.until);
+            }
+            seconds.push((round_up(from), until.as_second()));
+        }
+        seconds.retain(|(from, until)| from <= until);
+        seconds.sort_unstable();
+        seconds.dedup_by(|next, before| {
+            let follows = next.0 <= before.1 + 1;
+            before.1 = if follows { before.1.max(next.1) } else { before.1 };
+            follows
+        });
+        let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
+        seconds.into_iter().map(|(from, until)| Period { from: time(from), until: time(until) }).collect()
+    }
+
+    /// Returns the parts that have the marks around a time.
+    pub(crate) fn parts_around(&self, time: Timestamp) -> Vec<Part> {
+        // A part without marks has the time of the one before it, so the first part with a time has its mark.
+        let parts = || self.timeline.parts.iter().copied();
+        let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
+        let after = parts().filter(|part| part.until >= time).min_by_key(|part| part.until);
+        before.into_iter().chain(after).collect()
+    }
+}
+
+fn round_up(time: Timestamp) -> i64 {
+    time.as_second() + i64::from(time.subsec_nanosecond() > 0)
+}

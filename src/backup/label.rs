@@ -1,0 +1,83 @@
+//! Empty objects whose names say something about a timeline. Releases that don't know one ignore it.
+
+use jiff::Timestamp;
+
+use super::marks::Unmarked;
+use super::object::{Note, OWN, numbers};
+use super::snapshot::Check;
+use crate::etcd_client::endpoint::KeyHash;
+use crate::member::ClusterId;
+
+/// A fact about a timeline.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Label {
+    /// It is a later timeline of this cluster.
+    TimelineOf(ClusterId),
+    /// Another timeline took its place at this time, in seconds.
+    Replaced(Timestamp),
+    /// Its entries of this time have no marks.
+    Unmarked(Unmarked),
+    /// The cluster had this hash.
+    Hash(Check),
+}
+
+impl Label {
+    /// Returns its name, in the directory of a timeline.
+    pub(super) fn name(&self, id: ClusterId) -> String {
+        match self {
+            Self::TimelineOf(cluster) => format!("{}/timeline-of-{cluster}", Note::directory(id)),
+            Self::Replaced(at) => format!("{}/replaced-{}", Note::directory(id), at.as_second()),
+            Self::Unmarked(Unmarked { from, until, before, after }) => {
+                let (from, until) = (from.as_millisecond(), until.as_millisecond());
+                format!("{OWN}/{id}/unmarked/{before}-{after}-{from}-{until}")
+            }
+            Self::Hash(Check { index, hash: KeyHash { revision, hash, compacted } }) => {
+                // etcd says -1 before the first compaction.
+                format!("{OWN}/{id}/hash/{index}-{revision}-{}-{hash}", compacted.max(&0))
+            }
+        }
+    }
+
+    /// Parses a name. Returns the directory of the timeline, too.
+    pub(super) fn parse(name: &str) -> Option<(ClusterId, Self)> {
+        let (id, path) = name.strip_prefix(OWN)?.strip_prefix('/')?.split_once('/')?;
+        let signed = |number: u64| i64::try_from(number).ok();
+        let label = if let Some(cluster) = path.strip_prefix("note/timeline-of-") {
+            Self::TimelineOf(cluster.parse().ok()?)
+        } else if let Some(at) = path.strip_prefix("note/replaced-") {
+            Self::Replaced(Timestamp::from_second(at.parse().ok()?).ok()?)
+        } else if let Some(file) = path.strip_prefix("unmarked/") {
+            let [before, after, from, until] = numbers(file)?;
+            let time = |number| Timestamp::from_millisecond(signed(number)?).ok();
+            Self::Unmarked(Unmarked { from: time(from)?, until: time(until)?, before, after })
+        } else {
+            let [index, revision, compacted, hash] = numbers(path.strip_prefix("hash/")?)?;
+            let (revision, compacted) = (signed(revision)?, signed(compacted)?);
+            Self::Hash(Check { index, hash: KeyHash { revision, hash: hash.try_into().ok()?, compacted } })
+        };
+        Some((id.parse().ok()?, label))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::backup::object::Object;
+
+    #[test]
+    fn labels_are_names_that_older_releases_ignore() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let unmarked = Unmarked { from: at(1), until: at(9), before: 5, after: 70 };
+        let hash = KeyHash { revision: 640, hash: 77, compacted: 600 };
+        for (label, name) in [
+            (Label::TimelineOf(ClusterId(0xcdf6)), "warden/cdf8/note/timeline-of-cdf6"),
+            (Label::Replaced(at(7)), "warden/cdf8/note/replaced-7"),
+            (Label::Unmarked(unmarked), "warden/cdf8/unmarked/5-70-1000-9000"),
+            (Label::Hash(Check { index: 812, hash }), "warden/cdf8/hash/812-640-600-77"),
+        ] {
+            assert_eq!(label.name(ClusterId(0xcdf8)), name);
+            assert_eq!(Label::parse(name), Some((ClusterId(0xcdf8), label)));
+            assert_eq!(Object::parse(name), None);
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Finds the entry of a time. The WAL has no times, so the backup notes once a second which entry its member has applied.
+//!
+//! A mark is made after a linearizable read, and has the time at which etcd's answer arrived. So it contains no later
+//! write, and every write from [`LATENCY`] before it.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use crate::pb::backuppb::Mark;
+
+/// Longest time that etcd may take to answer. A slower answer makes no mark.
+pub(super) const LATENCY: Duration = Duration::from_secs(1);
+/// For how long a mark stands for the cluster's state although something may have been written, in milliseconds.
+pub(super) const SLACK: i64 = 2000;
+
+/// A time in which entries were written and no marks were made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Unmarked {
+    /// Time of the mark before it.
+    pub(crate) from: Timestamp,
+    /// Time of the mark after it.
+    pub(crate) until: Timestamp,
+    /// Index of the mark before it.
+    pub(crate) before: u64,
+    /// Index of the mark after it.
+    pub(crate) after: u64,
+}
+
+impl Unmarked {
+    /// Returns the time between two marks that follow each other, if its state isn't known throughout.
+    fn between(earlier: &Mark, later: &Mark) -> Option<Self> {
+        let is_unknown = later.time.saturating_sub(earlier.time) > SLACK && later.index > earlier.index;
+        let (from, until) = (time_of(earlier), time_of(later));
+        is_unknown.then_some(Self { from, until, before: earlier.index, after: later.index })
+    }
+
+    /// Returns the last time that the mark before it stands for.
+    pub(super) fn last_known(&self) -> Timestamp {
+        Timestamp::from_millisecond(self.from.as_millisecond() + SLACK).unwrap_or(self.from)
+    }
+
+    /// Whether the state at a time is unknown.
+    pub(super) fn contains(&self, time: Timestamp) -> bool {
+        self.last_known() < time && time < self.until
+    }
+}
+
+/// Returns the time of a mark.
+pub(crate) fn time_of(mark: &Mark) -> Timestamp {
+    Timestamp::from_millisecond(mark.time).unwrap_or(Timestamp::UNIX_EPOCH)
+}
+
+/// Returns the unmarked times among marks that are in the order of their times.
+pub(super) fn find_unmarked(marks: &[Mark]) -> impl Iterator<Item = Unmarked> {
+    marks.iter().zip(marks.iter().skip(1)).filter_map(|(earlier, later)| Unmarked::between(earlier, later))
+}
+
+/// Returns the index of the last entry that was applied at a time. The error is `None` if the marks don't surround it.
+pub(super) fn index_at(marks: &[Mark], time: Timestamp) -> Result<u64, Option<Unmarked>> {
+    let (earlier, later): (Vec<Mark>, Vec<Mark>) = marks.iter().partition(|mark| time_of(mark) <= time);
+    let index = earlier.iter().map(|mark| mark.index).max().ok_or(None)?;
+    let last = Mark { index, ..*earlier.iter().max_by_key(|mark| mark.time).ok_or(None)? };
+    if time.as_millisecond() - last.time <= SLACK {
+        return Ok(index);
+    }
+    let next = later.iter().min_by_key(|mark| mark.time).ok_or(None)?;
+    Unmarked::between(&last, next).map_or(Ok(index), |unmarked| Err(Some(unmarked)))
+}
+
+/// Returns the lowest and the highest revision that the state after an entry can have, by two marks of one member that
+/// follow each other.
+///
+/// etcd reads a status' revision before its index. The revision can include the entry that is being applied, and an
+/// entry adds one revision at most.
+pub(super) fn revisions_at(index: u64, earlier: &Mark, later: &Mark) -> (i64, i64) {
+    let entries = |from: u64, to: u64| i64::try_from(to.saturating_sub(from)).unwrap_or(i64::MAX);
+    let lowest = later.revision.saturating_sub(entries(index, later.index + 1));
+    (lowest, later.revision.saturating_add(entries(earlier.index, index)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn mark(second: i64, index: u64) -> Mark {
+        Mark { time: second * 1000, index, revision: 100 + i64::try_from(index).unwrap() }
+    }
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    #[test]
+    fn time_needs_a_recent_mark_or_an_idle_cluster() {
+        let marks = [mark(10, 5), mark(11, 7), mark(300, 7), mark(301, 8), mark(400, 90)];
+        let outage = Unmarked { from: at(301), until: at(400), before: 8, after: 90 };
+        assert_eq!(find_unmarked(&marks).collect::<Vec<_>>(), [outage]);
+        for (second, expected) in [
+            (9, Err(None)),
+            (10, Ok(5)),
+            (150, Ok(7)),
+            (303, Ok(8)),
+            (304, Err(Some(outage))),
+            (399, Err(Some(outage))),
+            (400, Ok(90)),
+            (403, Err(None)),
+        ] {
+            assert_eq!(index_at(&marks, at(second)), expected, "{second}");
+            assert_eq!(outage.contains(at(second)), expected == Err(Some(outage)), "{second}");
+        }
+    }
+
+    #[test]
+    fn marks_limit_the_revision_of_an_entry() {
+        assert_eq!(revisions_at(7, &mark(1, 7), &mark(2, 7)), (106, 107));
+        assert_eq!(revisions_at(9, &mark(1, 5), &mark(2, 7)), (107, 111));
+        assert_eq!(revisions_at(5, &mark(1, 5), &mark(2, 9)), (104, 109));
+    }
+}

@@ -1,0 +1,212 @@
+//! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal. It reads no object.
+
+mod refusal;
+#[cfg(test)]
+mod tests;
+
+use jiff::{SignedDuration, Timestamp};
+
+pub(crate) use self::refusal::Refusal;
+use super::catalog::Catalog;
+use super::druid::{self, Shortfall};
+use super::history::History;
+use super::moment::Moment;
+use super::object::Full;
+use super::timeline::{Period, Target, Unrecoverable};
+
+/// The names of snapshots have whole seconds.
+const SECOND: SignedDuration = SignedDuration::from_secs(1);
+/// How many periods a refusal lists on each side of the wanted time.
+const NEAREST: usize = 2;
+
+/// What a recovery starts from.
+#[derive(Clone, Debug)]
+pub(crate) enum Plan<'c> {
+    /// A full snapshot and the WAL after it. `fulls` are the snapshots that lead to the moment, the best one first.
+    Wal { history: &'c History, fulls: Vec<Full> },
+    /// A full snapshot and the deltas of etcd-backup-restore.
+    Druid(druid::Chain),
+}
+
+/// Plans the recovery of a moment. With `of_druid`, only etcd-druid's backups count.
+pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<Plan<'_>, Refusal> {
+    let Moment { target, cluster } = moment;
+    let histories = catalog.select(cluster);
+    let Some(newest) = histories.last().filter(|_| !of_druid) else {
+        return match cluster {
+            Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
+            None => plan_druid(catalog, target),
+        };
+    };
+    let own = choose_timeline(&histories, newest, target)
+        .and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
+    // A prefix has both kinds after a move from etcd-druid, or back to it.
+    let foreign = newest_foreign(catalog).filter(|_| cluster.is_none());
+    match (own, foreign, target) {
+        (_, Some(foreign), Target::Latest) if newest.end() < foreign.taken.checked_sub(SECOND).ok() => {
+            plan_druid(catalog, target)
+        }
+        (Err(refusal @ Refusal::Ambiguous { .. }), ..) => Err(refusal),
+        (Err(refusal), Some(_), Target::Time(_) | Target::Revision(_)) if has_deltas(catalog) => {
+            plan_druid(catalog, target).map_err(|_| refusal)
+        }
+        (own, ..) => own,
+    }
+}
+
+/// Returns the newest backup that no timeline describes.
+pub(crate) fn newest_foreign(catalog: &Catalog) -> Option<druid::Snapshot> {
+    let names = catalog.foreign();
+    names.iter().filter_map(|name| druid::Snapshot::parse(name)).max_by_key(|snapshot| snapshot.taken)
+}
+
+/// Whether etcd-backup-restore has written deltas.
+pub(crate) fn has_deltas(catalog: &Catalog) -> bool {
+    catalog.snapshots.keys().filter_map(|name| druid::Snapshot::parse(name)).any(|snapshot| !snapshot.is_full)
+}
+
+fn no_backup(catalog: &Catalog, which: String) -> Refusal {
+    Refusal::NoBackup { store: catalog.store.clone(), which }
+}
+
+/// Returns the one timeline that a moment belongs to.
+fn choose_timeline<'c>(
+    histories: &[&'c History],
+    newest: &'c History,
+    target: Target,
+) -> Result<&'c History, Refusal> {
+    let those = |has: &dyn Fn(&History) -> bool| -> Vec<&'c History> {
+        histories.iter().copied().filter(|history| has(history)).collect()
+    };
+    let (found, wanted) = match target {
+        Target::Latest => return Ok(newest),
+        Target::Time(time) => (those(&|history| choose_fulls(history, target).is_ok()), format!("{time:.0}")),
+        // Also a timeline in whose gap it lies: the person may mean that one.
+        Target::Before(index) => {
+            let has = |(first, last): (u64, u64)| first < index && index <= last.saturating_add(1);
+            (those(&|history| history.indices().is_some_and(has)), format!("entry {index}"))
+        }
+        Target::Revision(wanted) => {
+            let has = |history: &History| {
+                history.described().any(|full| full.revision <= wanted)
+                    && history.last_revision.is_none_or(|last| wanted <= last)
+            };
+            (those(&has), format!("revision {wanted}"))
+        }
+    };
+    match (found.as_slice(), target) {
+        ([history], _) => Ok(history),
+        ([], Target::Time(time)) => {
+            let has_gap = |history: &History| history.unmarked().any(|gap| gap.contains(time));
+            let periods = histories.iter().flat_map(|history| history.periods());
+            those(&has_gap).pop().ok_or_else(|| outside(time, periods.collect()))
+        }
+        ([], Target::Revision(wanted)) => {
+            let earlier = those(&|history| history.described().any(|full| full.revision <= wanted)).pop();
+            Ok(earlier.or_else(|| histories.first().copied()).unwrap_or(newest))
+        }
+        ([], _) => Ok(newest),
+        (several, _) => {
+            let choices = several.iter().map(|history| (history.id, span(&history.periods())));
+            Err(Refusal::Ambiguous { wanted, choices: choices.collect() })
+        }
+    }
+}
+
+fn span(periods: &[Period]) -> Option<Period> {
+    Some(Period { from: periods.first()?.from, until: periods.last()?.until })
+}
+
+/// Returns the refusal for a time that is in none of these periods.
+pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
+    periods.sort_by_key(|period| period.from);
+    let next = periods.partition_point(|period| period.from <= time);
+    let periods = periods.into_iter().take(next + NEAREST).skip(next.saturating_sub(NEAREST)).collect();
+    Unrecoverable::Outside { wanted: format!("{time:.0}"), periods }.into()
+}
+
+/// Returns the snapshots from which a timeline's WAL leads to a moment. The newest comes first, since it needs the
+/// shortest WAL. There is at least one.
+pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full>, Refusal> {
+    let fulls = &history.timeline.fulls;
+    let Some(oldest) = fulls.first() else { return Err(Unrecoverable::Empty(history.id.cluster).into()) };
+    let those = |leads: &dyn Fn(&Full) -> bool| {
+        let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
+        Some(found).filter(|found| !found.is_empty())
+    };
+    match target {
+        Target::Latest => {
+            let last = find_end(history)?;
+            Ok(those(&|full| history.reach(full).0 == last).unwrap_or_default())
+        }
+        Target::Time(time) => {
+            let is_its_time = |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
+            if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
+                return those(&is_its_time).ok_or(Refusal::Unmarked { time, gap });
+            }
+            those(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).1))
+                .ok_or_else(|| outside(time, history.periods()))
+        }
+        Target::Before(index) => {
+            let range = |full: &Full| (full.at_most + 1, history.reach(full).0 + 1);
+            those(&|full| range(full).0 <= index && index <= range(full).1).ok_or_else(|| {
+                let mut ranges: Vec<_> = fulls.iter().map(range).filter(|(from, to)| from <= to).collect();
+                ranges.dedup_by_key(|(_, to)| *to);
+                Refusal::Index { index, ranges }
+            })
+        }
+        // The names of parts don't say which revisions they lead to.
+        Target::Revision(wanted) => {
+            if let Some(last) = history.last_revision.filter(|last| wanted > *last) {
+                return Err(Refusal::LateRevision { wanted, last });
+            }
+            those(&|full| full.revision <= wanted)
+                .ok_or(Refusal::EarlyRevision { wanted, first: oldest.revision })
+        }
+    }
+}
+
+/// Returns the last entry of a timeline, if a snapshot and the WAL lead to it.
+fn find_end(history: &History) -> Result<u64, Refusal> {
+    let reached = history.timeline.fulls.iter().map(|full| history.reach(full)).max();
+    let (last, until) = reached.ok_or(Unrecoverable::Empty(history.id.cluster))?;
+    if history.indices().is_some_and(|(_, highest)| highest > last) {
+        return Err(Refusal::Gap { missing: last + 1, until });
+    }
+    match history.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
+        Some(full) if history.described().any(|earlier| earlier.at_least > full.at_most) => {
+            Err(Refusal::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
+        }
+        _ => Ok(last),
+    }
+}
+
+/// Plans a recovery from the backups of etcd-backup-restore.
+fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
+    // It also writes deltas on top of a snapshot that etcd-warden has taken.
+    let names: Vec<String> = catalog.snapshots.keys().cloned().collect();
+    let which = match target {
+        _ if names.is_empty() => return Err(no_backup(catalog, String::new())),
+        Target::Latest => String::new(),
+        Target::Time(time) => format!(" from before {time:.0}"),
+        Target::Revision(revision) => format!(" from before revision {revision}"),
+        Target::Before(_) => return Err(Refusal::NoRequests),
+    };
+    let chain = druid::chain(&names, target).ok_or_else(|| no_backup(catalog, which))?;
+    if chain.changes.iter().chain([&chain.full]).any(|snapshot| snapshot.name.contains(".lzw")) {
+        let which = " that can be read: it is compressed with lzw. Restore it with etcdbrctl".to_owned();
+        return Err(no_backup(catalog, which));
+    }
+    let which = match druid::find_shortfall(&names, &chain, target) {
+        None => return Ok(Plan::Druid(chain)),
+        Some(Shortfall::Gap { after }) => format!(
+            " of revision {}, so the wanted state is unknown: to accept the loss of all later writes, recover with \
+             --revision {after}",
+            after + 1
+        ),
+        Some(Shortfall::End { newest }) => {
+            format!(" from after {newest}: choose an earlier time, or none for the newest state")
+        }
+    };
+    Err(no_backup(catalog, which))
+}

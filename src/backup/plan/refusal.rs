@@ -1,0 +1,73 @@
+//! Why a moment can't be recovered from what a store contains, and what to do instead.
+
+use jiff::Timestamp;
+
+use crate::backup::history::TimelineId;
+use crate::backup::marks::Unmarked;
+use crate::backup::timeline::{Period, Unrecoverable};
+
+/// Why there is no plan.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Refusal {
+    /// The store has nothing that could contain the moment. `which` begins with a space.
+    #[error("{store} has no backup{which}")]
+    NoBackup { store: String, which: String },
+    /// There is no full snapshot, or the moment is outside of all periods.
+    #[error(transparent)]
+    Unrecoverable(#[from] Unrecoverable),
+    /// Later objects show that the chain to the newest state is broken.
+    #[error(
+        "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to accept the loss of \
+         all later writes, recover with --before {missing}"
+    )]
+    Gap { missing: u64, until: Timestamp },
+    /// The newest snapshot is behind the WAL.
+    #[error(
+        "{snapshot} is the newest snapshot, but has fewer entries than an earlier one: the cluster was rewound, or its \
+         member had no quorum. Restore that file with etcdutl, or recover the state of {until:.0} with --before {before}"
+    )]
+    Behind { snapshot: String, until: Timestamp, before: u64 },
+    /// Nothing says which entries were applied at the time.
+    #[error(
+        "{time:.0} can't be recovered: the backup has no times from {from:.0} to {until:.0}, when it didn't run or its \
+         member had no quorum. For the state at the start, recover with --before {before}; at the end, with --before \
+         {after}. backup log shows the requests in between",
+        from = .gap.from, until = .gap.until, before = .gap.before + 1, after = .gap.after + 1
+    )]
+    Unmarked { time: Timestamp, gap: Unmarked },
+    /// No chain has the entry. `ranges` are the values that `--before` can have.
+    #[error("the state before entry {index} can't be recovered. What can be: --before {}", show_ranges(.ranges))]
+    Index { index: u64, ranges: Vec<(u64, u64)> },
+    /// The revision is older than every snapshot.
+    #[error("revision {wanted} can't be recovered: the backup starts with revision {first}")]
+    EarlyRevision { wanted: i64, first: i64 },
+    /// The revision is newer than the end of the WAL.
+    #[error("revision {wanted} can't be recovered: the backup ends with revision {last}")]
+    LateRevision { wanted: i64, last: i64 },
+    /// The revision may be older than the only snapshot that comes into question.
+    #[error(
+        "revision {wanted} may be older than the first full snapshot, which was taken under load: choose {certain} or a \
+         later one, or test it with backup export"
+    )]
+    UncertainRevision { wanted: i64, certain: i64 },
+    /// Several timelines have the moment.
+    #[error("{wanted} is in several timelines. Choose one:{}", show_choices(.choices))]
+    Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
+    /// An index was given for backups that have none.
+    #[error("etcd-druid's backups contain no requests: choose a time or a revision")]
+    NoRequests,
+}
+
+fn show_ranges(ranges: &[(u64, u64)]) -> String {
+    let texts =
+        ranges.iter().map(|(from, to)| if from < to { format!("{from} to {to}") } else { to.to_string() });
+    texts.collect::<Vec<_>>().join(", ")
+}
+
+fn show_choices(choices: &[(TimelineId, Option<Period>)]) -> String {
+    let lines = choices.iter().map(|(id, period)| match period {
+        Some(Period { from, until }) => format!("\n  {}   ({from:.0} to {until:.0})", id.flags()),
+        None => format!("\n  {}", id.flags()),
+    });
+    lines.collect::<Vec<_>>().concat()
+}

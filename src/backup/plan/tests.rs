@@ -1,0 +1,147 @@
+use proptest::prelude::*;
+
+use super::*;
+use crate::backup::history::TimelineId;
+use crate::backup::label::Label;
+use crate::backup::marks::Unmarked;
+use crate::backup::object::Part;
+use crate::member::ClusterId;
+
+const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
+const REWOUND: TimelineId = TimelineId { number: 2, ..FIRST };
+const RECOVERED: TimelineId = TimelineId { cluster: ClusterId(9 << 32), number: 1 };
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap()
+}
+
+/// Returns the names of a description and its snapshot. The revision is the index.
+fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
+    let full = Full { at_least: index, at_most: index, revision: index.cast_signed(), taken: at(taken) };
+    let label = (id.number > 1).then(|| Label::TimelineOf(id.cluster).name(id.directory()));
+    [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
+}
+
+fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
+    vec![Part { first, last, until: at(until) }.name(id.directory())]
+}
+
+fn unmarked(from: i64, until: i64) -> Vec<String> {
+    vec![
+        Label::Unmarked(Unmarked { from: at(from), until: at(until), before: 20, after: 30 })
+            .name(FIRST.directory()),
+    ]
+}
+
+/// Returns the timeline and the indices of the snapshots that a recovery tries. etcd-druid's have no timeline.
+fn planned(
+    names: &[Vec<String>],
+    target: Target,
+    cluster: Option<ClusterId>,
+) -> Result<(Option<TimelineId>, Vec<u64>), String> {
+    match plan(&Catalog::of_names(names.concat()), Moment { target, cluster }, false) {
+        Ok(Plan::Wal { history, fulls }) => {
+            Ok((Some(history.id), fulls.iter().map(|full| full.at_least).collect()))
+        }
+        Ok(Plan::Druid(chain)) => Ok((None, vec![chain.full.revision.cast_unsigned()])),
+        Err(refusal) => Err(refusal.to_string()),
+    }
+}
+
+#[track_caller]
+fn refuses(names: &[Vec<String>], target: Target, text: &str) {
+    let refusal = planned(names, target, None).unwrap_err();
+    assert!(refusal.contains(text), "{refusal}");
+}
+
+#[test]
+fn older_snapshot_is_the_fallback_if_the_wal_connects_it() {
+    let mut names =
+        vec![full(FIRST, 2, 10), full(FIRST, 10, 100), part(FIRST, 11, 50, 300), full(FIRST, 40, 200)];
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![40, 10])));
+    assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
+    assert_eq!(planned(&names, Target::Time(at(10)), None), Ok((Some(FIRST), vec![2])));
+    refuses(&names, Target::Time(at(50)), "What can be: 1970-01-01T00:00:10Z to 1970-01-01T00:00:10Z, ");
+    refuses(&names, Target::Before(7), "What can be: --before 3, 11 to 51");
+    refuses(&names, Target::Revision(1), "starts with revision 2");
+    names[3].truncate(1);
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(FIRST), vec![10])), "the snapshot is gone");
+}
+
+#[test]
+fn anything_after_a_gap_refuses_the_newest_state() {
+    let lost = full(FIRST, 40, 200)[..1].to_vec();
+    for later in [part(FIRST, 31, 40, 200), part(FIRST, 31, 30, 200), lost] {
+        refuses(&[full(FIRST, 10, 100), part(FIRST, 11, 20, 110), later], Target::Latest, "--before 21");
+    }
+}
+
+#[test]
+fn newest_snapshot_behind_the_wal_refuses_the_newest_state() {
+    let names = [full(FIRST, 90, 100), part(FIRST, 91, 99, 110), full(FIRST, 5, 200)];
+    refuses(&names, Target::Latest, "the cluster was rewound");
+}
+
+#[test]
+fn time_without_marks_offers_indices() {
+    let names = [full(FIRST, 10, 100), part(FIRST, 11, 50, 300), unmarked(150, 250)];
+    refuses(&names, Target::Time(at(153)), "--before 21; at the end, with --before 31");
+    let periods = Catalog::of_names(names.concat()).histories[0].periods();
+    assert_eq!(periods, [Period { from: at(100), until: at(152) }, Period { from: at(250), until: at(300) }]);
+}
+
+#[test]
+fn number_in_several_timelines_must_be_chosen() {
+    let names = [
+        full(FIRST, 10, 100),
+        part(FIRST, 11, 90, 200),
+        full(REWOUND, 5, 300),
+        part(REWOUND, 6, 50, 400),
+        full(RECOVERED, 4, 500),
+        part(RECOVERED, 5, 30, 600),
+    ];
+    let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
+    assert_eq!(chosen(Target::Latest, None), Ok(RECOVERED));
+    assert_eq!(chosen(Target::Latest, Some(FIRST.cluster)), Ok(REWOUND));
+    assert_eq!(chosen(Target::Time(at(150)), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Before(70), None), Ok(FIRST));
+    assert_eq!(chosen(Target::Before(20), Some(FIRST.selector())), Ok(FIRST));
+    assert_eq!(chosen(Target::Before(20), Some(RECOVERED.cluster)), Ok(RECOVERED));
+    let refusal = chosen(Target::Before(20), Some(FIRST.cluster)).unwrap_err();
+    assert!(refusal.contains(&FIRST.flags()) && refusal.contains(&REWOUND.flags()), "{refusal}");
+    refuses(&names, Target::Before(20), &RECOVERED.flags());
+    refuses(&names, Target::Revision(20), "several timelines");
+}
+
+#[test]
+fn newer_backups_of_etcd_druid_win() {
+    let druid =
+        ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"].map(str::to_owned).to_vec();
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 50, 200), druid];
+    assert_eq!(planned(&names, Target::Latest, None), Ok((None, vec![60])));
+    assert_eq!(planned(&names, Target::Time(at(310)), None), Ok((None, vec![60])));
+    assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
+    names.push(full(RECOVERED, 4, 500));
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![4])));
+    refuses(&[vec!["v2/Full-00000000-00000060-300.lzw".to_owned()]], Target::Latest, "lzw");
+}
+
+proptest! {
+    #[test]
+    fn every_listed_second_has_a_plan(
+        fulls in prop::collection::vec(0_u64..40, 1..4),
+        parts in prop::collection::vec((1_u64..40, 0_u64..9), 0..12),
+        gaps in prop::collection::vec((0_i64..120, 3_i64..20), 0..3),
+    ) {
+        // An entry every three seconds.
+        let time = |index: u64| index.cast_signed() * 3;
+        let mut names: Vec<_> = fulls.iter().map(|index| full(FIRST, *index, time(*index))).collect();
+        names.extend(parts.iter().map(|(first, more)| part(FIRST, *first, first + more, time(first + more))));
+        names.extend(gaps.iter().map(|(from, length)| unmarked(*from, from + length)));
+        let periods = Catalog::of_names(names.concat()).histories[0].periods();
+        for second in 0..160 {
+            let is_listed = periods.iter().any(|period| period.contains(at(second)));
+            prop_assert_eq!(planned(&names, Target::Time(at(second)), None).is_ok(), is_listed, "{}", second);
+        }
+    }
+}

@@ -1,0 +1,250 @@
+//! An etcd that applies requests to a database, and does nothing else.
+//!
+//! It belongs to a cluster of three whose other members don't exist, so it never leads: no lease expires, and no client is
+//! served. This program acts as its leader, and sends it committed entries over etcd's peer protocol.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full};
+use hyper::{Method, Request};
+use hyper_util::client::legacy::Client;
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioExecutor;
+use prost::Message as _;
+use serde::Deserialize;
+use tokio::net::TcpSocket;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::request::{NO_SPACE, disarm, end_marks_with, track_alarms};
+use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
+use crate::data_dir::{database, wal};
+use crate::etcd::Release;
+use crate::etcd_client::endpoint::KeyHash;
+use crate::kubernetes::causes;
+use crate::member::{ClusterId, MemberId};
+use crate::pb::etcdserverpb::AlarmMember;
+use crate::pb::walpb::{Append, Entry};
+use crate::text::tail;
+
+/// raft's number for a message with entries.
+const APPEND: i32 = 3;
+/// The term of the entries that etcdutl writes, and that of ours.
+const TERMS: (u64, u64) = (1, 2);
+/// The id under which the entries are sent. It is no member's, so etcd drops its answers.
+const LEADER: u64 = 1;
+/// How much is sent at once: bytes, or entries.
+const MESSAGE: (usize, usize) = (1024 * 1024, 2000);
+/// Number of messages that may be sent and not yet in the database. etcd commits ten times a second.
+const WINDOW: usize = 16;
+/// etcd keeps up to 10,000 entries in memory. Empty ones are added so that the average has at most this many bytes.
+const ENTRY_AVERAGE: usize = 2048;
+/// How long etcd may take to start or to hash, for which it reads the whole database.
+const SLOW: Duration = Duration::from_mins(10);
+/// How long etcd may replay without any progress.
+const STUCK: Duration = Duration::from_mins(2);
+/// Time between two looks at etcd.
+const LOOK: Duration = Duration::from_millis(10);
+
+/// A running etcd. It is killed when this is dropped.
+pub(super) struct Replica {
+    etcd: Etcd,
+    data: PathBuf,
+    peer: Peer,
+    /// The next message.
+    next: Append,
+    /// Size of its requests, in bytes.
+    size: usize,
+    /// The last entry of each message that may not be in the database yet.
+    sent: VecDeque<u64>,
+    /// The alarms that are raised, each with its member and its type.
+    alarms: BTreeSet<(u64, i32)>,
+}
+
+/// The peer endpoint of that etcd.
+struct Peer {
+    client: Client<HttpConnector, Full<Bytes>>,
+    url: String,
+    cluster: ClusterId,
+    release: Release,
+    _reserved: TcpSocket,
+}
+
+impl Replica {
+    /// Starts etcd with a copy of a database, in a new data directory.
+    pub(super) async fn start(tools: &Tools, database: &Path, data: &Path) -> Result<Self, ToolsError> {
+        tools.restore(database, data, &Member::alone(2)).await?;
+        let failed = |cause| ToolsError::NotRun { path: data.to_owned(), cause };
+        let ((member, cluster), index) = read_wal(data).map_err(failed)?;
+        let alarms = database::alarms(database).map_err(io::Error::other).map_err(failed)?;
+        let alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
+        let alarms = alarms.map(|alarm| (alarm.member_id, alarm.alarm)).collect();
+        let (reserved, address) = reserve_port().map_err(failed)?;
+        let url = format!("http://{address}");
+        let etcd = tools.start_follower(data, &url, crate::memory::limit(), &data.with_extension("log"))?;
+        let mut connector = HttpConnector::new();
+        connector.set_nodelay(true);
+        let client = Client::builder(TokioExecutor::new()).build(connector);
+        let peer = Peer { client, url, cluster, release: tools.release, _reserved: reserved };
+        let (log_term, term) = TERMS;
+        let next =
+            Append { r#type: APPEND, to: member.0, from: LEADER, term, log_term, index, ..Append::default() };
+        Ok(Self { etcd, data: data.to_owned(), peer, next, size: 0, sent: VecDeque::new(), alarms })
+    }
+
+    /// Returns the path of its database.
+    pub(super) fn database(&self) -> PathBuf {
+        self.data.join("member/snap/db")
+    }
+
+    /// Has it apply a request, soon.
+    pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), ToolsError> {
+        track_alarms(&mut self.alarms, &request);
+        self.size += request.len();
+        self.push(request);
+        if self.size >= MESSAGE.0 || self.next.entries.len() >= MESSAGE.1 {
+            self.send().await?;
+            self.wait_until_at_most(WINDOW).await?;
+            self.delete_old_wal();
+        }
+        Ok(())
+    }
+
+    /// Has it clear every alarm.
+    pub(super) async fn clear_alarms(&mut self) -> Result<(), ToolsError> {
+        for (member, alarm) in self.alarms.clone() {
+            self.apply(disarm(member, alarm)).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until its database contains every request.
+    pub(super) async fn flush(&mut self) -> Result<(), ToolsError> {
+        if !self.next.entries.is_empty() {
+            self.send().await?;
+        }
+        self.wait_until_at_most(0).await
+    }
+
+    /// Returns the hash of all keys at a revision. This endpoint needs no user.
+    pub(super) async fn hash(&mut self, revision: i64) -> Result<KeyHash, ToolsError> {
+        #[derive(Deserialize)]
+        struct Answer {
+            #[serde(default)]
+            hash: u32,
+            #[serde(default)]
+            compact_revision: i64,
+        }
+        self.flush().await?;
+        let body = serde_json::json!({ "revision": revision }).to_string();
+        let answer = self.call(Method::GET, "/members/hashkv", body.into()).await?;
+        let answer: Answer =
+            serde_json::from_slice(&answer).map_err(|error| self.etcd.failed(&error.to_string()))?;
+        Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
+    }
+
+    /// Ends it, when its database contains every request.
+    pub(super) async fn stop(mut self) -> Result<(), ToolsError> {
+        self.flush().await?;
+        self.etcd.kill().await
+    }
+
+    fn push(&mut self, data: Vec<u8>) {
+        let index = self.next.index + self.next.entries.len() as u64 + 1;
+        self.next.entries.push(Entry { r#type: 0, term: self.next.term, index, data });
+    }
+
+    async fn send(&mut self) -> Result<(), ToolsError> {
+        for _ in self.next.entries.len()..self.size / ENTRY_AVERAGE {
+            self.push(Vec::new());
+        }
+        for request in end_marks_with(self.alarms.first().map_or(NO_SPACE, |(_, alarm)| *alarm)) {
+            self.push(request);
+        }
+        let last = self.next.index + self.next.entries.len() as u64;
+        self.next.commit = last;
+        let message = self.next.encode_to_vec();
+        self.next.entries.clear();
+        (self.next.index, self.next.log_term, self.size) = (last, self.next.term, 0);
+        self.sent.push_back(last);
+        self.call(Method::POST, "/raft", message.into()).await.map(drop)
+    }
+
+    /// Waits until at most so many messages are missing in the database.
+    async fn wait_until_at_most(&mut self, missing: usize) -> Result<(), ToolsError> {
+        let mut progress = Instant::now();
+        while self.sent.len() > missing {
+            // While etcd writes, a read can fail.
+            let index = database::position(&self.database()).map_or(0, |position| position.index);
+            if self.sent.front().is_some_and(|first| *first <= index) {
+                self.sent.retain(|last| *last > index);
+                progress = Instant::now();
+                continue;
+            }
+            self.etcd.check()?;
+            if progress.elapsed() > STUCK {
+                return Err(self.etcd.failed(&format!("it stopped at entry {index} of {}", self.next.index)));
+            }
+            sleep(LOOK).await;
+        }
+        Ok(())
+    }
+
+    /// Frees the disk. This etcd never starts again, so it needs no WAL.
+    fn delete_old_wal(&self) {
+        let files = wal::files(&self.data).ok().flatten().unwrap_or_default();
+        for file in files.iter().rev().skip(2) {
+            // If it stays, it is deleted with the whole directory.
+            let _ = fs::remove_file(file);
+        }
+    }
+
+    /// Sends a request until etcd answers it. Each of them can be repeated.
+    async fn call(&mut self, method: Method, path: &str, body: Bytes) -> Result<Bytes, ToolsError> {
+        let deadline = Instant::now() + SLOW;
+        loop {
+            let error = match timeout(SLOW, self.peer.call(method.clone(), path, body.clone())).await {
+                Ok(Ok((true, answer))) => return Ok(answer),
+                Ok(Ok((false, answer))) => {
+                    return Err(self.etcd.failed(&tail(&String::from_utf8_lossy(&answer))));
+                }
+                Ok(Err(error)) => causes(&*error),
+                Err(_) => "it doesn't answer".to_owned(),
+            };
+            self.etcd.check()?;
+            if Instant::now() >= deadline {
+                return Err(self.etcd.failed(&error));
+            }
+            sleep(LOOK).await;
+        }
+    }
+}
+
+impl Peer {
+    /// Returns whether a request has succeeded, and the answer.
+    async fn call(
+        &self,
+        method: Method,
+        path: &str,
+        body: Bytes,
+    ) -> Result<(bool, Bytes), Box<dyn std::error::Error + Send + Sync>> {
+        let request = Request::builder().method(method).uri(format!("{}{path}", self.url));
+        let request = request
+            .header("x-etcd-cluster-id", self.cluster.to_string())
+            .header("x-server-version", format!("{}.0", self.release.minor))
+            .header("x-min-cluster-version", "3.0.0");
+        let answer = self.client.request(request.body(Full::new(body))?).await?;
+        Ok((answer.status().is_success(), answer.into_body().collect().await?.to_bytes()))
+    }
+}
+
+/// Returns whose WAL etcdutl has written, and its last index.
+fn read_wal(data: &Path) -> io::Result<((MemberId, ClusterId), u64)> {
+    let ids = wal::read(data).map_err(io::Error::other)?;
+    let last = wal::end(data).map_err(io::Error::other)?.map(|end| end.last);
+    ids.zip(last).ok_or_else(|| io::Error::other("etcdutl has written no WAL"))
+}

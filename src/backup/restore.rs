@@ -1,0 +1,64 @@
+//! Turns a recovered state into the data directory of a new cluster, whose revision exceeds every earlier one.
+
+use std::path::Path;
+
+use jiff::Timestamp;
+
+use super::recover::Outcome;
+use super::replay::ReplayError;
+use super::tools::{BUMP, Member, Tools};
+use crate::data_dir::database;
+
+/// Revisions count the microseconds since this time, 2026-01-01. They stay below 2^53, which JSON's readers keep exact,
+/// for 285 years.
+const EPOCH: i64 = 1_767_225_600_000_000;
+
+/// Returns the revision that a recovered cluster starts with. `highest` is the highest one in the store.
+///
+/// A client that has seen a higher revision would miss changes. The store may know nothing of an earlier recovery, so the
+/// revision follows the clock: no cluster writes a million times a second.
+fn next_revision(highest: i64, now: Timestamp) -> i64 {
+    let clock = (now.as_microsecond() - EPOCH).max(BUMP.cast_signed());
+    if highest < clock && clock > BUMP.cast_signed() { clock } else { highest.saturating_add(clock) }
+}
+
+impl Outcome {
+    /// Returns the revision that a new cluster starts with, and what etcdutl's `--bump-revision` must be for that.
+    pub(crate) fn bump(&self) -> Result<(i64, u64), ReplayError> {
+        let revision = next_revision(self.highest_revision, Timestamp::now());
+        Ok((revision, revision.abs_diff(database::last_change(&self.recovered.database)?)))
+    }
+
+    /// Creates a data directory. Returns its revision, which is the recovered one if `member` has no bump.
+    pub(crate) async fn restore(
+        &self,
+        tools: &Tools,
+        directory: &Path,
+        member: &Member,
+    ) -> Result<i64, ReplayError> {
+        let bumped = member.revision_bump.map(|_| self.bump()).transpose()?;
+        let member = Member { revision_bump: bumped.map(|(_, bump)| bump), ..member.clone() };
+        tools.restore(&self.recovered.database, directory, &member).await?;
+        Ok(bumped.map_or(self.recovered.revision, |(revision, _)| revision))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_recovery_exceeds_an_earlier_one_and_its_writes() {
+        let at = |text: &str| text.parse::<Timestamp>().unwrap();
+        let (first, second) = (at("2026-12-25T10:00:00Z"), at("2026-12-25T10:00:05Z"));
+        // The last one was bumped by hand.
+        for highest in [1, 1_000_000_240, 1 << 50] {
+            let earlier = next_revision(highest, first);
+            assert!(earlier > highest + 1_000_000_000);
+            let written = earlier + 5 * 100_000;
+            assert!(next_revision(highest, second) > written, "the store knows nothing of it");
+            assert!(next_revision(written, second) > written);
+            assert!(next_revision(written, at("1970-01-01T00:00:00Z")) > written, "the clock is wrong");
+        }
+    }
+}

@@ -1,0 +1,308 @@
+//! Decides where a backup goes on. The WAL in the store is continued only with proof that it is the member's own.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use jiff::Timestamp;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::observer::Look;
+use super::proof::{Proof, if_readable};
+use super::{BETWEEN_FULLS, Link, Place, Session, ShipError};
+use crate::backup::base::read_description;
+use crate::backup::catalog::Catalog;
+use crate::backup::history::{History, TimelineId};
+use crate::backup::label::Label;
+use crate::backup::object::{Full, Note, Part};
+use crate::backup::plan::choose_fulls;
+use crate::backup::recover::mark_of;
+use crate::backup::snapshot::now_in_seconds;
+use crate::backup::timeline::{Target, Timeline};
+use crate::data_dir::follower::FollowError;
+use crate::data_dir::wal::{self, WalError};
+use crate::member::{ClusterId, MemberId};
+use crate::pb::backuppb::{Header, Mark};
+
+/// Longest time in which another member is expected to upload.
+const OTHER_UPLOADS: Duration = Duration::from_secs(30);
+
+/// Where the upload starts.
+#[derive(Clone, Debug)]
+pub(super) struct Start {
+    pub(super) place: Place,
+    pub(super) header: Header,
+    /// The last part in the store, or one without entries that stands for a snapshot.
+    pub(super) last: Part,
+    /// The last mark before what is uploaded.
+    pub(super) mark: Mark,
+    /// When the newest snapshot was taken that the WAL follows. `None` if one is due now.
+    pub(super) taken: Option<Timestamp>,
+    /// Whether this member uploads first.
+    pub(super) is_working: bool,
+}
+
+/// What is known about the store and the member.
+#[derive(Clone, Copy, Debug)]
+struct Facts {
+    /// The last entry that the timeline has.
+    stored: u64,
+    /// Whether its WAL is the member's, and whether that shows more than equal indices.
+    by_wal: (Proof, bool),
+    /// Whether its newest snapshot is the member's, and whether no WAL follows that.
+    by_snapshot: (Proof, bool),
+    /// The last entry of the cluster, if the member has a quorum.
+    confirmed: Option<u64>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Step {
+    ContinueWal,
+    ContinueSnapshot,
+    /// The cluster was rewound.
+    NewTimeline,
+    /// Nothing links the member to the store. A snapshot after a gap can't be mixed with what is there. Without a gap, it
+    /// needs another timeline.
+    StartOver {
+        needs_timeline: bool,
+    },
+}
+
+fn decide(Facts { stored, by_wal, by_snapshot, confirmed }: Facts) -> Step {
+    match (by_wal, by_snapshot) {
+        ((Proof::Differs, _), _) | (_, (Proof::Differs, _)) => Step::NewTimeline,
+        _ if confirmed.is_some_and(|index| index < stored) => Step::NewTimeline,
+        ((Proof::Same, true), _) | ((Proof::Same, _), (Proof::Same, _)) => Step::ContinueWal,
+        (_, (Proof::Same, true)) => Step::ContinueSnapshot,
+        _ => Step::StartOver { needs_timeline: confirmed == Some(stored) },
+    }
+}
+
+impl Session {
+    /// Finds where to go on, and takes a snapshot if that is needed. Returns `None` if the backup is stopped first.
+    pub(super) async fn attach(
+        &mut self,
+        link: &Link,
+        stop: &CancellationToken,
+    ) -> Result<Option<Start>, ShipError> {
+        let mut waits = 2;
+        loop {
+            let found = stop.run_until_cancelled(self.examine(link)).await.transpose()?;
+            let Some((step, start, look)) = found else { return Ok(None) };
+            let current = start.place.timeline;
+            let next = TimelineId { number: current.number + 1, ..current };
+            let timeline = match step {
+                None => current,
+                Some(Step::ContinueWal | Step::ContinueSnapshot) => {
+                    self.timeline = Some(current);
+                    return Ok(Some(start));
+                }
+                Some(Step::NewTimeline) => {
+                    look.confirmed()?;
+                    tracing::warn!(cluster = %next, "the cluster was rewound, so its backup starts a new timeline");
+                    next
+                }
+                Some(Step::StartOver { needs_timeline }) => {
+                    let found = look.confirmed()?;
+                    // A member that has just joined can go on when another one has uploaded a little more.
+                    if waits > 0 {
+                        waits -= 1;
+                        let period = link.shipper.settings.period.unwrap_or_default();
+                        stop.run_until_cancelled(sleep(period.min(OTHER_UPLOADS))).await;
+                        continue;
+                    }
+                    // Another snapshot would end in the same way, and load the member again and again.
+                    if self.started_over.is_some_and(|at| at.elapsed() < BETWEEN_FULLS) {
+                        return Err(FollowError::Gap { next: start.last.last + 1, found }.into());
+                    }
+                    tracing::warn!("the WAL in the store can't be continued, so a full snapshot is due");
+                    if needs_timeline { next } else { current }
+                }
+            };
+            let place = Place { timeline, ..start.place };
+            let full = link.take_full(place, stop).await?;
+            if matches!(step, Some(Step::StartOver { .. })) {
+                self.started_over = Some(Instant::now());
+            }
+            (self.timeline, self.store_failed) = (Some(timeline), false);
+            return Ok(Some(Start { place, is_working: true, ..start.after(&full) }));
+        }
+    }
+
+    /// Compares the store with the member. There is no step if the timeline has no backup yet.
+    async fn examine(&mut self, link: &Link) -> Result<(Option<Step>, Start, Look), ShipError> {
+        let header = link.check_member(&link.observer.fresh().await)?;
+        let cluster = ClusterId(header.cluster);
+        if let Some(former) = self.timeline.filter(|former| former.cluster != cluster) {
+            // Another cluster answers in its place, and needn't wait until it has been silent for long.
+            link.note_end(former).await?;
+            self.timeline = None;
+        }
+        let catalog = Catalog::read(link.store()).await?;
+        // After the listing, so that a member with a quorum has applied everything in it.
+        let look = link.observer.fresh().await;
+        if link.check_member(&look)? != header {
+            return Err(FollowError::Replaced(look.applied()).into());
+        }
+        let timeline = catalog.current(cluster);
+        let history = catalog.find(timeline.directory());
+        link.report(history);
+        link.check_rival(&catalog, cluster)?;
+        let is_working = link.shipper.state.borrow().is_working;
+        let (place, last) =
+            (Place { timeline, era: look.era }, Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH });
+        let mut start = Start { place, header, last, mark: Mark::default(), taken: None, is_working };
+        let Some((history, (_, stored))) = history.and_then(|history| Some((history, history.indices()?)))
+        else {
+            return Ok((None, start, look));
+        };
+        if history.id != timeline {
+            link.label(timeline, Label::TimelineOf(cluster)).await?;
+        }
+        let step = self.prove(link, history, (stored, &look), &mut start).await?;
+        Ok((Some(step), start, look))
+    }
+
+    /// Decides how a timeline with backups goes on, and moves `start` to its end.
+    async fn prove(
+        &self,
+        link: &Link,
+        history: &History,
+        (stored, look): (u64, &Look),
+        start: &mut Start,
+    ) -> Result<Step, ShipError> {
+        let (directory, confirmed) = (history.directory(), look.confirmed().ok());
+        let newest = history.timeline.fulls.last();
+        let described = match newest {
+            Some(full) => if_readable(read_description(link.store(), directory, full).await)?,
+            None => None,
+        };
+        let is_whole = described.is_some() && choose_fulls(history, Target::Latest).is_ok();
+        let taken = newest.filter(|_| is_whole).map(|full| full.taken);
+        if link.shipper.settings.period.is_none() {
+            start.taken = taken;
+            let is_behind = newest.is_some_and(|full| look.header().revision < full.revision);
+            let is_rewound = confirmed.is_some_and(|index| index < stored || is_behind);
+            return Ok(if is_rewound { Step::NewTimeline } else { Step::ContinueSnapshot });
+        }
+        let mut parts = history.timeline.parts.clone();
+        parts.sort_by_key(|part| (part.last, part.until));
+        let continues = |index| self.gap_after != Some((start.place.timeline, index));
+        let last = parts.last().copied().filter(|last| continues(last.last));
+        let tail = match last {
+            Some(_) => link.read_tail(directory, &parts).await?,
+            None => None,
+        };
+        let by_wal = match &tail {
+            Some(tail) => (link.compare(&tail.entries, look.applied()).await?, tail.has_request),
+            None => (Proof::Unknown, false),
+        };
+        let is_last = newest.is_some_and(|full| full.at_least == stored && continues(stored));
+        let by_snapshot = match described.and_then(|described| described.entry) {
+            Some(entry) => (link.compare(&[entry], look.applied()).await?, is_last),
+            None => (Proof::Unknown, is_last),
+        };
+        let step = decide(Facts { stored, by_wal, by_snapshot, confirmed });
+        match (step, last.zip(tail), newest) {
+            (Step::ContinueWal, Some((last, tail)), _) => {
+                let unknown = Mark {
+                    time: last.until.as_millisecond(),
+                    index: last.first.saturating_sub(1),
+                    revision: 0,
+                };
+                (start.last, start.mark) = (last, tail.mark.unwrap_or(unknown));
+                start.is_working |= tail.member == start.header.member && link.may_be_alone().await;
+            }
+            (Step::ContinueSnapshot, _, Some(full)) => *start = start.clone().after(full),
+            _ => start.last.last = stored,
+        }
+        start.taken = taken;
+        Ok(step)
+    }
+}
+
+impl Start {
+    /// Starts with the entry after a snapshot.
+    fn after(self, full: &Full) -> Self {
+        let last = Part { first: full.at_least, last: full.at_least, until: full.taken };
+        Self { last, mark: mark_of(full), taken: Some(full.taken), ..self }
+    }
+}
+
+impl Link {
+    /// Checks that endpoint and WAL are of one member. Returns the header for its parts.
+    fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
+        let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
+        let answer = look.header();
+        if self.shipper.settings.period.is_some() {
+            let ids =
+                wal::read_in(&self.wal).and_then(|ids| ids.ok_or_else(|| WalError::NoFile(self.wal.clone())));
+            let (member, _) = ids.map_err(FollowError::from)?;
+            if member.0 != answer.member_id {
+                return Err(ShipError::OtherMember {
+                    url: self.shipper.endpoint.url().to_owned(),
+                    answers: MemberId(answer.member_id).to_string(),
+                    data: self.wal.display().to_string(),
+                    holds: member.to_string(),
+                });
+            }
+        }
+        Ok(Header { cluster: answer.cluster_id, member: answer.member_id, etcd, ..Header::default() })
+    }
+
+    fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
+        let own = catalog.select(Some(cluster));
+        let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
+        let others = catalog.histories.iter().filter(is_other).filter(|history| history.replaced().is_none());
+        let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
+        let empty = Timeline::empty(cluster);
+        let Some(rival) = own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())
+        else {
+            return Ok(());
+        };
+        let rival = catalog.find(rival.cluster).map_or(rival.cluster, |history| history.id.cluster);
+        Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
+    }
+
+    /// Whether no other member may have been backed up meanwhile. If one was, it has marks that this process lacks.
+    async fn may_be_alone(&self) -> bool {
+        let is_in_pod = self.shipper.ends_with_member;
+        !is_in_pod || self.shipper.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
+    }
+
+    /// Notes that this process no longer backs up a timeline.
+    pub(super) async fn note_end(&self, timeline: TimelineId) -> Result<(), ShipError> {
+        let note = Note::Ended(now_in_seconds());
+        Ok(self.store().create(&note.name(timeline.directory()), Bytes::new()).await?)
+    }
+
+    pub(super) async fn label(&self, timeline: TimelineId, label: Label) -> Result<(), ShipError> {
+        Ok(self.store().create(&label.name(timeline.directory()), Bytes::new()).await?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Proof::{Differs, Same, Unknown};
+    use super::*;
+
+    #[test]
+    fn store_is_continued_only_with_proof() {
+        let start_over = |needs_timeline| Step::StartOver { needs_timeline };
+        for (by_wal, by_snapshot, confirmed, expected) in [
+            ((Same, true), (Unknown, false), Some(120), Step::ContinueWal),
+            ((Same, true), (Unknown, false), None, Step::ContinueWal),
+            ((Same, false), (Same, false), Some(100), Step::ContinueWal),
+            ((Unknown, false), (Same, true), Some(100), Step::ContinueSnapshot),
+            ((Differs, true), (Same, false), Some(120), Step::NewTimeline),
+            ((Same, true), (Differs, true), Some(120), Step::NewTimeline),
+            ((Unknown, true), (Same, false), Some(99), Step::NewTimeline),
+            ((Same, false), (Unknown, false), Some(120), start_over(false)),
+            ((Unknown, true), (Same, false), Some(120), start_over(false)),
+            ((Unknown, false), (Unknown, true), Some(100), start_over(true)),
+        ] {
+            let facts = Facts { stored: 100, by_wal, by_snapshot, confirmed };
+            assert_eq!(decide(facts), expected, "{facts:?}");
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! What a backup does next to uploading the WAL: it takes snapshots and hashes, reads notes and requests, and checks that
+//! the store still leads to the newest state.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use jiff::{SignedDuration, Timestamp};
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::observer::Look;
+use super::requests::Requests;
+use super::{BETWEEN_FULLS, Link, Place, ShipError};
+use crate::backup::catalog::{Catalog, Listing};
+use crate::backup::label::Label;
+use crate::backup::object::{Full, Note};
+use crate::backup::plan::choose_fulls;
+use crate::backup::snapshot::{self, Check, now_in_seconds};
+use crate::backup::store::Mounted;
+use crate::backup::timeline::Target;
+use crate::etcd_client::Fault;
+
+/// Time until a requested snapshot is tried again.
+const AGAIN: Duration = Duration::from_secs(15);
+/// How much later than the member that works another one takes a full snapshot.
+const STAND_IN: SignedDuration = SignedDuration::from_mins(2);
+/// The notes are read after so many uploads, or after this time. That also shows whether the store works.
+const NOTES: (u32, Duration) = (3, Duration::from_secs(30));
+/// The whole store is listed after so many readings of the notes. A large store waits this long for each object.
+const LISTINGS: (u32, Duration) = (5, Duration::from_millis(50));
+
+/// What the upload does next.
+pub(super) enum Turn {
+    Keep,
+    /// It takes the place of the leader's.
+    TakeOver,
+    /// It compares the store with the member again.
+    Detach,
+    /// It connects with new credentials.
+    Reconnect,
+}
+
+pub(super) struct Chores {
+    link: Link,
+    place: Place,
+    requests: Requests,
+    /// When the newest full snapshot was taken. `None` if the store needs one now.
+    taken: Option<Timestamp>,
+    /// When this member began its last one, unless that has succeeded.
+    begun: Option<Instant>,
+    /// A full snapshot that is being taken. That can last for minutes, in which the WAL goes on.
+    full: JoinSet<Result<Full, ShipError>>,
+    stop: CancellationToken,
+    /// A time until which the store should have marks, since it has a snapshot of then.
+    wanted_wal: Option<Timestamp>,
+    /// Requests of `backup now`, and when they were seen first.
+    wanted: Option<(Vec<Timestamp>, Instant)>,
+    /// The last one that was served. Its note stays if the credentials can't delete.
+    served: Option<Timestamp>,
+    hash: Hashes,
+    /// When the notes were read, and when the store is listed next.
+    noted: Instant,
+    listed_next: Instant,
+    /// How often the notes were read while this member led the cluster and uploaded.
+    led: u32,
+    /// When this upload began.
+    attached: Timestamp,
+    /// When a leader asked last for a follower to take over, as far as this member has followed it.
+    handed_over: Timestamp,
+    /// Why the last snapshot has failed, and why the last request to the store has.
+    faults: (Option<String>, Option<String>),
+}
+
+/// The hashes that `verify` compares.
+struct Hashes {
+    every: Option<Duration>,
+    /// When the last one was begun, and of which revision.
+    last: (Instant, i64),
+    task: JoinSet<Result<Check, Fault>>,
+}
+
+impl Chores {
+    pub(super) fn new(
+        link: &Link,
+        place: Place,
+        taken: Option<Timestamp>,
+        hash_every: Option<Duration>,
+    ) -> Self {
+        let now = Instant::now();
+        Self {
+            link: link.clone(),
+            place,
+            requests: Requests::default(),
+            taken,
+            begun: None,
+            full: JoinSet::new(),
+            stop: CancellationToken::new(),
+            wanted_wal: None,
+            wanted: None,
+            served: None,
+            hash: Hashes { every: hash_every, last: (now, 0), task: JoinSet::new() },
+            noted: now,
+            listed_next: now + notes_period(link) * LISTINGS.0,
+            led: 0,
+            attached: Timestamp::now(),
+            handed_over: Timestamp::now(),
+            faults: (None, None),
+        }
+    }
+
+    /// Does what is due. `stored` is the last entry in the store.
+    pub(super) async fn run(&mut self, look: &Look, is_working: bool, stored: u64) -> Turn {
+        self.requests.read(&self.link).await;
+        self.requests.wal_is_stored(&self.link, stored);
+        let are_notes_due = self.noted.elapsed() >= notes_period(&self.link);
+        let is_idle = self.full.is_empty();
+        if are_notes_due
+            && is_idle
+            && self.link.shipper.credentials.as_ref().is_some_and(Mounted::has_changed)
+        {
+            tracing::info!("the credentials for the store have changed");
+            return Turn::Reconnect;
+        }
+        let done = async {
+            let turn =
+                if are_notes_due { self.read_notes(look.leads(), is_working).await? } else { Turn::Keep };
+            self.finish_full().await;
+            if !self.check_store(is_working, stored).await? {
+                return Ok(Turn::Detach);
+            }
+            self.begin_full_if_due(is_working).await?;
+            self.hash_if_due(look, is_working).await?;
+            Ok::<_, ShipError>(turn)
+        };
+        done.await.unwrap_or_else(|error| {
+            tracing::error!(%error, "the store has failed, and is tried again soon");
+            self.faults.1 = Some(error.to_string());
+            Turn::Keep
+        })
+    }
+
+    /// Returns what keeps snapshots from being taken.
+    pub(super) fn fault(&self) -> Option<String> {
+        self.faults.1.clone().or_else(|| self.faults.0.clone())
+    }
+
+    /// Whether the WAL is to be uploaded before it is due.
+    pub(super) const fn wants_wal(&self) -> bool {
+        self.wanted_wal.is_some() || self.requests.wants_wal()
+    }
+
+    pub(super) fn wal_is_stored(&mut self, until: Timestamp) {
+        self.wanted_wal = self.wanted_wal.filter(|wanted| *wanted > until);
+    }
+
+    /// Ends a snapshot that is being taken, and deletes what it has uploaded.
+    pub(super) async fn abort(&mut self) {
+        self.stop.cancel();
+        while self.full.join_next().await.is_some() {}
+    }
+
+    async fn finish_full(&mut self) {
+        let Some(taken) = self.full.try_join_next() else { return };
+        let full = match taken.unwrap_or_else(|error| Err(error.into())) {
+            Ok(full) => full,
+            Err(error) => {
+                tracing::error!(%error, "no full snapshot can be taken, it is tried again soon");
+                self.faults.0 = Some(error.to_string());
+                return;
+            }
+        };
+        let begun = self.begun.take();
+        self.requests.full_is_stored(&self.link, begun, &full);
+        (self.taken, self.faults.0, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
+        if let Some((wanted, _)) = self.wanted.take_if(|(_, seen)| Some(*seen) <= begun) {
+            self.served = wanted.iter().copied().max();
+            let names = wanted.iter().map(|at| Note::FullWanted(*at).name(self.place.timeline.directory()));
+            if let Err(error) = self.link.store().delete(names.collect()).await {
+                tracing::info!(%error, "the request for this snapshot stays in the store");
+            }
+        }
+    }
+
+    /// Takes a full snapshot if one is due, and no other member has taken it.
+    async fn begin_full_if_due(&mut self, is_working: bool) -> Result<(), ShipError> {
+        if !self.full.is_empty() {
+            return Ok(());
+        }
+        let is_recent = |time: Duration| self.begun.is_some_and(|begun| begun.elapsed() < time);
+        let is_requested = self.requests.wants_full(self.begun.filter(|_| is_recent(AGAIN)));
+        if !is_requested {
+            // After a failure of the store, the listing waits for the next notes.
+            if !self.is_due(is_working) || is_recent(BETWEEN_FULLS) || self.faults.1.is_some() {
+                return Ok(());
+            }
+            self.list().await?;
+            if !self.is_due(is_working) {
+                return Ok(());
+            }
+        }
+        let (link, place, stop) = (self.link.clone(), self.place, self.stop.clone());
+        self.begun = Some(Instant::now());
+        self.full.spawn(async move { link.take_full(place, &stop).await });
+        Ok(())
+    }
+
+    fn is_due(&self, is_working: bool) -> bool {
+        // Another member waits a little longer.
+        let later = if is_working { SignedDuration::ZERO } else { STAND_IN };
+        let Some(taken) = self.taken else { return true };
+        let is_wanted = |(wanted, seen): &(Vec<Timestamp>, Instant)| {
+            wanted.iter().any(|at| *at >= taken) && seen.elapsed() >= later.unsigned_abs()
+        };
+        let scheduled = self.link.shipper.settings.fulls.after(taken).saturating_add(later);
+        self.wanted.as_ref().is_some_and(is_wanted) || scheduled.is_ok_and(|due| Timestamp::now() >= due)
+    }
+
+    /// Lists the store, and reports what it has. Returns the last entry that it leads to.
+    async fn list(&mut self) -> Result<u64, ShipError> {
+        self.listed_next = Instant::now() + notes_period(&self.link) * LISTINGS.0;
+        let catalog = Catalog::read(self.link.store()).await?;
+        let objects: usize = catalog.histories.iter().map(|history| history.sizes.len()).sum();
+        self.listed_next += LISTINGS.1.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
+        let history = catalog.find(self.place.timeline.directory());
+        self.link.report(history);
+        let fulls = history.map(|history| choose_fulls(history, Target::Latest));
+        if let Some(Err(refusal)) = &fulls {
+            tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");
+        }
+        let newest = fulls.and_then(|fulls| fulls.ok()?.first().copied());
+        // A snapshot that can't be read with this key counts as little as a lost one.
+        let is_known = self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
+        let taken = newest.filter(|_| is_known).map(|full| full.taken);
+        if taken > self.taken {
+            self.faults.0 = None;
+        }
+        self.taken = taken;
+        Ok(history.and_then(|history| history.indices()).map_or(0, |(_, last)| last))
+    }
+
+    /// Lists the store now and then. Returns `false` if it has lost its last parts.
+    async fn check_store(&mut self, is_working: bool, stored: u64) -> Result<bool, ShipError> {
+        if Instant::now() < self.listed_next || !self.full.is_empty() {
+            return Ok(true);
+        }
+        let last = self.list().await?;
+        Ok(!is_working || self.link.shipper.settings.period.is_none() || last >= stored)
+    }
+
+    async fn hash_if_due(&mut self, look: &Look, is_working: bool) -> Result<(), ShipError> {
+        match self.hash.task.try_join_next().transpose()? {
+            Some(Ok(check)) if self.link.observer.fresh().await.era == self.place.era => {
+                self.link.label(self.place.timeline, Label::Hash(check)).await?;
+            }
+            Some(Err(fault)) => tracing::info!(%fault, "the member has given no hash"),
+            _ => {}
+        }
+        let ((begun, hashed), revision) = (self.hash.last, look.header().revision);
+        let is_due = self.hash.every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
+        let has_wal = self.link.shipper.settings.period.is_some();
+        if is_due && is_working && has_wal && self.hash.task.is_empty() && self.full.is_empty() {
+            let endpoint = self.link.shipper.endpoint.clone();
+            self.hash.last = (Instant::now(), revision);
+            self.hash.task.spawn(async move { snapshot::check(&endpoint).await });
+        }
+        Ok(())
+    }
+
+    /// Reads the notes in the store: whether a full snapshot is wanted, whether the backup was verified, and who uploads.
+    async fn read_notes(&mut self, leads: bool, is_working: bool) -> Result<Turn, ShipError> {
+        self.noted = Instant::now();
+        let (store, directory) = (self.link.store(), self.place.timeline.directory());
+        let mut listing = Listing::default();
+        store.visit(&Note::directory(directory), None, |name, size| listing.add(name, size)).await?;
+        self.faults.1 = None;
+        let catalog = listing.finish(String::new());
+        let history = catalog.find(directory);
+        let notes = history.map_or(&[][..], |history| &history.timeline.notes);
+        let wanted = notes.iter().filter_map(|note| match note {
+            Note::FullWanted(at) if Some(*at) > self.served && Some(*at) >= self.taken => Some(*at),
+            _ => None,
+        });
+        let wanted: Vec<Timestamp> = wanted.collect();
+        if self.wanted.as_ref().is_none_or(|(known, _)| *known != wanted) {
+            self.wanted = Some((wanted, Instant::now())).filter(|(wanted, _)| !wanted.is_empty());
+        }
+        let verified = history.and_then(|history| history.timeline.verified());
+        self.link.shipper.state.send_if_modified(|state| {
+            let is_newer = verified > state.verified;
+            state.verified = state.verified.max(verified);
+            is_newer
+        });
+        let is_replaced = |label: &Label| matches!(label, Label::Replaced(at) if *at > self.attached && *at < Timestamp::now());
+        if history.is_some_and(|history| history.labels.iter().any(is_replaced)) {
+            return Ok(Turn::Detach);
+        }
+        self.hand_over(leads, is_working, notes).await
+    }
+
+    /// Has a follower upload while this member works and leads the cluster: the leader has most to do.
+    async fn hand_over(&mut self, leads: bool, is_working: bool, notes: &[Note]) -> Result<Turn, ShipError> {
+        self.led = if leads && is_working { self.led.saturating_add(1) } else { 0 };
+        // A follower may miss a request. A cluster of one never answers, so the leader asks less and less often.
+        if self.led.is_power_of_two() {
+            let note = Note::Leads(now_in_seconds());
+            self.link.store().create(&note.name(self.place.timeline.directory()), Bytes::new()).await?;
+        }
+        let asked = notes.iter().filter_map(|note| match note {
+            Note::Leads(at) if *at > self.handed_over => Some(*at),
+            _ => None,
+        });
+        match asked.max() {
+            Some(asked) if !leads && !is_working => {
+                self.handed_over = asked;
+                Ok(Turn::TakeOver)
+            }
+            _ => Ok(Turn::Keep),
+        }
+    }
+}
+
+fn notes_period(link: &Link) -> Duration {
+    link.shipper.settings.period.map_or(NOTES.1, |period| period.saturating_mul(NOTES.0).min(NOTES.1))
+}

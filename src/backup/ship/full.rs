@@ -1,0 +1,57 @@
+//! Takes a full snapshot for a timeline, and deletes what has expired by it.
+
+use jiff::Timestamp;
+use tokio_util::sync::CancellationToken;
+
+use super::{Link, Place, ShipError};
+use crate::backup::catalog::Catalog;
+use crate::backup::label::Label;
+use crate::backup::object::Full;
+use crate::backup::snapshot::{self, now_in_seconds};
+use crate::data_dir::follower::FollowError;
+
+impl Link {
+    /// Takes a full snapshot. If `stop` is cancelled, it leaves no open upload.
+    pub(super) async fn take_full(&self, place: Place, stop: &CancellationToken) -> Result<Full, ShipError> {
+        let (store, Place { timeline, era }) = (self.store(), place);
+        if timeline.number > 1 {
+            self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
+        }
+        let taken = snapshot::upload(&self.shipper.endpoint, store, stop).await?;
+        let entry = self.last_request(taken.full.at_least).await;
+        if taken.cluster != timeline.cluster || self.observer.fresh().await.era != era {
+            return Err(FollowError::Replaced(taken.full.at_least).into());
+        }
+        let full = taken.describe(store, timeline.directory(), entry).await?;
+        tracing::info!(revision = full.revision, name = full.snapshot_name(), "took a full snapshot");
+        // What fails now is done after the next one.
+        if let Some(Err(error)) = stop.run_until_cancelled(self.expire(place, &full)).await {
+            tracing::warn!(%error, "expired backups stay");
+        }
+        Ok(full)
+    }
+
+    async fn expire(&self, Place { timeline, .. }: Place, full: &Full) -> Result<(), ShipError> {
+        let (store, directory) = (self.store(), timeline.directory());
+        let catalog = Catalog::read(store).await?;
+        self.report(catalog.find(directory));
+        for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
+            let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
+            if other.replaced().is_none() && (is_earlier || other.end() <= Some(full.taken)) {
+                let at = other.end().unwrap_or(full.taken).max(now_in_seconds());
+                let at = Timestamp::from_second(at.as_second() + 1).unwrap_or(at);
+                store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
+            }
+        }
+        let retention = self.shipper.settings.retention;
+        let expired =
+            retention.map(|retention| retention.expired_names(&catalog, directory, Timestamp::now()));
+        if let Some(expired) = expired.filter(|expired| !expired.is_empty()) {
+            tracing::info!(objects = expired.len(), "deletes expired backups");
+            drop(catalog);
+            store.delete(expired).await?;
+            self.report(Catalog::read(store).await?.find(directory));
+        }
+        Ok(())
+    }
+}

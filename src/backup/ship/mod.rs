@@ -1,0 +1,309 @@
+//! Backs an etcd up continuously: uploads its log while etcd writes it, and takes full snapshots.
+//!
+//! Nothing is kept between two runs: the store itself shows where to go on.
+//!
+//! | file | what it does |
+//! |---|---|
+//! | `observer` | asks the member once a second how far it is, whatever the store does |
+//! | `attach` | decides where the backup goes on: in the store's WAL, after a new snapshot, or in a new timeline |
+//! | `proof` | compares the store's last entries with the member's |
+//! | `upload` | reads the member's WAL, and uploads it |
+//! | `chores` | snapshots by schedule and on request, hashes, notes |
+//! | `requests` | the controller's requests for snapshots |
+//! | `full` | takes a snapshot for a timeline, and deletes what has expired |
+
+mod attach;
+mod chores;
+mod full;
+mod observer;
+mod proof;
+mod requests;
+mod upload;
+
+use std::io;
+use std::panic::AssertUnwindSafe;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use jiff::{SignedDuration, Timestamp};
+use tokio::sync::watch;
+use tokio::task::JoinError;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use self::observer::Observer;
+use self::upload::Upload;
+use super::history::{History, TimelineId};
+use super::retention::Retention;
+use super::snapshot::SnapshotError;
+use super::store::{Mounted, Store, StoreError};
+use crate::data_dir::follower::FollowError;
+use crate::data_dir::wal;
+use crate::etcd::checks::Schedule;
+use crate::etcd_client::{Endpoint, Fault};
+use crate::kubernetes::Backoff;
+use crate::member::{ClusterId, TaskResult};
+
+/// Shortest time until a full snapshot is taken again after a failure.
+const BETWEEN_FULLS: Duration = Duration::from_mins(5);
+
+/// How to back up.
+#[derive(Clone, Copy, Debug)]
+pub struct Settings {
+    /// Time between two uploads. If all members are lost, so are the writes since the last one. `None` means that only
+    /// full snapshots are taken.
+    pub period: Option<Duration>,
+    /// When full snapshots are taken.
+    pub fulls: FullsDue,
+    /// What to keep. `None` means that nothing is ever deleted.
+    pub retention: Option<Retention>,
+}
+
+/// When full snapshots are taken.
+#[derive(Clone, Copy, Debug)]
+pub enum FullsDue {
+    /// So long after each other.
+    Every(SignedDuration),
+    /// At these times.
+    At(Schedule),
+}
+
+impl FullsDue {
+    /// Returns when the next one is due.
+    fn after(self, taken: Timestamp) -> Timestamp {
+        match self {
+            Self::Every(time) => taken.saturating_add(time).unwrap_or(Timestamp::MAX),
+            Self::At(schedule) => schedule.next(taken).unwrap_or(Timestamp::MAX),
+        }
+    }
+}
+
+/// How far a backup is.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct State {
+    /// Since when every second can be recovered.
+    pub from: Option<Timestamp>,
+    /// Until when.
+    pub until: Option<Timestamp>,
+    /// When it was last proved that the backup can be recovered.
+    pub verified: Option<Timestamp>,
+    /// What keeps the backup from going on.
+    pub fault: Option<String>,
+    /// The result of the last snapshot that was requested.
+    pub requested: Option<TaskResult>,
+    /// Whether this member was the last to upload. After an interruption, it goes on.
+    pub is_working: bool,
+}
+
+/// An etcd that is backed up.
+#[derive(Clone, Debug)]
+pub struct Shipper {
+    /// The member, on this machine.
+    pub endpoint: Endpoint,
+    /// Its data directory.
+    pub data: PathBuf,
+    /// Where the backups go.
+    pub store: Store,
+    /// The mounted credentials for it, if there are any.
+    pub credentials: Option<Mounted>,
+    /// How to back up.
+    pub settings: Settings,
+    /// Whether the member ends when the backup does. Clients can write until then.
+    pub ends_with_member: bool,
+    /// A file in which a snapshot can be requested, if there is one.
+    pub requests: Option<PathBuf>,
+    /// Receives how far the backup is.
+    pub state: watch::Sender<State>,
+}
+
+/// Why a backup is interrupted.
+#[derive(Debug, thiserror::Error)]
+pub enum ShipError {
+    /// etcd doesn't answer, or rejects a request.
+    #[error(transparent)]
+    Etcd(#[from] Fault),
+    /// The store can't be read or written.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// A certificate can't be read.
+    #[error("can't read {path}: {cause}", path = .path.display())]
+    Certificate {
+        /// The file.
+        path: PathBuf,
+        /// The system's error.
+        cause: io::Error,
+    },
+    /// A full snapshot can't be taken.
+    #[error("no full snapshot: {0}")]
+    Snapshot(#[from] SnapshotError),
+    /// The log can't be read.
+    #[error(transparent)]
+    Log(#[from] FollowError),
+    /// A part can't be written.
+    #[error("can't compress the log: {0}")]
+    Compression(#[from] io::Error),
+    /// A task has ended without a result.
+    #[error("the program has a fault: {0}")]
+    Task(#[from] JoinError),
+    /// Another cluster is backed up to the same place.
+    #[error(
+        "{store} has the backups of cluster {rival}, which goes on: a recovery could take one cluster for the other. Give cluster \
+         {cluster} a prefix of its own. If {rival} has stopped, this one begins six minutes after its last upload"
+    )]
+    Shared {
+        /// The store.
+        store: String,
+        /// This cluster.
+        cluster: ClusterId,
+        /// The other one, which was there first.
+        rival: ClusterId,
+    },
+    /// The data directory is that of another member.
+    #[error(
+        "{url} is member {answers}, but {data} holds the data of {holds}: give the endpoint and the data directory of one member"
+    )]
+    OtherMember {
+        /// The endpoint.
+        url: String,
+        /// The member that answers there.
+        answers: String,
+        /// The directory.
+        data: String,
+        /// The member whose data it holds.
+        holds: String,
+    },
+}
+
+/// Further settings. [`Shipper`] and [`Settings`] can't get new fields, since other crates construct them.
+#[derive(Clone, Debug)]
+pub(crate) struct Options {
+    /// The member's `--wal-dir`, if it has one.
+    pub(crate) wal: Option<PathBuf>,
+    /// Time between two hashes of all keys, which `verify` compares.
+    pub(crate) hash_every: Option<Duration>,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self { wal: None, hash_every: Some(Duration::from_hours(1)) }
+    }
+}
+
+/// What a backup process keeps across interruptions.
+pub(crate) struct Session {
+    options: Options,
+    observer: Observer,
+    /// The timeline that it has backed up last.
+    timeline: Option<TimelineId>,
+    /// The entry after which the member's WAL has a gap.
+    gap_after: Option<(TimelineId, u64)>,
+    /// When it has last taken a snapshot because the store's WAL couldn't be continued.
+    started_over: Option<Instant>,
+    /// Whether the store or an earlier process has failed, and nothing was written since. The fault stays until then.
+    store_failed: bool,
+}
+
+/// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
+/// and with the credentials as they are by then.
+pub async fn run(
+    connect: impl Fn() -> Result<Shipper, ShipError>,
+    state: &watch::Sender<State>,
+    stop: &CancellationToken,
+) {
+    Session::new(Options::default()).run(connect, state, stop).await;
+}
+
+impl Session {
+    pub(crate) fn new(options: Options) -> Self {
+        let observer = Observer::default();
+        Self { options, observer, timeline: None, gap_after: None, started_over: None, store_failed: false }
+    }
+
+    /// Does what [`run`] describes.
+    pub(crate) async fn run(
+        &mut self,
+        connect: impl Fn() -> Result<Shipper, ShipError>,
+        state: &watch::Sender<State>,
+        stop: &CancellationToken,
+    ) {
+        let mut backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(30));
+        self.store_failed |= state.borrow().fault.is_some();
+        while !stop.is_cancelled() {
+            let began = Instant::now();
+            let done = AssertUnwindSafe(async { self.back_up(&connect()?, stop).await }).catch_unwind().await;
+            let fault = match done {
+                Ok(Ok(())) => continue,
+                Ok(Err(error)) => {
+                    self.store_failed |= matches!(error, ShipError::Store(_));
+                    error.to_string()
+                }
+                Err(_) => "the program has a fault: its container log has the panic".to_owned(),
+            };
+            tracing::error!(error = fault, "the backup is interrupted, and goes on soon");
+            state.send_modify(|state| state.fault = Some(fault));
+            if began.elapsed() > Duration::from_mins(1) {
+                backoff.succeeded();
+            }
+            stop.run_until_cancelled(sleep(backoff.failed())).await;
+        }
+    }
+
+    async fn back_up(&mut self, shipper: &Shipper, stop: &CancellationToken) -> Result<(), ShipError> {
+        self.observer.watch(&shipper.endpoint);
+        let link = Link::new(shipper, &self.options, &self.observer);
+        while let Some(start) = self.attach(&link, stop).await? {
+            let (store, timeline) = (shipper.store.location(), start.place.timeline);
+            tracing::info!(%store, cluster = %timeline, from = start.last.last + 1, "uploads the log");
+            if !Upload::new(&link, self, start).follow(stop).await? {
+                break;
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Shipper {
+    /// Backs up until `stop` is cancelled, the credentials change, or something fails.
+    pub async fn back_up(&self, stop: &CancellationToken) -> Result<(), ShipError> {
+        Session::new(Options::default()).back_up(self, stop).await
+    }
+}
+
+/// A member and a store, with one set of credentials.
+#[derive(Clone)]
+struct Link {
+    shipper: Shipper,
+    /// The directory of the member's WAL files.
+    wal: PathBuf,
+    observer: observer::Handle,
+}
+
+impl Link {
+    fn new(shipper: &Shipper, options: &Options, observer: &Observer) -> Self {
+        let wal = options.wal.clone().unwrap_or_else(|| wal::directory(&shipper.data));
+        Self { shipper: shipper.clone(), wal, observer: observer.handle() }
+    }
+
+    const fn store(&self) -> &Store {
+        &self.shipper.store
+    }
+
+    /// Reports what can be recovered.
+    fn report(&self, history: Option<&History>) {
+        let newest = history.and_then(|history| history.periods().pop());
+        self.shipper.state.send_modify(|state| {
+            state.from = newest.map(|period| period.from);
+            state.until = newest.map(|period| period.until);
+            state.verified = history.and_then(|history| history.timeline.verified());
+        });
+    }
+}
+
+/// A timeline, and the run of the member's history that belongs to it.
+#[derive(Clone, Copy, Debug)]
+struct Place {
+    timeline: TimelineId,
+    /// See [`observer::Look::era`].
+    era: u64,
+}

@@ -1,0 +1,228 @@
+//! Asks the member once a second how far it is, and keeps the marks until they are in the store.
+//!
+//! It is a task of its own, so that a slow or unreachable store costs no marks.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::backup::marks::LATENCY;
+use crate::backup::snapshot::confirm_quorum;
+use crate::etcd_client::{Endpoint, Fault};
+use crate::pb::backuppb::Mark;
+use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
+
+/// Time between two marks.
+pub(super) const EVERY: Duration = Duration::from_secs(1);
+/// Most marks that are kept: those of a day.
+const MARKS_MAX: usize = 86_400;
+
+/// What the member has answered.
+#[derive(Clone, Debug)]
+pub(super) struct Look {
+    pub(super) began: Instant,
+    pub(super) status: Result<StatusResponse, Fault>,
+    /// Whether the status contains everything that the cluster had acknowledged when the look began.
+    pub(super) quorum: Result<(), Fault>,
+    /// Grows whenever the member is found to have another history than before.
+    pub(super) era: u64,
+}
+
+impl Look {
+    pub(super) fn header(&self) -> ResponseHeader {
+        self.status.as_ref().ok().and_then(|status| status.header).unwrap_or_default()
+    }
+
+    /// Returns the last entry that the member has applied, or 0 if it doesn't answer.
+    pub(super) fn applied(&self) -> u64 {
+        self.status.as_ref().map_or(0, |status| status.raft_applied_index)
+    }
+
+    /// Returns the same, if the cluster has no later one.
+    pub(super) fn confirmed(&self) -> Result<u64, Fault> {
+        let applied = self.status.as_ref().map_err(Clone::clone)?.raft_applied_index;
+        self.quorum.clone().map(|()| applied)
+    }
+
+    pub(super) fn leads(&self) -> bool {
+        self.status.as_ref().is_ok_and(|status| status.leader == self.header().member_id)
+    }
+}
+
+/// The marks of one history.
+#[derive(Debug, Default)]
+struct Marks {
+    era: u64,
+    cluster: u64,
+    /// The last confirmed index.
+    index: u64,
+    waiting: VecDeque<Mark>,
+}
+
+impl Marks {
+    fn start_over(&mut self) {
+        *self = Self { era: self.era + 1, ..Self::default() };
+    }
+
+    /// Notes what a member has applied. A cluster that has a quorum never goes back, unless it was rewound.
+    fn see(&mut self, cluster: u64, confirmed: Option<u64>) {
+        if (self.cluster != 0 && self.cluster != cluster) || confirmed.is_some_and(|index| index < self.index)
+        {
+            self.start_over();
+        }
+        (self.cluster, self.index) = (cluster, confirmed.unwrap_or(self.index));
+    }
+
+    fn add(&mut self, mark: Mark) {
+        // The clock was set back.
+        if self.waiting.back().is_some_and(|last| last.time >= mark.time) {
+            return;
+        }
+        // Of the marks of one index, only the first and the last say something.
+        if self.waiting.iter().rev().take(2).filter(|earlier| earlier.index == mark.index).count() == 2 {
+            self.waiting.pop_back();
+        }
+        if self.waiting.len() >= MARKS_MAX {
+            self.waiting.pop_front();
+        }
+        self.waiting.push_back(mark);
+    }
+}
+
+/// Gives access to what the observer has seen.
+#[derive(Clone, Default)]
+pub(super) struct Handle {
+    marks: Arc<Mutex<Marks>>,
+    looks: watch::Sender<Option<Look>>,
+    wanted: Arc<Notify>,
+}
+
+/// Observes a member until it is dropped.
+#[derive(Default)]
+pub(super) struct Observer {
+    handle: Handle,
+    task: Option<(watch::Sender<Endpoint>, AbortOnDropHandle<()>)>,
+}
+
+impl Observer {
+    /// Observes the member through this connection from now on.
+    pub(super) fn watch(&mut self, endpoint: &Endpoint) {
+        match &self.task {
+            Some((endpoints, task)) if !task.is_finished() => drop(endpoints.send_replace(endpoint.clone())),
+            _ => {
+                let (endpoints, current) = watch::channel(endpoint.clone());
+                let task = tokio::spawn(self.handle.clone().observe(current));
+                self.task = Some((endpoints, AbortOnDropHandle::new(task)));
+            }
+        }
+    }
+
+    pub(super) fn handle(&self) -> Handle {
+        self.handle.clone()
+    }
+}
+
+impl Handle {
+    fn marks(&self) -> MutexGuard<'_, Marks> {
+        self.marks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn observe(self, endpoints: watch::Receiver<Endpoint>) {
+        loop {
+            let (began, endpoint) = (Instant::now(), endpoints.borrow().clone());
+            let quorum = confirm_quorum(&endpoint).await;
+            let status = endpoint.status().await;
+            let time = Timestamp::now().as_millisecond();
+            self.record(Look { began, status, quorum, era: 0 }, time);
+            // Either the time is over, or somebody waits for a look.
+            let _ = timeout_at(began + EVERY, self.wanted.notified()).await;
+        }
+    }
+
+    fn record(&self, look: Look, time: i64) {
+        let (mut marks, header) = (self.marks(), look.header());
+        if look.status.is_ok() {
+            marks.see(header.cluster_id, look.confirmed().ok());
+        }
+        if let (Ok(index), true) = (look.confirmed(), look.began.elapsed() <= LATENCY) {
+            marks.add(Mark { time, index, revision: header.revision });
+        }
+        self.looks.send_replace(Some(Look { era: marks.era, ..look }));
+    }
+
+    /// Returns the last look.
+    pub(super) async fn latest(&self) -> Look {
+        self.wait_for(|_| true).await
+    }
+
+    /// Returns a look that begins after this call.
+    pub(super) async fn fresh(&self) -> Look {
+        let now = Instant::now();
+        self.wanted.notify_one();
+        self.wait_for(|look| look.began >= now).await
+    }
+
+    async fn wait_for(&self, is_wanted: impl Fn(&Look) -> bool) -> Look {
+        let mut looks = self.looks.subscribe();
+        loop {
+            if let Some(look) = looks.borrow_and_update().clone().filter(&is_wanted) {
+                return look;
+            }
+            // This handle has a sender, so the channel stays open.
+            let _ = looks.changed().await;
+        }
+    }
+
+    /// Returns the marks of an era that are later than a time and before an entry.
+    pub(super) fn marks_after(&self, era: u64, time: i64, next: u64) -> Vec<Mark> {
+        let marks = self.marks();
+        let later = marks.waiting.range(marks.waiting.partition_point(|mark| mark.time <= time)..);
+        later.take_while(|mark| marks.era == era && mark.index < next).copied().collect()
+    }
+
+    /// Drops the marks up to a time, which the store has.
+    pub(super) fn forget_until(&self, time: Timestamp) {
+        self.marks().waiting.retain(|mark| mark.time > time.as_millisecond());
+    }
+
+    /// Drops all marks, since they may be of another history.
+    pub(super) fn start_over(&self) {
+        self.marks().start_over();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn marks_of_an_abandoned_history_are_dropped() {
+        for (cluster, confirmed, is_kept) in [
+            (7, Some(50), true),
+            (7, None, true),
+            (7, Some(49), false),
+            (8, Some(90), false),
+            (8, None, false),
+        ] {
+            let mut marks = Marks::default();
+            marks.see(7, Some(50));
+            marks.add(Mark { time: 1, index: 50, revision: 9 });
+            marks.see(cluster, confirmed);
+            assert_eq!((marks.era, marks.waiting.len()), if is_kept { (0, 1) } else { (1, 0) });
+        }
+    }
+
+    #[test]
+    fn idle_cluster_keeps_its_first_and_last_mark() {
+        let mut marks = Marks::default();
+        for time in [1, 2, 3, 4, 2] {
+            marks.add(Mark { time, index: 50, revision: 9 });
+        }
+        assert_eq!(marks.waiting.iter().map(|mark| mark.time).collect::<Vec<_>>(), [1, 4]);
+    }
+}

@@ -1,0 +1,136 @@
+//! Compares the last entries in the store with the member's WAL. Equal ids and indices don't show that two histories are
+//! the same: `etcdutl snapshot restore` and `--force-new-cluster` keep the cluster's id.
+
+use std::path::Path;
+
+use tokio::task::spawn_blocking;
+
+use super::{Link, ShipError};
+use crate::backup::cipher::CipherError;
+use crate::backup::object::Part;
+use crate::backup::replay::{ReplayError, read_part};
+use crate::backup::snapshot::Fingerprint;
+use crate::backup::store::StoreError;
+use crate::data_dir::follower::{FollowError, Follower};
+use crate::member::ClusterId;
+use crate::pb::backuppb::Mark;
+use crate::pb::backuppb::record::Content;
+use crate::pb::walpb::Entry;
+
+/// How many parts with entries are searched for a request.
+const PARTS: usize = 8;
+/// How many entries before a snapshot are searched for one.
+const ENTRIES: u64 = 16;
+
+/// Whether the member continues the history in the store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Proof {
+    Same,
+    Differs,
+    /// The member doesn't have these entries, or the store's can't be read.
+    Unknown,
+}
+
+/// The end of the WAL in the store.
+#[derive(Debug, Default)]
+pub(super) struct Tail {
+    /// The entries from the last request on.
+    pub(super) entries: Vec<Fingerprint>,
+    /// Whether there is a request. The other entries of two histories can be equal.
+    pub(super) has_request: bool,
+    pub(super) mark: Option<Mark>,
+    /// The member that has uploaded the last part.
+    pub(super) member: u64,
+}
+
+const fn is_request(entry: &Entry) -> bool {
+    entry.r#type == 0 && !entry.data.is_empty()
+}
+
+/// Returns `None` for an object that is gone, damaged, or encrypted with another key. Fails without any key: plain
+/// objects must not follow encrypted ones.
+pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, ShipError> {
+    match read {
+        Ok(content) => Ok(Some(content)),
+        Err(ReplayError::Store(error @ StoreError::Cipher { cause: CipherError::NoKey, .. })) => {
+            Err(error.into())
+        }
+        Err(ReplayError::Store(error)) if !error.is_about_object() => Err(error.into()),
+        Err(error) => {
+            tracing::warn!(%error, "the backup can't go on from this object");
+            Ok(None)
+        }
+    }
+}
+
+impl Link {
+    /// Reads the end of parts that follow each other. Returns `None` if one can't be read.
+    pub(super) async fn read_tail(
+        &self,
+        directory: ClusterId,
+        parts: &[Part],
+    ) -> Result<Option<Tail>, ShipError> {
+        let mut tail = Tail::default();
+        let with_entries = parts.iter().rev().skip(1).filter(|part| part.first <= part.last).take(PARTS);
+        for part in parts.last().into_iter().chain(with_entries) {
+            let Some(content) = if_readable(read_part(self.store(), directory, part).await)? else {
+                return Ok(None);
+            };
+            if Some(part) == parts.last() {
+                (tail.mark, tail.member) = (content.marks().next_back(), content.header.member);
+            }
+            for record in content.records.iter().rev() {
+                let Some(Content::Entry(entry)) = &record.content else { continue };
+                if tail.entries.first().is_none_or(|later| entry.index + 1 == later.index) {
+                    tail.entries.insert(0, Fingerprint::of(entry));
+                    if is_request(entry) {
+                        return Ok(Some(Tail { has_request: true, ..tail }));
+                    }
+                }
+            }
+        }
+        Ok(Some(tail))
+    }
+
+    /// Compares entries that follow each other with those that the member has applied.
+    pub(super) async fn compare(&self, expected: &[Fingerprint], applied: u64) -> Result<Proof, ShipError> {
+        let (Some(first), Some(last)) = (expected.first(), expected.last()) else { return Ok(Proof::Same) };
+        let (wal, range) = (self.wal.clone(), (first.index, last.index.min(applied)));
+        let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
+            Ok(found) => found,
+            Err(error @ FollowError::Wal(_)) => return Err(error.into()),
+            Err(_) => return Ok(Proof::Unknown),
+        };
+        Ok(if found.iter().zip(expected).any(|(found, expected)| Fingerprint::of(found) != *expected) {
+            Proof::Differs
+        } else if found.len() < expected.len() {
+            Proof::Unknown
+        } else {
+            Proof::Same
+        })
+    }
+
+    /// Returns the last request up to an entry, if the member's WAL has one.
+    pub(super) async fn last_request(&self, index: u64) -> Option<Fingerprint> {
+        let wal = self.wal.clone();
+        let read =
+            spawn_blocking(move || match read_entries(&wal, (index.saturating_sub(ENTRIES).max(1), index)) {
+                Err(FollowError::Gap { found, .. }) => read_entries(&wal, (found, index)),
+                read => read,
+            });
+        read.await.ok()?.ok()?.iter().rfind(|entry| is_request(entry)).map(Fingerprint::of)
+    }
+}
+
+/// Reads entries that the member has applied, as far as its WAL has them.
+fn read_entries(wal: &Path, (first, last): (u64, u64)) -> Result<Vec<Entry>, FollowError> {
+    let (mut follower, mut found) = (Follower::in_directory(wal, first), Vec::new());
+    while follower.next() <= last {
+        let entries = follower.entries(last, 1)?;
+        if entries.is_empty() {
+            break;
+        }
+        found.extend(entries.into_iter().filter(|entry| entry.index <= last));
+    }
+    Ok(found)
+}

@@ -1,0 +1,88 @@
+//! Reads which snapshot the controller requests of this member, and reports the result.
+
+use jiff::Timestamp;
+use tokio::time::Instant;
+
+use super::Link;
+use crate::backup::object::Full;
+use crate::backup::report::FAULT_MAX;
+use crate::member::{SnapshotRequest, TaskResult, format};
+use crate::text::{escaped, shortened};
+
+/// A requested snapshot that isn't there yet.
+struct Requested {
+    request: SnapshotRequest,
+    /// When the request was seen first, and the cluster's last entry by then. That belongs to the snapshot.
+    since: (Instant, Timestamp, u64),
+}
+
+/// The controller's request, if there is one.
+#[derive(Default)]
+pub(super) struct Requests(Option<Requested>);
+
+impl Requests {
+    /// Reads the file with the request. Nothing is done twice for the same occasion.
+    pub(super) async fn read(&mut self, link: &Link) {
+        let Some(file) = &link.shipper.requests else { return };
+        // The file is empty, or not there yet, while nothing is requested.
+        let text = std::fs::read_to_string(file).unwrap_or_default();
+        let request = format::decode::<SnapshotRequest>(&text).ok();
+        if self.0.as_ref().is_some_and(|requested| Some(&requested.request) == request.as_ref()) {
+            return;
+        }
+        self.0 = None;
+        let done = link.shipper.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
+        let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion)) else {
+            return;
+        };
+        let time = Timestamp::now();
+        match link.observer.fresh().await.confirmed() {
+            Ok(index) => self.0 = Some(Requested { request, since: (Instant::now(), time, index) }),
+            Err(fault) => tracing::info!(%fault, "the requested snapshot waits for a quorum"),
+        }
+        if self.wants_wal() && link.shipper.settings.period.is_none() {
+            let hint =
+                "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or request a full one";
+            self.answer(link, Err(hint.to_owned()));
+        }
+    }
+
+    /// Whether the changes are requested that the store doesn't contain yet.
+    pub(super) const fn wants_wal(&self) -> bool {
+        matches!(&self.0, Some(requested) if !requested.request.full)
+    }
+
+    /// Whether a full snapshot is requested, and none was begun for it at `begun`.
+    pub(super) fn wants_full(&self, begun: Option<Instant>) -> bool {
+        self.0.as_ref().is_some_and(|requested| requested.request.full && begun < Some(requested.since.0))
+    }
+
+    /// Answers a request for changes, if the store has them with the entry `stored`.
+    pub(super) fn wal_is_stored(&mut self, link: &Link, stored: u64) {
+        if let Some(Requested { since: (_, time, index), .. }) = self.0
+            && self.wants_wal()
+            && stored >= index
+        {
+            self.answer(link, Ok(format!("the store contains every change until {time:.0}")));
+        }
+    }
+
+    /// Answers a request for a full snapshot. One that was begun earlier lacks what was written in between.
+    pub(super) fn full_is_stored(&mut self, link: &Link, begun: Option<Instant>, full: &Full) {
+        if self.wants_full(None) && !self.wants_full(begun) {
+            self.answer(link, Ok(format!("{} has revision {}", full.snapshot_name(), full.revision)));
+        }
+    }
+
+    fn answer(&mut self, link: &Link, result: Result<String, String>) {
+        let Some(Requested { request: SnapshotRequest { occasion, full }, .. }) = self.0.take() else {
+            return;
+        };
+        let failed = result.is_err();
+        let message = escaped(&shortened(&result.unwrap_or_else(|fault| fault), FAULT_MAX));
+        tracing::info!(occasion, full, failed, "{message}");
+        let kind = if full { "full" } else { "delta" }.to_owned();
+        let result = TaskResult { kind, occasion, message, failed };
+        link.shipper.state.send_modify(|state| state.requested = Some(result));
+    }
+}

@@ -1,0 +1,318 @@
+//! Reads the member's WAL while etcd writes it, and uploads what no other member has uploaded.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use tokio::task::spawn_blocking;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::attach::Start;
+use super::chores::{Chores, Turn};
+use super::observer::{EVERY, Look};
+use super::proof::Proof;
+use super::{Link, Place, Session, ShipError};
+use crate::backup::label::Label;
+use crate::backup::marks::find_unmarked;
+use crate::backup::object::{Object, Part};
+use crate::backup::part::{self, marks_of};
+use crate::backup::pending::{PART, Pending};
+use crate::data_dir::database;
+use crate::data_dir::follower::{FollowError, Follower};
+use crate::pb::backuppb::{Header, Mark};
+
+/// How long entries that the member has applied may be missing in its WAL. Then the WAL is unreadable.
+const MISSING: Duration = Duration::from_mins(1);
+/// Longest time in which a backup that is to stop reads the last entries. A pod has a minute for everything.
+const LAST_ENTRIES: Duration = Duration::from_secs(40);
+/// Time between two looks at a member that is about to end.
+const LOOK: Duration = Duration::from_millis(100);
+/// How many parts of other members are remembered, to compare them before this member goes on from them.
+const FOREIGN: usize = 8;
+
+/// Why the WAL isn't followed any further.
+enum End {
+    /// The process is asked to stop, or the credentials have changed.
+    Stop,
+    /// The store and the member must be compared again.
+    Detach,
+    Failed(ShipError),
+}
+
+impl<E: Into<ShipError>> From<E> for End {
+    fn from(error: E) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+/// When to upload.
+#[derive(Clone, Copy)]
+enum When {
+    IfDue,
+    /// Now, also if there are only marks.
+    Now,
+}
+
+/// What one member uploads to one timeline.
+pub(super) struct Upload<'s> {
+    link: &'s Link,
+    session: &'s mut Session,
+    place: Place,
+    header: Header,
+    follower: Follower,
+    pending: Pending,
+    chores: Chores,
+    /// The last part that the store is known to contain, and since when that is known.
+    last: (Part, Instant),
+    /// The last mark in the store.
+    mark: Mark,
+    /// The last parts, if other members have uploaded them and they aren't compared yet.
+    foreign: Vec<Part>,
+    /// Time of the last mark that was added to `pending`.
+    marked: i64,
+    /// When the WAL last had what the member had applied, or more entries.
+    read: Instant,
+}
+
+impl<'s> Upload<'s> {
+    pub(super) fn new(link: &'s Link, session: &'s mut Session, start: Start) -> Self {
+        let Start { place, header, last, mark, taken, is_working } = start;
+        let now = Instant::now();
+        link.shipper.state.send_modify(|state| state.is_working = is_working);
+        Self {
+            chores: Chores::new(link, place, taken, session.options.hash_every),
+            follower: Follower::in_directory(&link.wal, last.last + 1),
+            pending: Pending::new(last.last + 1, is_working, now),
+            last: (last, now),
+            foreign: Vec::new(),
+            // A snapshot's time is rounded up, so earlier marks can be more exact.
+            marked: mark.time - 1000,
+            read: now,
+            link,
+            session,
+            place,
+            header,
+            mark,
+        }
+    }
+
+    /// Uploads until something ends that. Returns whether to attach again.
+    pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
+        let Err(mut end) = self.run(stop).await;
+        // If the member has failed, this may be the last that is ever known of it.
+        if !matches!(end, End::Failed(ShipError::Store(_)))
+            && let Err(failed) = self.upload(When::Now).await
+        {
+            end = failed;
+        }
+        self.chores.abort().await;
+        match end {
+            // A cluster that takes the place of this one needn't wait until it is silent for long.
+            End::Stop if stop.is_cancelled() => {
+                tracing::info!(until = %self.last.0.until, index = self.last.0.last, "everything is uploaded");
+                self.link.note_end(self.place.timeline).await.map(|()| false)
+            }
+            End::Stop => Ok(false),
+            End::Detach => Ok(true),
+            End::Failed(error) => Err(error),
+        }
+    }
+
+    async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, End> {
+        let mut look = self.link.observer.latest().await;
+        loop {
+            if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
+                self.read_the_rest().await?;
+                return Err(End::Stop);
+            }
+            // etcd 3.4 can apply an entry just before it writes it. A second later, it has.
+            let applied = look.applied();
+            look = self.link.observer.latest().await;
+            self.check(&look)?;
+            self.read_until(applied, stop).await?;
+            look.status.as_ref().map_err(Clone::clone)?;
+            let is_forced = self.session.store_failed || self.chores.wants_wal();
+            self.upload(if is_forced { When::Now } else { When::IfDue }).await?;
+            let stored = self.pending.first().saturating_sub(1);
+            match self.chores.run(&look, self.pending.is_working(), stored).await {
+                Turn::Keep => {}
+                Turn::TakeOver => self.pending.take_over(),
+                Turn::Detach => return Err(End::Detach),
+                Turn::Reconnect => return Err(End::Stop),
+            }
+            if !self.session.store_failed {
+                let quorum =
+                    look.quorum.as_ref().err().map(|fault| format!("the member has no quorum: {fault}"));
+                let fault = quorum.or_else(|| self.chores.fault());
+                self.link
+                    .shipper
+                    .state
+                    .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
+            }
+        }
+    }
+
+    /// Fails if the member has another history than the timeline.
+    fn check(&self, look: &Look) -> Result<(), End> {
+        let (last, known) = self.last;
+        let is_behind = look.began > known && look.confirmed().is_ok_and(|index| index < last.last);
+        if look.era != self.place.era || is_behind { Err(End::Detach) } else { Ok(()) }
+    }
+
+    /// Reads what the member has applied by now. If it ends together with the backup, clients can write until it has.
+    async fn read_the_rest(&mut self) -> Result<(), End> {
+        let (shipper, late) = (&self.link.shipper, CancellationToken::new());
+        let deadline = Instant::now() + LAST_ENTRIES;
+        let mut applied = 0;
+        while shipper.settings.period.is_some() && Instant::now() < deadline {
+            // Once the member has ended, its WAL says which entries are committed.
+            let is_last = !shipper.ends_with_member || database::is_closed(&shipper.data);
+            let look = self.link.observer.fresh().await;
+            self.check(&look)?;
+            applied = look.applied().max(applied);
+            sleep(LOOK).await;
+            self.read_until(applied, &late).await?;
+            if is_last && self.follower.next() > applied {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads the WAL up to an entry, as far as it is written, and uploads full parts on the way.
+    async fn read_until(&mut self, applied: u64, stop: &CancellationToken) -> Result<(), End> {
+        if self.link.shipper.settings.period.is_none() {
+            self.link.observer.forget_until(Timestamp::MAX);
+            self.session.store_failed = false;
+            return Ok(());
+        }
+        loop {
+            let has_entries = self.read(applied).await?;
+            let is_complete = self.follower.next() > applied;
+            if has_entries || is_complete {
+                self.read = Instant::now();
+            } else if self.read.elapsed() > MISSING {
+                return Err(self.gap(&FollowError::Gap { next: self.follower.next(), found: applied }));
+            }
+            if !has_entries || is_complete || stop.is_cancelled() {
+                return Ok(());
+            }
+            self.upload(When::IfDue).await?;
+        }
+    }
+
+    /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
+    async fn read(&mut self, applied: u64) -> Result<bool, End> {
+        // In a thread of its own, since a disk may be slow.
+        let mut follower = std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.wal, 0));
+        let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
+        let (entries, follower) = reading.await?;
+        self.follower = follower;
+        let mut entries = match entries {
+            Ok(entries) => entries.into_iter().peekable(),
+            Err(error @ FollowError::Gap { .. }) => return Err(self.gap(&error)),
+            Err(FollowError::Replaced(_)) => {
+                self.link.observer.start_over();
+                return Err(End::Detach);
+            }
+            Err(error) => return Err(error.into()),
+        };
+        let (has_entries, now) = (entries.peek().is_some(), Instant::now());
+        for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
+            let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
+            self.pending.add(before.collect(), Some(mark), now);
+            self.marked = mark.time;
+        }
+        self.pending.add(entries.collect(), None, now);
+        Ok(has_entries)
+    }
+
+    fn gap(&mut self, error: &FollowError) -> End {
+        tracing::warn!(%error, "the member's WAL has a gap");
+        self.session.gap_after = Some((self.place.timeline, self.pending.next().saturating_sub(1)));
+        End::Detach
+    }
+
+    /// Uploads what is pending, except what another member has uploaded meanwhile.
+    async fn upload(&mut self, when: When) -> Result<(), End> {
+        let Some(period) = self.link.shipper.settings.period else { return Ok(()) };
+        let is_due = |pending: &Pending| match when {
+            When::Now => pending.records().next().is_some(),
+            When::IfDue => pending.due(period, false, Instant::now()).is_some(),
+        };
+        if !is_due(&self.pending) {
+            return Ok(());
+        }
+        self.skip_what_is_stored().await?;
+        if !is_due(&self.pending) {
+            return Ok(());
+        }
+        self.compare_foreign().await?;
+        let (store, timeline) = (self.link.store(), self.place.timeline);
+        let later = marks_of(self.pending.records()).filter(|mark| mark.time > self.mark.time);
+        let marks: Vec<Mark> = std::iter::once(self.mark).chain(later).collect();
+        // Before the part, so that the listing never offers that time.
+        let mut known_from = None;
+        for gap in find_unmarked(&marks) {
+            tracing::warn!(from = %gap.from, until = %gap.until, "the WAL of this time can be recovered only by index");
+            self.link.label(timeline, Label::Unmarked(gap)).await?;
+            known_from = Timestamp::from_second(gap.until.as_second() + 1).ok();
+        }
+        let (part, bytes) =
+            part::write(&self.header, self.pending.first(), self.last.0.until, self.pending.records())?;
+        store.create(&part.name(timeline.directory()), bytes).await?;
+        self.pending.uploaded(&part, Instant::now());
+        self.mark = marks.last().copied().unwrap_or(self.mark);
+        self.reached(part, known_from);
+        Ok(())
+    }
+
+    async fn skip_what_is_stored(&mut self) -> Result<(), End> {
+        let directory = self.place.timeline.directory();
+        let found =
+            self.link.store().list_after(&Part::directory(directory), &self.last.0.name(directory)).await?;
+        let parts = found.into_iter().filter_map(|listed| match listed.object {
+            Object::Part(_, part) => Some(part),
+            _ => None,
+        });
+        let mut parts: Vec<Part> = parts.collect();
+        parts.sort_unstable();
+        for part in parts {
+            let (last, _) = self.last;
+            if part.first <= last.last + 1 && (part.last, part.until) > (last.last, last.until) {
+                self.pending.found(&part, Instant::now());
+                self.foreign.retain(|earlier| earlier.first <= earlier.last);
+                self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN));
+                self.foreign.push(part);
+                self.reached(part, None);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the parts of other members have this member's history, before it continues them.
+    async fn compare_foreign(&mut self) -> Result<(), End> {
+        let Some(&last) = self.foreign.last() else { return Ok(()) };
+        let tail =
+            self.link.read_tail(self.place.timeline.directory(), &self.foreign).await?.ok_or(End::Detach)?;
+        if self.link.compare(&tail.entries, self.follower.next().saturating_sub(1)).await? != Proof::Same {
+            return Err(End::Detach);
+        }
+        self.mark = tail.mark.unwrap_or(Mark { time: last.until.as_millisecond(), ..self.mark });
+        self.foreign.clear();
+        Ok(())
+    }
+
+    /// Reports that the store has a part. `from` is the end of a time that it has no marks for.
+    fn reached(&mut self, part: Part, from: Option<Timestamp>) {
+        self.last = (part, Instant::now());
+        self.session.store_failed = false;
+        self.chores.wal_is_stored(part.until);
+        self.link.observer.forget_until(part.until);
+        self.link.shipper.state.send_modify(|state| {
+            state.until = state.until.max(Some(part.until));
+            state.from = state.from.max(from.map(|from| from.min(part.until)));
+            state.is_working = self.pending.is_working();
+        });
+    }
+}

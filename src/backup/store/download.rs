@@ -1,0 +1,164 @@
+//! Reads objects: resumes a download that breaks off, and fetches many small objects ahead.
+
+use std::collections::VecDeque;
+use std::io::Read as _;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
+use object_store::{GetOptions, GetRange, GetResult, GetResultPayload};
+use tokio_util::task::AbortOnDropHandle;
+
+use super::{SILENCE, Store, StoreError, generic, within};
+use crate::backup::cipher::Opener;
+
+/// How often a download is resumed without a single new byte.
+const RESUMES: u32 = 3;
+/// How much of a local file is read at once, in bytes.
+const PIECE: u64 = 1024 * 1024;
+/// Number of objects that are fetched at the same time.
+const AHEAD: usize = 64;
+
+type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
+
+/// An object that is being read.
+struct Download {
+    store: Store,
+    name: String,
+    /// What the object was when the download began.
+    e_tag: Option<String>,
+    size: u64,
+    read: u64,
+    pieces: Pieces,
+}
+
+impl Download {
+    async fn next(&mut self) -> Result<Option<Bytes>, StoreError> {
+        let mut failures = 0;
+        while self.read < self.size {
+            let error = match within(SILENCE, self.pieces.try_next()).await {
+                Ok(Some(piece)) => {
+                    self.read += piece.len() as u64;
+                    return Ok(Some(piece));
+                }
+                Ok(None) => generic("the download ended early"),
+                Err(error) => error,
+            };
+            failures += 1;
+            if failures > RESUMES {
+                return Err(self.store.failed(format!("read {}", self.name))(error));
+            }
+            tracing::info!(%error, name = self.name, from = self.read, "resumes the download");
+            let range = Some(GetRange::Offset(self.read));
+            let options = GetOptions { range, if_match: self.e_tag.clone(), ..GetOptions::default() };
+            self.pieces = match self.store.get(&self.name, options).await {
+                Ok(found) => pieces_of(found),
+                Err(error) => stream::iter([Err(error)]).boxed(),
+            };
+        }
+        Ok(None)
+    }
+}
+
+fn pieces_of(found: GetResult) -> Pieces {
+    // The client reads a file in pieces of 8 KiB, each in another thread.
+    match found {
+        GetResult { payload: GetResultPayload::File(file, _), range, .. } if range.start == 0 => {
+            let read = async |file: std::fs::File| {
+                let reading = tokio::task::spawn_blocking(move || {
+                    let mut piece = Vec::with_capacity(usize::try_from(PIECE).unwrap_or_default());
+                    let length = (&file).take(PIECE).read_to_end(&mut piece).map_err(generic)?;
+                    Ok((length > 0).then(|| (piece.into(), file)))
+                });
+                reading.await.map_err(generic)?
+            };
+            stream::try_unfold(file, read).boxed()
+        }
+        found => found.into_stream(),
+    }
+}
+
+impl Store {
+    async fn get(&self, name: &str, options: GetOptions) -> object_store::Result<GetResult> {
+        within(SILENCE, self.objects.get_opts(&self.path(name), options)).await
+    }
+
+    /// Reads a small object.
+    pub async fn read(&self, name: &str) -> Result<Bytes, StoreError> {
+        let (_, pieces) = self.stream(name).await?;
+        let content = pieces.try_fold(BytesMut::new(), async |mut content, piece| {
+            content.extend_from_slice(&piece);
+            Ok(content)
+        });
+        content.await.map(BytesMut::freeze)
+    }
+
+    /// Reads an object piece by piece. Returns its size, too.
+    pub async fn stream(
+        &self,
+        name: &str,
+    ) -> Result<(u64, BoxStream<'static, Result<Bytes, StoreError>>), StoreError> {
+        let found =
+            self.get(name, GetOptions::default()).await.map_err(self.failed(format!("read {name}")))?;
+        let (size, e_tag) = (found.meta.size, found.meta.e_tag.clone());
+        let (store, pieces) = (self.clone(), pieces_of(found));
+        let download = Download { store, name: name.to_owned(), e_tag, size, read: 0, pieces };
+        let (opener, cipher) = (Opener::new(self.keys.as_ref(), name), self.cipher(name));
+        let plain =
+            stream::try_unfold((download, Some(opener), cipher), async |(mut download, opener, cipher)| {
+                let Some(mut opener) = opener else { return Ok(None) };
+                let (plain, opener) = match download.next().await? {
+                    Some(piece) => (opener.update(&piece).map_err(&cipher)?, Some(opener)),
+                    None => (opener.finish().map_err(&cipher)?, None),
+                };
+                Ok(Some((Bytes::from(plain), (download, opener, cipher))))
+            });
+        Ok((size, plain.boxed()))
+    }
+}
+
+/// Reads objects in their order, several at a time: each takes a round trip, and a day has thousands.
+pub(crate) struct Prefetch {
+    store: Store,
+    /// Names and sizes of the objects that aren't requested yet.
+    later: VecDeque<(String, u64)>,
+    requested: VecDeque<(u64, AbortOnDropHandle<Result<Bytes, StoreError>>)>,
+    /// How many bytes may be requested at a time.
+    budget: u64,
+}
+
+impl Prefetch {
+    /// Starts to read objects with these names and sizes.
+    pub(crate) fn start(
+        store: &Store,
+        objects: impl IntoIterator<Item = (String, u64)>,
+        budget: u64,
+    ) -> Self {
+        let later = objects.into_iter().collect();
+        let mut prefetch = Self { store: store.clone(), later, requested: VecDeque::new(), budget };
+        prefetch.request();
+        prefetch
+    }
+
+    fn request(&mut self) {
+        let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
+        while self.requested.len() < AHEAD
+            && let Some((name, size)) =
+                self.later.pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= self.budget)
+        {
+            let store = self.store.clone();
+            let task = tokio::spawn(async move { store.read(&name).await });
+            self.requested.push_back((size, AbortOnDropHandle::new(task)));
+            used += size;
+        }
+    }
+
+    /// Returns the content of the next object.
+    pub(crate) async fn next(&mut self) -> Result<Bytes, StoreError> {
+        let read = match self.requested.pop_front() {
+            Some((_, task)) => task.await.map_err(generic),
+            None => Err(generic("all objects were read")),
+        };
+        self.request();
+        read.map_err(self.store.failed("read the next object".to_owned()))?
+    }
+}

@@ -1,0 +1,155 @@
+//! Writes objects. None is ever changed: a name says what an object contains.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use object_store::{Error, ObjectStoreExt as _, PutMode, WriteMultipart};
+use tokio::time::sleep;
+
+use super::{SILENCE, Store, StoreError, within};
+use crate::backup::cipher::Sealer;
+use crate::kubernetes::causes;
+
+/// Size of an upload's parts, in bytes. S3 accepts 10,000 of them, which is enough for 80 GB.
+pub(super) const CHUNK: usize = 8 * 1024 * 1024;
+/// Number of parts that are uploaded at the same time. This limits the memory.
+const AT_ONCE: usize = 2;
+/// The slowest line on which an upload succeeds, in bytes per second.
+const SLOWEST: usize = 64 * 1024;
+/// How often a write is repeated after a conflict, and the time between.
+const CONFLICTS: (u32, Duration) = (3, Duration::from_millis(200));
+
+fn time_to_send(bytes: usize) -> Duration {
+    SILENCE + Duration::from_secs((bytes / SLOWEST) as u64)
+}
+
+impl Store {
+    /// Creates an object. If there is one with its name, that one stays: a name says what an object contains.
+    pub async fn create(&self, name: &str, content: Bytes) -> Result<(), StoreError> {
+        let Some(mut sealer) = self.sealer(name)? else { return self.put(name, content).await.map(drop) };
+        let encrypted = sealer.update(&content).and_then(|begin| Ok([begin, sealer.finish()?].concat()));
+        self.put(name, encrypted.map_err(self.cipher(name))?.into()).await.map(drop)
+    }
+
+    /// Begins to encrypt an object, if there is a key.
+    fn sealer(&self, name: &str) -> Result<Option<Sealer>, StoreError> {
+        let sealer = self.keys.as_ref().map(|keys| Sealer::new(keys, name));
+        sealer.transpose().map_err(self.cipher(name))
+    }
+
+    /// Returns whether the object is new.
+    async fn put(&self, name: &str, content: Bytes) -> Result<bool, StoreError> {
+        self.must_exist()?;
+        let (path, time) = (self.path(name), time_to_send(content.len()));
+        let mut conflicts = 0;
+        let error = loop {
+            let is_conditional = !self.rejects_conditions.load(Ordering::Relaxed);
+            let mode = if is_conditional { PutMode::Create } else { PutMode::Overwrite };
+            match within(time, self.objects.put_opts(&path, content.clone().into(), mode.into())).await {
+                Ok(_) => return Ok(true),
+                // S3 also answers 409 to a write that must be repeated, which the client can't tell from this.
+                Err(error @ (Error::AlreadyExists { .. } | Error::Precondition { .. })) => {
+                    match within(SILENCE, self.objects.head(&path)).await {
+                        Ok(_) => return Ok(false),
+                        Err(Error::NotFound { .. }) if conflicts < CONFLICTS.0 => conflicts += 1,
+                        Err(_) => break error,
+                    }
+                    sleep(CONFLICTS.1).await;
+                }
+                // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has the status only as text.
+                Err(error) if is_conditional && is_not_implemented(&causes(&error)) => {
+                    self.rejects_conditions.store(true, Ordering::Relaxed);
+                }
+                Err(error) => break error,
+            }
+        };
+        Err(self.failed(format!("create {name}"))(error))
+    }
+
+    /// Begins to upload an object of unknown size. It exists only once the upload is finished.
+    pub fn upload(&self, name: &str) -> Result<Upload, StoreError> {
+        let sealer = self.sealer(name)?;
+        Ok(Upload { store: self.clone(), name: name.to_owned(), small: BytesMut::new(), large: None, sealer })
+    }
+}
+
+fn is_not_implemented(error: &str) -> bool {
+    ["501 Not Implemented", "<Code>NotImplemented<"].iter().any(|text| error.contains(text))
+}
+
+/// An object that is being uploaded. A small one takes a single request.
+#[derive(Debug)]
+pub struct Upload {
+    store: Store,
+    name: String,
+    /// Everything, as long as it is small.
+    small: BytesMut,
+    large: Option<WriteMultipart>,
+    sealer: Option<Sealer>,
+}
+
+impl Upload {
+    /// Adds bytes. Waits while too many are on their way.
+    pub async fn write(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+        match &mut self.sealer {
+            Some(sealer) => {
+                let encrypted = sealer.update(bytes).map_err(self.store.cipher(&self.name))?;
+                self.send(&encrypted).await
+            }
+            None => self.send(bytes).await,
+        }
+    }
+
+    async fn send(&mut self, bytes: &[u8]) -> Result<(), StoreError> {
+        if let Some(large) = &mut self.large {
+            large.write(bytes);
+            let waited = within(time_to_send(CHUNK * AT_ONCE), large.wait_for_capacity(AT_ONCE)).await;
+            return waited.map_err(self.store.failed(format!("write {}", self.name)));
+        }
+        self.small.extend_from_slice(bytes);
+        if self.small.len() >= CHUNK {
+            self.store.must_exist()?;
+            let upload =
+                within(SILENCE, self.store.objects.put_multipart(&self.store.path(&self.name))).await;
+            let upload = upload.map_err(self.store.failed(format!("create {}", self.name)))?;
+            let large = self.large.insert(WriteMultipart::new_with_chunk_size(upload, CHUNK));
+            large.put(self.small.split().freeze());
+        }
+        Ok(())
+    }
+
+    /// Completes the object. If there is one with its name, that one stays.
+    pub async fn finish(self) -> Result<(), StoreError> {
+        self.finish_if_new().await.map(drop)
+    }
+
+    /// Does the same. Returns whether the object has this upload's content, as far as the store shows that.
+    pub(crate) async fn finish_if_new(mut self) -> Result<bool, StoreError> {
+        // An upload in parts has no condition.
+        if within(SILENCE, self.store.objects.head(&self.store.path(&self.name))).await.is_ok() {
+            self.abort().await;
+            return Ok(false);
+        }
+        if let Some(sealer) = self.sealer.take() {
+            let end = sealer.finish().map_err(self.store.cipher(&self.name))?;
+            self.send(&end).await?;
+        }
+        match self.large {
+            Some(large) => {
+                let finished = within(time_to_send(CHUNK * (AT_ONCE + 1)), large.finish()).await;
+                finished.map(|_| true).map_err(self.store.failed(format!("write {}", self.name)))
+            }
+            None => self.store.put(&self.name, self.small.freeze()).await,
+        }
+    }
+
+    /// Deletes what was uploaded so far.
+    pub async fn abort(self) {
+        if let Some(large) = self.large
+            && let Err(error) = within(SILENCE, large.abort()).await
+        {
+            tracing::warn!(%error, name = self.name, "the rest of an interrupted upload stays in the store");
+        }
+    }
+}

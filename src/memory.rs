@@ -1,0 +1,45 @@
+//! Finds the memory limit of the container that this process runs in.
+
+use std::fs;
+
+/// Higher limits mean that there is none: cgroup v1 has no word for that.
+const UNLIMITED: u64 = 1 << 50;
+
+/// Returns the limit of this process' cgroup in bytes, if it has one.
+pub(crate) fn limit() -> Option<u64> {
+    let groups = fs::read_to_string("/proc/self/cgroup").ok()?;
+    let limits = limit_files(&groups)
+        .into_iter()
+        .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
+    limits.filter(|limit| *limit < UNLIMITED).min()
+}
+
+/// Returns the files that can have the limit. A container may see its own cgroup as the root.
+fn limit_files(groups: &str) -> Vec<String> {
+    let files = groups.lines().filter_map(|line| {
+        let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
+        let (root, file) = match controllers {
+            "" => ("/sys/fs/cgroup", "memory.max"),
+            "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+            _ => return None,
+        };
+        Some([format!("{root}{path}/{file}"), format!("{root}/{file}")])
+    });
+    files.flatten().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_versions_of_cgroups_are_read() {
+        let expected = [
+            "/sys/fs/cgroup/memory/pod/memory.limit_in_bytes",
+            "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+            "/sys/fs/cgroup/unit/memory.max",
+            "/sys/fs/cgroup/memory.max",
+        ];
+        assert_eq!(limit_files("5:cpu:/pod\n4:memory:/pod\n0::/unit\n"), expected);
+    }
+}

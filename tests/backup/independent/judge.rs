@@ -1,0 +1,256 @@
+//! Recovers random moments, and compares them with what the clients were told.
+
+use std::fs;
+use std::process::Output;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::faults::World;
+use super::record::Step;
+use crate::client::{Client, State};
+use crate::program::run;
+use crate::s3::URL;
+
+/// A recovery by time has every write that was acknowledged this long before, as the manual says.
+const EXACT: SignedDuration = SignedDuration::from_secs(3);
+const SECOND: SignedDuration = SignedDuration::from_secs(1);
+
+/// What a refusal may say, and the cause that this names.
+const CAUSES: [(&str, &str); 12] = [
+    ("is in several timelines", "several timelines have the moment"),
+    ("the backup has no times", "no marks at that time"),
+    ("is missing in the store", "an object is missing"),
+    ("no full snapshot", "an object is missing"),
+    ("not found", "an object is missing"),
+    ("is damaged", "an object is damaged"),
+    ("can't be decrypted", "an object is damaged"),
+    ("it is encrypted", "an object is damaged"),
+    ("can't be recovered. What can be", "outside of the backup"),
+    ("the backup ends with revision", "outside of the backup"),
+    ("the backup starts with revision", "outside of the backup"),
+    ("has no backup", "outside of the backup"),
+];
+
+#[derive(Clone, Debug)]
+enum Wanted {
+    Latest,
+    Time(Timestamp),
+    /// The index of this step.
+    Index(usize, u64),
+    /// The revision of this step.
+    Revision(usize),
+}
+
+/// What a recovery has printed, and what its etcd contains.
+struct Found {
+    printed: (Timestamp, Timestamp),
+    state: State,
+}
+
+fn parse_time(text: &str) -> Timestamp {
+    format!("{}Z", text.trim().trim_end_matches(" UTC")).parse().unwrap()
+}
+
+/// Whether the cluster had a state at some time in a period.
+fn had(steps: &[Step], state: &State, (from, until): (Timestamp, Timestamp)) -> bool {
+    let first = steps.iter().rposition(|step| step.acknowledged <= from).unwrap_or(0);
+    steps[first..].iter().any(|step| step.sent <= until && step.state == *state)
+}
+
+impl World {
+    fn command(&mut self, name: &str, arguments: &[&str]) -> Output {
+        let (directory, keys) = (self.s3.directory(), self.key_flags());
+        // The server checks no content, so both ways read the same.
+        let store = if self.dice.one_in(4) {
+            [vec![URL], self.s3.flags()].concat()
+        } else {
+            vec![directory.to_str().unwrap()]
+        };
+        run(
+            &self.cluster,
+            &[&[name], &store[..], arguments, &keys.iter().map(String::as_str).collect::<Vec<_>>()].concat(),
+        )
+    }
+
+    fn list(&mut self) -> Vec<(Timestamp, Timestamp)> {
+        let listed = String::from_utf8(self.command("list", &[]).stdout).unwrap();
+        let periods = listed.lines().filter_map(|line| line.strip_prefix("  ")?.split_once(" to "));
+        periods.map(|(from, until)| (parse_time(from), parse_time(until))).collect()
+    }
+
+    pub fn judge(&mut self, recoveries: usize) {
+        let scratch = self.cluster.directory().to_str().unwrap().to_owned();
+        let verified = self.command("verify", &["--scratch-dir", &scratch]);
+        let said = String::from_utf8_lossy(&verified.stderr);
+        self.tally.count(match (verified.status.success(), self.is_damaged) {
+            (true, false) => "verify: passes a sound store",
+            (true, true) => "verify: passes after damage",
+            (false, _) => "verify: fails",
+        });
+        if !verified.status.success() && !self.is_damaged {
+            self.tally.wrong.push(format!("verify fails for a sound store: {said}"));
+        }
+        let offered = self.list();
+        let is_promised = verified.status.success() || !self.is_damaged;
+        for number in 0..recoveries {
+            let place = self.dice.below(self.record.steps.len());
+            let step = &self.record.steps[place];
+            let wanted = match (number % 5, self.dice.pick(&offered)) {
+                (0, _) if number == 0 => Wanted::Latest,
+                (0 | 1, Some((from, until))) => {
+                    let seconds = usize::try_from(until.as_second() - from.as_second()).unwrap();
+                    Wanted::Time(*from + SECOND * i32::try_from(self.dice.below(seconds + 1)).unwrap())
+                }
+                (3, _) => {
+                    let noted =
+                        self.record.steps.iter().enumerate().filter(|(_, step)| !step.indices.is_empty());
+                    let noted: Vec<_> =
+                        noted.map(|(place, step)| Wanted::Index(place, step.indices[0])).collect();
+                    self.dice.pick(&noted).cloned().unwrap_or(Wanted::Latest)
+                }
+                (4, _) => Wanted::Revision(place),
+                _ => Wanted::Time(
+                    step.acknowledged
+                        + SignedDuration::from_millis(i64::try_from(self.dice.below(6000)).unwrap()),
+                ),
+            };
+            self.judge_moment(&wanted, &offered, is_promised);
+        }
+    }
+
+    fn judge_moment(&mut self, wanted: &Wanted, offered: &[(Timestamp, Timestamp)], is_promised: bool) {
+        let steps = &self.record.steps;
+        let is_offered = |from, until| offered.iter().any(|period| period.0 <= from && until <= period.1);
+        let (kind, flags, is_offered) = match *wanted {
+            Wanted::Latest => ("newest", vec![], !offered.is_empty()),
+            Wanted::Time(time) => (
+                "time",
+                vec![format!("--at={time}")],
+                time.subsec_nanosecond() == 0 && is_offered(time, time),
+            ),
+            Wanted::Index(place, index) => {
+                let Step { sent, acknowledged, .. } = steps[place];
+                ("index", vec![format!("--before={}", index + 1)], is_offered(sent, acknowledged + EXACT))
+            }
+            Wanted::Revision(place) => {
+                let Step { sent, acknowledged, state, .. } = &steps[place];
+                // An earlier step may have the same revision.
+                let is_new = place > 0
+                    && steps[place - 1].state.revision < state.revision
+                    && steps[place - 1].branch == steps[place].branch;
+                (
+                    "revision",
+                    vec![format!("--revision={}", state.revision)],
+                    is_new && is_offered(*sent, *acknowledged + EXACT),
+                )
+            }
+        };
+        self.tally.count("recoveries");
+        let mut results = vec![self.recover_moment(&flags)];
+        if let [Err(refusal)] = &results[..]
+            && refusal.contains("is in several timelines")
+        {
+            // A person takes the choice whose period has the time that they mean.
+            let meant = match *wanted {
+                Wanted::Index(place, _) | Wanted::Revision(place) => self.record.steps[place].acknowledged,
+                Wanted::Time(time) => time,
+                Wanted::Latest => Timestamp::MAX,
+            };
+            let choices = refusal.lines().filter_map(|line| line.split_once('(')).filter(|(_, period)| {
+                let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
+                from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
+            });
+            let choices: Vec<Vec<String>> =
+                choices.map(|(flags, _)| flags.split_whitespace().map(str::to_owned).collect()).collect();
+            if let Some(choice) = choices.last() {
+                self.tally.count("asked to choose a timeline first");
+                results = vec![self.recover_moment(&[flags.clone(), choice.clone()].concat())];
+            }
+        }
+        let verdict = match results.remove(0) {
+            Ok(found) => self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}")),
+            Err(refusal) if is_offered && is_promised => Err(format!("list offers it, but: {refusal}")),
+            Err(refusal) => match CAUSES.iter().find(|(text, _)| refusal.contains(text)) {
+                Some((_, cause)) if self.is_damaged || !cause.starts_with("an object") => {
+                    Ok(format!("refused: {cause}"))
+                }
+                _ => Err(format!("the refusal names no true cause: {refusal}")),
+            },
+        };
+        match verdict {
+            Ok(what) => self.tally.count(what),
+            Err(what) => self.tally.wrong.push(format!("{wanted:?} {flags:?}: {what}")),
+        }
+    }
+
+    fn judge_state(&self, wanted: &Wanted, found: &Found, is_offered: bool) -> Result<&'static str, String> {
+        let (steps, state, (from, until)) = (&self.record.steps, &found.state, found.printed);
+        // The newest state also has the entries after the last mark.
+        let until = if matches!(wanted, Wanted::Latest) { Timestamp::MAX } else { until + SECOND };
+        let is_of_printed_time = had(steps, state, (from - EXACT, until));
+        let is_unknown =
+            |step: &Step| step.follows_unknown && step.sent <= until && from - EXACT <= step.acknowledged;
+        let is_wanted = match *wanted {
+            Wanted::Latest => !self.is_complete || self.is_damaged || self.record.last().state == *state,
+            Wanted::Time(time) => had(steps, state, (time - EXACT, time)),
+            Wanted::Index(place, _) => steps[place].state == *state,
+            Wanted::Revision(place) => {
+                let is_same = |step: &&Step| {
+                    step.branch == steps[place].branch && step.state.revision == steps[place].state.revision
+                };
+                steps.iter().filter(is_same).any(|step| step.state == *state)
+            }
+        };
+        let is_of_other_branch = match *wanted {
+            Wanted::Index(place, _) | Wanted::Revision(place) => {
+                steps.iter().any(|step| step.branch != steps[place].branch && step.state == *state)
+            }
+            Wanted::Latest | Wanted::Time(_) => false,
+        };
+        match (is_wanted, is_of_printed_time) {
+            (true, true) => Ok("exact"),
+            // The store has this number only in another history, and the printed time shows which.
+            (false, true) if is_of_other_branch && !is_offered => {
+                Ok("exact for the only timeline that has the number")
+            }
+            _ if steps.iter().any(is_unknown) && steps.iter().all(|step| step.state != *state) => {
+                Ok("unknown to the clients")
+            }
+            _ => {
+                let same = steps.iter().filter(|step| step.state == *state);
+                let times: Vec<String> =
+                    same.map(|step| format!("{} in branch {}", step.acknowledged, step.branch)).collect();
+                Err(format!(
+                    "WRONG DATA with status 0 (wanted: {is_wanted}, of the printed time {:?}: {is_of_printed_time}): revision {}, which the cluster had at {times:?}",
+                    found.printed, state.revision
+                ))
+            }
+        }
+    }
+
+    /// Recovers a moment, starts etcd with it, and reads it. The error is the command's message.
+    fn recover_moment(&mut self, flags: &[String]) -> Result<Found, String> {
+        let (data, peer) = (self.cluster.directory().join("recovered"), self.cluster.peer_url(0));
+        let own =
+            [data.to_str().unwrap(), "--keep-revisions", "--name=m0", "--initial-advertise-peer-urls", &peer];
+        let output = self
+            .command("restore", &[&own[..], &flags.iter().map(String::as_str).collect::<Vec<_>>()].concat());
+        if !output.status.success() {
+            assert!(!data.exists(), "a failed recovery leaves its target");
+            return Err(String::from_utf8_lossy(&output.stderr).into_owned());
+        }
+        let said = String::from_utf8_lossy(&output.stdout);
+        let printed = said.lines().find_map(|line| line.trim().strip_prefix("time")).map_or(
+            (Timestamp::UNIX_EPOCH, Timestamp::now()),
+            |time| {
+                let (from, until) = time.split_once(" and ").unwrap_or((time, time));
+                (parse_time(from.trim().trim_start_matches("between")), parse_time(until))
+            },
+        );
+        self.cluster.inspect(&data);
+        let state = Client::new(self.cluster.client(0)).read();
+        self.cluster.kill(0);
+        let _ = fs::remove_dir_all(data);
+        Ok(Found { printed, state })
+    }
+}

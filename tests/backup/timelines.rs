@@ -1,0 +1,237 @@
+//! Outages, rewinds and second recoveries never mix histories, and never let a revision go back.
+
+use std::fs;
+use std::time::Duration;
+
+use etcd_warden::backup::object::Object;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::bad_luck::{self, get, put_and_wait, store_in};
+use super::client::{Client, number};
+use super::cluster::Cluster;
+use super::druid::etcdctl;
+use super::exact::{export, put, recovered_revision, start_backup, wait_until};
+use super::program::{Backup, fail, objects, run, succeed, until};
+
+fn count_fulls(store: &std::path::Path) -> usize {
+    objects(store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count()
+}
+
+fn list(cluster: &Cluster, store: &str) -> Value {
+    serde_json::from_slice(&run(cluster, &["list", store, "--output=json"]).stdout).unwrap()
+}
+
+fn later(seconds: u64) -> Timestamp {
+    let time = Timestamp::now() + Duration::from_secs(seconds);
+    wait_until(time);
+    time
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
+async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
+    let mut cluster = Cluster::start("3.5", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &["--full-every", "3s", "--keep", "2", "--keep-log", "1h"]);
+    let saved = cluster.directory().join("saved.db");
+    etcdctl(&cluster, &["snapshot", "save", saved.to_str().unwrap()]);
+    (0..100).for_each(|number| bad_luck::put(&cluster, &format!("abandoned-{number}")));
+    put_and_wait(&cluster, &store, "abandoned").await;
+    let (abandoned, before) = (cluster.sample(0).await, cluster.endpoint(0).status().await.unwrap());
+    cluster.rewind(&saved);
+    bad_luck::put(&cluster, "first");
+    let newest =
+        |cluster: &Cluster| list(cluster, &text)["timelines"][1]["snapshots"].as_array().map_or(0, Vec::len);
+    until("the new timeline has a snapshot", || newest(&cluster) > 0);
+    (0..200).for_each(|number| bad_luck::put(&cluster, &format!("new-{number}")));
+    until("it has another one", || newest(&cluster) > 1);
+    backup.stop();
+
+    let id = format!("{:x}", before.header.unwrap().cluster_id);
+    let listed = list(&cluster, &text);
+    assert_eq!(
+        (&listed["timelines"][1]["cluster"], &listed["timelines"][1]["timeline"]),
+        (&json!(id), &json!(2))
+    );
+    let index = format!("--before={}", abandoned.index + 1);
+    let error = export(&cluster, &text, &[&index, "--cluster", &id]).unwrap_err();
+    assert!(error.contains(&format!("--cluster {id} --timeline 1")), "{error}");
+    let chosen = [&index, "--cluster", &id, "--timeline=1"];
+    assert_eq!(recovered_revision(&cluster, &text, &chosen), abandoned.hash.revision);
+    succeed(&cluster, &["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()]);
+    let data = cluster.directory().join("recovered");
+    succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
+    cluster.replace_by(&data);
+    assert!(get(&cluster, "new-0") && get(&cluster, "new-199") && !get(&cluster, "abandoned-0"));
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn time_in_which_the_store_was_down_is_recovered() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &[]);
+    let away = cluster.directory().join("away");
+    fs::rename(&store, &away).unwrap();
+    put(&cluster);
+    until("the failure is logged", || backup.log().contains("interrupted"));
+    let (acknowledged, time) = (put(&cluster), later(4));
+    put(&cluster);
+    fs::rename(&away, &store).unwrap();
+    until("the backup goes on", || backup.log().matches("uploads the log").count() > 1);
+    backup.stop();
+    assert_eq!(export(&cluster, &text, &["--at", &time.to_string()]), Ok(acknowledged));
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn time_without_a_quorum_is_refused_and_its_indices_work() {
+    let cluster = Cluster::start("3.6", 3);
+    let (_, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &["--full-every", "3s"]);
+    let id = number(&Client::new(cluster.client(0)).status()["header"]["member_id"]);
+    cluster.cut_off(0, id);
+    let mut other = Client::new(cluster.client(1));
+    until("the others have a leader", || number::<u64>(&other.status()["leader"]) != id);
+    let acknowledged: i64 =
+        number(&other.insist("/v3/kv/put", &json!({"key": "a2V5"}))["header"]["revision"]);
+    let time = later(5);
+    later(1);
+    cluster.reconnect();
+    until("the gap is noted", || backup.log().contains("only by index"));
+    backup.stop();
+
+    let error = export(&cluster, &text, &["--at", &time.to_string()]).unwrap_err();
+    let (_, after) = error.split_once("at the end, with --before ").unwrap_or_else(|| panic!("{error}"));
+    let after = after.split('.').next().unwrap();
+    assert_eq!(recovered_revision(&cluster, &text, &["--before", after]), acknowledged);
+    let offers = |period: &Value| {
+        period["from"].as_str() <= Some(&time.to_string())
+            && period["until"].as_str() >= Some(&time.to_string())
+    };
+    assert!(!list(&cluster, &text)["timelines"][0]["periods"].as_array().unwrap().iter().any(offers));
+    let around = succeed(&cluster, &["log", &text, "--around", &time.to_string(), "--within=1s"]);
+    assert!(around.contains("put key") && around.contains("between"), "{around}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
+async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &[]);
+    let incident = Timestamp::now().to_string();
+    (0..20).for_each(|number| bad_luck::put(&cluster, &format!("old-{number}")));
+    put_and_wait(&cluster, &store, "old").await;
+    let original = format!("{:x}", cluster.endpoint(0).status().await.unwrap().header.unwrap().cluster_id);
+    let (data, peer) = (cluster.directory().join("recovered"), cluster.peer_url(0));
+    let restore =
+        ["restore", &text, data.to_str().unwrap(), "--name=m0", "--initial-advertise-peer-urls", &peer];
+    succeed(&cluster, &[&restore[..], &["--before=20"]].concat());
+    // The backup runs on, and needn't wait for the former cluster.
+    cluster.recover_in_place(&data);
+    until("the new cluster is backed up", || count_fulls(&store) == 2);
+    let seen = (0..50).map(|_| put(&cluster)).max().unwrap();
+    backup.stop();
+
+    let error = fail(&cluster, &[&restore[..], &["--before=15"]].concat());
+    assert!(error.contains(&format!("--cluster {original}")), "{error}");
+    assert!(succeed(&cluster, &["log", &text, "--around", &incident]).contains("put old-3"));
+    let said = succeed(&cluster, &[&restore[..], &["--before=15", "--cluster", &original]].concat());
+    assert!(said.contains(&format!("cluster  {original}\n  index    14\n  time")), "{said}");
+    cluster.recover_in_place(&data);
+    let revision = Client::new(cluster.client(0)).read().revision;
+    assert!(
+        revision > seen && said.contains(&format!("starts at revision {revision}.")),
+        "{seen}, {revision}: {said}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
+async fn damaged_snapshot_falls_back_and_fails_verify() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &[]);
+    put_and_wait(&cluster, &store, "first").await;
+    succeed(&cluster, &["now", &text]);
+    let last = put(&cluster);
+    backup.stop();
+    let newest = store.join(list(&cluster, &text)["timelines"][0]["snapshots"][1]["name"].as_str().unwrap());
+    let planned = succeed(&cluster, &["export", &text, "unused.db", "--dry-run"]);
+    assert!(
+        planned.contains(newest.file_name().unwrap().to_str().unwrap()) && planned.contains("fallback"),
+        "{planned}"
+    );
+
+    fs::write(&newest, &fs::read(&newest).unwrap()[..200]).unwrap();
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+    let verify = ["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()];
+    assert!(fail(&cluster, &verify).contains("is damaged"));
+    fs::remove_file(&newest).unwrap();
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+    assert_eq!(list(&cluster, &text)["timelines"][0]["snapshots"].as_array().unwrap().len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
+async fn running_backup_repairs_a_lost_part_with_a_snapshot() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = start_backup(&cluster, &text, &[]);
+    put_and_wait(&cluster, &store, "lost").await;
+    let lost = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
+    let lost: Vec<_> = lost.collect();
+    put_and_wait(&cluster, &store, "later").await;
+    for (path, _) in lost {
+        fs::remove_file(path).unwrap();
+    }
+    until("there is another snapshot", || count_fulls(&store) == 2);
+    let last = put(&cluster);
+    backup.stop();
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs etcd: tests/run backup"]
+async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
+    let cluster = Cluster::start("3.7", 1);
+    let (store, text) = store_in(&cluster);
+    let backup = Backup::start(&cluster, 0, &text, &["--hash-every", "1s"]);
+    put_and_wait(&cluster, &store, "first").await;
+    let hashed = put(&cluster);
+    let hashes = || walkdir::WalkDir::new(&store).into_iter().flatten().map(walkdir::DirEntry::into_path);
+    let hash = || {
+        hashes().find(|path| {
+            path.parent().unwrap().ends_with("hash")
+                && path.to_str().unwrap().contains(&format!("-{hashed}-"))
+        })
+    };
+    until("the keys are hashed", || hash().is_some());
+    put_and_wait(&cluster, &store, "second").await;
+    succeed(&cluster, &["now", &text]);
+    backup.stop();
+    let verify = ["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()];
+    let with = |flags: &[&'static str]| [&verify[..], flags].concat();
+
+    let report: Value =
+        serde_json::from_str(&succeed(&cluster, &with(&["-o", "json", "--max-age=10m"]))).unwrap();
+    assert!(
+        report["timelines"][0]["comparedRevisions"].as_array().unwrap().contains(&json!(hashed)),
+        "{report}"
+    );
+    later(2);
+    let stale = run(&cluster, &with(&["--newest", "-o", "prometheus", "--max-age=1s"]));
+    assert!(!stale.status.success() && String::from_utf8_lossy(&stale.stdout).contains("verify_success 0\n"));
+
+    let right = hash().unwrap();
+    let wrong = format!("{}-7", right.to_str().unwrap().rsplit_once('-').unwrap().0);
+    fs::rename(&right, &wrong).unwrap();
+    assert!(fail(&cluster, &verify).contains(&format!("differs from the cluster: at revision {hashed}")));
+    fs::rename(wrong, right).unwrap();
+    let parts = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
+    fs::write(parts.map(|(path, _)| path).min().unwrap(), "").unwrap();
+    assert!(fail(&cluster, &verify).contains("is damaged"));
+    succeed(&cluster, &with(&["--newest"]));
+}
