@@ -77,6 +77,9 @@ pub(super) struct ControllerArgs {
     /// Architecture of --agent-image, if it has only one. Members then run only on such nodes [default: any node]
     #[arg(long, env = "ETCD_WARDEN_AGENT_ARCHITECTURE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, value_parser = ["amd64", "arm64"])]
     agent_architecture: Option<String>,
+    /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
+    #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
+    local_stores: render::LocalStores,
 }
 
 /// Flags that contradict each other. Every message explains what to do.
@@ -259,7 +262,11 @@ impl BackgroundTasks {
             agent_image: args.agent_image.clone().unwrap_or_default(),
         };
         let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
-            .with_installation(render::Installation { architecture: args.agent_architecture.clone() });
+            .with_installation(render::Installation {
+                architecture: args.agent_architecture.clone(),
+                local_stores: args.local_stores,
+                refused_store: None,
+            });
         self.controller_user.clone_from(&cluster.user);
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register_for_loop(registry));

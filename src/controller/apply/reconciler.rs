@@ -7,6 +7,7 @@ use std::time::Duration;
 use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::Action;
+use kube::runtime::reflector::Store;
 use tokio::sync::Mutex as AsyncMutex;
 
 use super::health::Health;
@@ -14,6 +15,7 @@ use super::recorder::EventRecorder;
 use super::watches::Watches;
 use crate::controller::decide::{Decision, decide_for};
 use crate::controller::etcd::{Etcd, Unreadable};
+use crate::controller::kind::Kind;
 use crate::controller::plan::Step;
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Installation, Settings};
@@ -189,7 +191,13 @@ impl Reconciler {
         is_fresh: bool,
     ) -> Result<Decision, ReconcileError> {
         let collected = self.collect(etcd, is_fresh).await?;
-        Ok(decide_for(&self.installation, &collected.facts(etcd, &self.settings, failures)))
+        let sets = self.watches.objects.get(&Kind::StatefulSet).map(Store::state).unwrap_or_default();
+        let sets = sets.iter().filter_map(|set| {
+            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
+        });
+        let refused_store = self.installation.local_stores.refuse(etcd, sets);
+        let installation = Installation { refused_store, ..self.installation.clone() };
+        Ok(decide_for(&installation, &collected.facts(etcd, &self.settings, failures)))
     }
 }
 

@@ -51,6 +51,9 @@ pub(super) fn plan<'a>(observed: &Observed<'a>, config: &Config) -> BootstrapPla
         return late(observed, config);
     }
     let restore = match restore_request(observed.etcd) {
+        Ok(Some(_)) if let Some(why) = &observed.installation.refused_store => {
+            return BootstrapPlan::Waits(vec![why.clone()]);
+        }
         Ok(restore) => restore,
         Err(why) => return BootstrapPlan::Waits(vec![why]),
     };

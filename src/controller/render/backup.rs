@@ -2,7 +2,7 @@
 //! them uploads, and another takes its place when it fails.
 //!
 //! It is a container of its own, so that it can't take memory from etcd. A missing Secret doesn't keep the pod from
-//! starting, and the process in it goes on whatever fails: a pod with a container that has ended would be out of service.
+//! starting, and a supervisor in it outlives whatever fails: a pod with a container that has ended would be out of service.
 
 use serde_json::{Value, json};
 
@@ -24,7 +24,7 @@ const CREDENTIALS: &str = "/var/etcd/backup-credentials";
 /// Where a directory of the node is mounted, if that is the store.
 const DIRECTORY: &str = "/var/etcd/backups";
 /// The directory of the node that has the buckets of the provider `Local`, the same as etcd-druid's.
-const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
+pub(super) const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
 const CREDENTIALS_VOLUME: &str = "backup-credentials";
 const DIRECTORY_VOLUME: &str = "backups";
 /// Where requests for snapshots are mounted.
@@ -67,6 +67,11 @@ impl<'a> Destination<'a> {
             None => Self::Unsupported(provider),
         }
     }
+}
+
+/// Returns where the pods back up to: nowhere, if they must not mount the store.
+fn destination(render: Render<'_>) -> Destination<'_> {
+    if render.installation.refused_store.is_some() { Destination::None } else { Destination::of(render.etcd) }
 }
 
 /// Returns the URL of a store with this prefix, as the container sees it.
@@ -126,7 +131,7 @@ pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<Resto
 
 /// Returns what the container of etcd mounts in order to begin with a backup.
 pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
-    match Destination::of(render.etcd) {
+    match destination(render) {
         Destination::Store(store, scheme) if render.inputs.restores => {
             store_mounts(render, store, scheme, restored_prefix(render.etcd, store))
         }
@@ -136,7 +141,7 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
 
 /// Returns the container, if the Etcd is backed up.
 pub(super) fn container(render: Render<'_>) -> Option<Value> {
-    let Destination::Store(store, scheme) = Destination::of(render.etcd) else { return None };
+    let Destination::Store(store, scheme) = destination(render) else { return None };
     let spec = &render.etcd.spec;
     let data = json!({"name": template(render.etcd), "mountPath": DATA, "readOnly": true});
     let requests = json!({"name": apart(render, REQUESTS_VOLUME), "mountPath": REQUESTS, "readOnly": true});
@@ -224,7 +229,7 @@ fn store_mounts(render: Render<'_>, store: &OwnedStore, scheme: &str, prefix: &s
 
 /// Returns the volumes that only this container mounts.
 pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
-    let Destination::Store(store, scheme) = Destination::of(render.etcd) else { return Vec::new() };
+    let Destination::Store(store, scheme) = destination(render) else { return Vec::new() };
     // The kubelet writes an annotation of the pod into this file as soon as it changes.
     let field = format!("metadata.annotations['{SNAPSHOT_REQUEST}']");
     let items = json!([{"path": REQUEST, "fieldRef": {"fieldPath": field}}]);

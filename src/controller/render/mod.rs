@@ -9,6 +9,7 @@ mod client_service;
 mod config_map;
 mod disruption_budget;
 mod inputs;
+mod local;
 mod members_service;
 mod names;
 mod peer_service;
@@ -32,6 +33,7 @@ pub(super) use backup::{Destination, restore_request};
 pub(super) use config_map::config;
 pub use inputs::{Frozen, Others, RenderInputs};
 pub(super) use inputs::{can_restore, image, source_endpoints, storage};
+pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
 pub(super) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
@@ -75,6 +77,10 @@ impl Settings {
 pub(crate) struct Installation {
     /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
     pub(crate) architecture: Option<String>,
+    /// Which directories of the nodes an Etcd may use as its store.
+    pub(crate) local_stores: LocalStores,
+    /// Why that forbids the store of the Etcd that is being reconciled.
+    pub(crate) refused_store: Option<String>,
 }
 
 /// An object in its desired state.

@@ -370,6 +370,9 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
                 format!("no backups are taken to {provider}: use a store of aws, azure, gcp or Local");
             return Some(finding(Reason::NotSupported, message));
         }
+        Destination::Store(..) if let Some(why) = &observed.installation.refused_store => {
+            return Some(finding(Reason::NotSupported, format!("no backups are taken: {why}")));
+        }
         Destination::Store(..) if observed.etcd.spec.replicas == 0 => return Some(hibernated()),
         Destination::Store(..) => {}
     }
@@ -400,9 +403,7 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
             let message = format!("every second from {from} to {until:.0} can be recovered, at least");
             finding(Reason::BackupSucceeded, message)
         }
-        None if fault.is_some() => {
-            finding(Reason::BackupFailed, format!("no member reports a backup{because}"))
-        }
+        None if fault.is_some() => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
         None => finding(Reason::NotReported, "no member has reported a backup yet"),
     })
 }

@@ -285,7 +285,10 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
     let fault = text("the store doesn't answer");
     world.pods[0].backup = Some(BackupReport { fault, ..BackupReport::default() });
     let (status, _, message) = world.condition("BackupReady");
-    assert!(status == "False" && message.ends_with("no backup yet: the store doesn't answer"), "{message}");
+    assert!(
+        status == "False" && message.ends_with("no member is backed up: the store doesn't answer"),
+        "{message}"
+    );
     // Another member has taken its place.
     let (from, until) = (text("2026-11-29T18:00:00Z"), text("2026-11-29T20:00:00Z"));
     world.pods[1].backup = Some(BackupReport { from: from.clone(), until, ..BackupReport::default() });
@@ -294,6 +297,10 @@ fn newest_recoverable_moment_decides_whether_backups_are_ready() {
         status == "True" && message.contains("from 2026-11-29T18:00:00Z to 2026-11-29T20:00:00Z"),
         "{message}"
     );
+    // It fails, too, right after an upload.
+    world.pods[1].backup.as_mut().unwrap().fault = text("the store's endpoint is invalid");
+    let (status, _, message) = world.condition("BackupReady");
+    assert!(status == "False" && message.starts_with("no member is backed up"), "{message}");
     world.pods[1].backup =
         Some(BackupReport { from, until: text("2026-11-29T19:50:00Z"), ..BackupReport::default() });
     let (status, reason, message) = world.condition("BackupReady");

@@ -1,0 +1,175 @@
+//! Decides whether an Etcd may mount a directory of the nodes as its store. That directory may have other tenants' backups.
+
+use serde_json::Value;
+
+use super::backup::{Destination, NODE_DIRECTORY};
+use crate::controller::etcd::Etcd;
+use crate::etcd::{RESTORE, RESTORE_PREFIX};
+
+/// Which directories the provider `Local` may use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum LocalStores {
+    /// Any that no other namespace uses.
+    #[default]
+    Exclusive,
+    /// Only containers that are named after the namespace.
+    Namespace,
+    /// No directory at all.
+    None,
+}
+
+/// A directory below [`NODE_DIRECTORY`], as its components.
+type Directory = Vec<String>;
+
+fn directory(container: &str, prefix: &str) -> Directory {
+    let components = container.split('/').chain(prefix.split('/'));
+    components.filter(|name| !["", "."].contains(name)).map(str::to_owned).collect()
+}
+
+/// Returns the directories that a StatefulSet's pods mount, given its spec.
+fn mounted(spec: &Value) -> Vec<Directory> {
+    let list =
+        |value: &Value, name: &str| value.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
+    let Some(pod) = spec.pointer("/template/spec") else { return Vec::new() };
+    let mounts: Vec<Value> =
+        list(pod, "containers").iter().flat_map(|container| list(container, "volumeMounts")).collect();
+    let mut found = Vec::new();
+    for volume in list(pod, "volumes") {
+        let path = volume.pointer("/hostPath/path").and_then(Value::as_str);
+        let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else { continue };
+        let own = mounts.iter().filter(|mount| mount.get("name") == volume.get("name"));
+        found.extend(own.map(|mount| {
+            directory(container, mount.get("subPath").and_then(Value::as_str).unwrap_or_default())
+        }));
+    }
+    found
+}
+
+impl LocalStores {
+    /// Returns why an Etcd must not mount its store. `sets` has namespace, name and spec of each StatefulSet.
+    pub(in crate::controller) fn refuse<'s>(
+        self,
+        etcd: &Etcd,
+        sets: impl Iterator<Item = (&'s str, &'s str, &'s Value)>,
+    ) -> Option<String> {
+        let Destination::Store(store, "file") = Destination::of(etcd) else { return None };
+        if self == Self::None {
+            return Some("the administrator has forbidden the provider Local (--local-stores=none): use an object store".to_owned());
+        }
+        let (mut own, mut foreign) = (Vec::new(), Vec::new());
+        for (namespace, name, spec) in sets {
+            match (namespace == etcd.namespace, name == etcd.name) {
+                (true, true) => own.extend(mounted(spec)),
+                (true, false) => {}
+                (false, _) => foreign.extend(mounted(spec)),
+            }
+        }
+        let container = store.container.as_deref().unwrap_or_default();
+        let restored =
+            etcd.annotations.get(RESTORE_PREFIX).filter(|_| etcd.annotations.contains_key(RESTORE));
+        let mut wanted =
+            std::iter::once(&store.prefix).chain(restored).map(|prefix| directory(container, prefix));
+        // What it mounts already stays usable.
+        wanted.find_map(|wanted| {
+            self.check(&wanted, container, &etcd.namespace, &foreign).filter(|_| !own.contains(&wanted))
+        })
+    }
+
+    fn check(
+        self,
+        wanted: &Directory,
+        container: &str,
+        namespace: &str,
+        foreign: &[Directory],
+    ) -> Option<String> {
+        let is_named = container.split('.').next() == Some(namespace) && !container.contains('/');
+        let why = if wanted.is_empty() || wanted.iter().any(|name| name == "..") {
+            "isn't a directory of its own: write a container, and a prefix without .."
+        } else if self == Self::Namespace && !is_named {
+            "isn't this namespace's (--local-stores=namespace): name the container after the namespace, or NAMESPACE.ANYTHING"
+        } else if foreign.iter().any(|other| other.starts_with(wanted) || wanted.starts_with(other)) {
+            "overlaps the backups of another namespace: write another container or prefix"
+        } else {
+            return None;
+        };
+        Some(format!("the Local store {:?} {why}", wanted.join("/")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::{RenderInputs, Settings, render};
+    use super::*;
+    use crate::controller::kind::Kind;
+
+    fn etcd(namespace: &str, container: &str, prefix: &str) -> Etcd {
+        let store = json!({"provider": "Local", "container": container, "prefix": prefix});
+        let object = json!({
+            "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
+            "metadata": {"name": "main", "namespace": namespace, "uid": "u"},
+            "spec": {"replicas": 1, "etcd": {"image": "etcd:v3.6.16"}, "backup": {"store": store}},
+        });
+        Etcd::read(&serde_json::from_value(object).unwrap()).unwrap()
+    }
+
+    fn is_refused(mode: LocalStores, etcd: &Etcd, running: &[Etcd]) -> bool {
+        let spec = |etcd: &Etcd| {
+            let objects = render(etcd, &Settings::default(), &RenderInputs::default()).unwrap();
+            objects.into_iter().find(|object| object.kind == Kind::StatefulSet).unwrap().object["spec"].take()
+        };
+        let specs: Vec<Value> = running.iter().map(spec).collect();
+        let sets = running
+            .iter()
+            .zip(&specs)
+            .map(|(etcd, spec)| (etcd.namespace.as_str(), etcd.name.as_str(), spec));
+        mode.refuse(etcd, sets).is_some()
+    }
+
+    #[test]
+    fn directory_of_another_namespace_is_refused() {
+        let bank = [etcd("bank", "backups", "bank/main")];
+        for (container, prefix, expected) in [
+            ("backups", "shop/main", false),
+            ("backups", "bank/main-2", false),
+            ("backups", "", true),
+            ("backups", "/bank/", true),
+            ("backups", "./bank//main/v2", true),
+            ("", "backups/bank", true),
+            ("", "", true),
+            ("backups", "shop/../bank", true),
+        ] {
+            assert_eq!(
+                is_refused(LocalStores::Exclusive, &etcd("shop", container, prefix), &bank),
+                expected,
+                "{container} {prefix}"
+            );
+        }
+        let mut copy = etcd("shop", "backups", "shop/main");
+        copy.annotations.extend(
+            [(RESTORE, "latest"), (RESTORE_PREFIX, "bank/main")]
+                .map(|(name, value)| (name.into(), value.into())),
+        );
+        assert!(is_refused(LocalStores::Exclusive, &copy, &bank));
+    }
+
+    #[test]
+    fn mounted_store_stays_unless_all_are_forbidden() {
+        let running = [etcd("shop", "backups", ""), etcd("bank", "backups", "bank")];
+        for (mode, expected) in
+            [(LocalStores::Exclusive, false), (LocalStores::Namespace, false), (LocalStores::None, true)]
+        {
+            assert_eq!(is_refused(mode, &running[0], &running), expected, "{mode:?}");
+        }
+        for (container, expected) in
+            [("shop", false), ("shop.etcd", false), ("shop-2", true), ("backups", true)]
+        {
+            assert_eq!(
+                is_refused(LocalStores::Namespace, &etcd("shop", container, "main"), &[]),
+                expected,
+                "{container}"
+            );
+        }
+    }
+}
