@@ -65,7 +65,7 @@ impl Recovery<'_> {
         let (size, mut pieces) = self.store.stream(name).await?;
         let (decoder, file) = (Decoder::of(name), create_private(&path).map_err(write)?);
         let ((to_decode, compressed), (to_write, plain)) = (channel(QUEUE), channel(QUEUE));
-        let decoded = spawn_blocking(move || decode(decoder, compressed, &to_write));
+        let unpacked = spawn_blocking(move || decode(decoder, compressed, &to_write));
         let written = spawn_blocking(move || write_database(file, plain));
         let mut read = 0;
         while let Some(piece) = pieces.next().await.transpose()? {
@@ -76,9 +76,9 @@ impl Recovery<'_> {
             }
         }
         drop(to_decode);
-        let (decoded, written) = (decoded.await?, written.await?.map_err(write)?);
+        let (unpacked, written) = (unpacked.await?, written.await?.map_err(write)?);
         let sha256 =
-            written.filter(|_| decoded.is_ok()).ok_or_else(|| ReplayError::Snapshot(name.to_owned()))?;
+            written.filter(|_| unpacked.is_ok()).ok_or_else(|| ReplayError::Snapshot(name.to_owned()))?;
         let Position { index, revision } = database::position(&path)?;
         Ok((Recovered { database: path, index, revision }, sha256))
     }

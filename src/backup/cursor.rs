@@ -111,16 +111,30 @@ pub(crate) fn parts_until(history: &History, full: &Full, last: Option<u64>) -> 
     parts
 }
 
+/// The WAL after a snapshot, while it is being fetched.
+pub(super) struct Wal {
+    /// The last entry that it leads to.
+    last: u64,
+    /// The parts that aren't read yet, and their content.
+    parts: VecDeque<Part>,
+    fetched: Prefetch,
+}
+
+impl Wal {
+    /// Starts to fetch. `last` is the last entry that will be needed, if that is known.
+    pub(super) fn fetch(store: &Store, history: &History, full: &Full, last: Option<u64>) -> Self {
+        let parts = parts_until(history, full, last);
+        let last = last.unwrap_or_else(|| history.reach(full).0);
+        Self { last, fetched: prefetch(store, history, &parts), parts: parts.into() }
+    }
+}
+
 /// A database, and the WAL that follows it.
 pub(super) struct Cursor<'r> {
     database: Database<'r>,
     /// The last entry that the database contains.
     index: u64,
-    /// The last entry that it can reach.
-    last: u64,
-    /// The parts that aren't read yet, and their content.
-    parts: VecDeque<Part>,
-    fetched: Prefetch,
+    wal: Wal,
     /// The rest of the part that was read last.
     entries: VecDeque<Entry>,
     /// The parts that were read, each with its marks.
@@ -128,36 +142,15 @@ pub(super) struct Cursor<'r> {
 }
 
 impl<'r> Cursor<'r> {
-    /// Starts at a state that comes from a snapshot. `last` is the last entry that will be needed, if that is known.
-    pub(super) fn new(
-        recovery: &'r Recovery<'r>,
-        history: &History,
-        full: &Full,
-        base: Recovered,
-        last: Option<u64>,
-    ) -> Self {
-        let mut parts = parts_until(history, full, last);
-        parts.retain(|part| part.last > base.index);
-        Self {
-            database: Database::new(recovery, base.database),
-            index: base.index,
-            last: last.unwrap_or_else(|| history.reach(full).0),
-            fetched: prefetch(recovery.store, history, &parts),
-            parts: parts.into(),
-            entries: VecDeque::new(),
-            read: Vec::new(),
-        }
+    /// Starts at a state that comes from the WAL's snapshot.
+    pub(super) fn new(recovery: &'r Recovery<'r>, base: Recovered, wal: Wal) -> Self {
+        let database = Database::new(recovery, base.database);
+        Self { database, index: base.index, wal, entries: VecDeque::new(), read: Vec::new() }
     }
 
-    /// Goes on to a revision, or else to the entry `last`.
-    pub(super) async fn advance_to_target(
-        &mut self,
-        target: Target,
-        last: Option<u64>,
-    ) -> Result<(), RecoveryError> {
-        let Target::Revision(wanted) = target else {
-            return Ok(self.advance_to(last.unwrap_or(self.last)).await?);
-        };
+    /// Goes on to a revision, or else to the end of the WAL.
+    pub(super) async fn advance_to_target(&mut self, target: Target) -> Result<(), RecoveryError> {
+        let Target::Revision(wanted) = target else { return Ok(self.advance_to(self.wal.last).await?) };
         let (revision, _) = self.advance_to_revision(wanted).await?;
         if revision < wanted {
             return Err(Refusal::LateRevision { wanted, last: revision }.into());
@@ -170,11 +163,11 @@ impl<'r> Cursor<'r> {
         loop {
             let (revision, compacted) = self.database.revisions().await?;
             let missing = u64::try_from(wanted.saturating_sub(revision)).unwrap_or_default();
-            if missing == 0 || self.index >= self.last {
+            if missing == 0 || self.index >= self.wal.last {
                 return Ok((revision, compacted));
             }
             // A request adds one revision at most. So as many requests as revisions are missing never lead too far.
-            self.advance_to(self.index.saturating_add(missing).min(self.last)).await?;
+            self.advance_to(self.index.saturating_add(missing).min(self.wal.last)).await?;
         }
     }
 
@@ -200,9 +193,9 @@ impl<'r> Cursor<'r> {
 
     async fn read_part(&mut self) -> Result<(), ReplayError> {
         let recovery = self.database.recovery;
-        (recovery.progress)(Progress::Log(self.index, self.last));
-        let part = self.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
-        let content = parse_part(recovery.cluster, &part, &self.fetched.next().await?)?;
+        (recovery.progress)(Progress::Log(self.index, self.wal.last));
+        let part = self.wal.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
+        let content = parse_part(recovery.cluster, &part, &self.wal.fetched.next().await?)?;
         recovery.can_read(&content.header.etcd)?;
         self.read.push((part, content.marks().collect()));
         self.entries.extend(content.records.into_iter().filter_map(|record| match record.content {

@@ -5,7 +5,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use super::catalog::Catalog;
-use super::cursor::{AHEAD, Cursor, Database};
+use super::cursor::{AHEAD, Cursor, Database, Wal};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
 use super::history::{History, TimelineId};
@@ -133,19 +133,18 @@ impl Prepared {
         let target = moment.target;
         if matches!(target, Target::Revision(_)) && (catalog.histories.len() > 1 || has_deltas(&catalog)) {
             for history in &mut catalog.histories {
-                let newest = history.timeline.fulls.last().copied();
-                let Some(newest) = newest
-                    .filter(|full| history.indices().map(|(_, last)| last) == Some(history.reach(full).0))
-                else {
-                    continue;
-                };
-                // If it can't be read, the timeline may have any revision.
-                history.last_revision = read_last_revision(store, history, &newest).await.ok();
+                let last = history.indices().map(|(_, last)| last);
+                let newest = history.timeline.fulls.last().filter(|full| Some(history.reach(full).0) == last);
+                // If its end is cut off or can't be read, the timeline may have any revision.
+                if let Some(newest) = newest {
+                    history.last_revision = read_last_revision(store, history, newest).await.ok();
+                }
             }
         }
         let source = match plan(&catalog, moment, of_druid)? {
             Plan::Wal { history, mut fulls } => {
-                let best = fulls.first().ok_or(Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
+                let best =
+                    fulls.first().ok_or_else(|| Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
                 let last = find_index(store, history, best, target).await?;
                 fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).0));
                 Source::Wal { history: Box::new(history.clone()), fulls, last }
@@ -195,9 +194,13 @@ impl Prepared {
         let recovery = Recovery { store, cluster, tools, scratch, progress };
         let (recovered, time, skipped) = match &self.source {
             Source::Wal { history, fulls, last } => {
+                // While the snapshot is read. Mostly, the first one is used.
+                let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
                 let (full, base, skipped) = self.download_first(&recovery, fulls).await?;
-                let mut cursor = Cursor::new(&recovery, history, &full, base, *last);
-                cursor.advance_to_target(self.target, *last).await?;
+                let wal = early.filter(|_| fulls.first() == Some(&full));
+                let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
+                let mut cursor = Cursor::new(&recovery, base, wal);
+                cursor.advance_to_target(self.target).await?;
                 let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let recovered = cursor.finish().await?;
                 let time = self.time_of_state(history, &full, &marks, recovered.index);

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use aws_lc_rs::digest::{Context, SHA256};
 use tokio::task::JoinError;
 
-use super::cursor::{Cursor, Database};
+use super::cursor::{Cursor, Database, Wal};
 use super::error::RecoveryError;
 use super::history::{History, TimelineId};
 use super::object::{Full, Part};
@@ -165,8 +165,9 @@ impl Recovery<'_> {
             History::new(Timeline { fulls, parts, ..Timeline::empty(self.cluster) }, Vec::new(), |_| true);
         let advance = async {
             let last = find_index(self.store, &history, &chain.full, target).await?;
-            let mut cursor = Cursor::new(self, &history, &chain.full, recovered, last);
-            cursor.advance_to_target(target, last).await?;
+            let mut cursor =
+                Cursor::new(self, recovered, Wal::fetch(self.store, &history, &chain.full, last));
+            cursor.advance_to_target(target).await?;
             cursor.finish().await
         };
         advance.await.map_err(RecoveryError::into_replay_error)

@@ -6,7 +6,7 @@ use std::path::Path;
 use jiff::Timestamp;
 
 use super::base::read_description;
-use super::cursor::{Cursor, prefetch};
+use super::cursor::{Cursor, Wal, prefetch};
 use super::error::RecoveryError;
 use super::history::History;
 use super::label::Label;
@@ -117,7 +117,7 @@ impl Verified {
             last = Some((recovered, history.reach(full).1, compared.len() > before));
         }
         let (recovered, until, is_newest_compared) =
-            last.ok_or(Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
+            last.ok_or_else(|| Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
         for gap in &unmarked {
             if let Err(error) = recovery
@@ -150,7 +150,7 @@ async fn replay(
     }
     checks.retain(|check| check.index <= last || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
-    let mut cursor = Cursor::new(recovery, history, full, base, Some(last));
+    let mut cursor = Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
     for Check { index, hash } in checks {
         cursor.advance_to(index.min(last)).await?;
         if cursor.compare(hash).await? {

@@ -1,4 +1,4 @@
-//! Appends entries to the log of a member that doesn't run.
+//! Appends entries to the log of a member that doesn't run. Only other crates use this.
 
 use std::fs::OpenOptions;
 use std::io::{self, BufReader, BufWriter, Seek as _, SeekFrom, Write as _};

@@ -189,7 +189,7 @@ impl Follower {
                     self.unconfirmed.retain(|(index, _)| *index > state.commit);
                 }
                 SNAPSHOT => {
-                    self.check_snapshot(Snapshot::decode(record.data.as_slice()).unwrap_or_default())?
+                    self.check_snapshot(Snapshot::decode(record.data.as_slice()).unwrap_or_default())?;
                 }
                 _ => {}
             }

@@ -103,7 +103,7 @@ impl Endpoint {
             match timeout(CHANGE, client.authenticate(login.request())).await {
                 Ok(Ok(answer)) => login.remember(answer.into_inner().token),
                 Ok(Err(status)) if status.message().contains("is not enabled") => {
-                    login.remember(String::new())
+                    login.remember(String::new());
                 }
                 Ok(Err(status)) => return Err(Fault::of_status(&self.url, &status)),
                 Err(_) => return Err(Fault::late(&self.url, CHANGE)),

@@ -120,5 +120,6 @@ fn relay(mut client: TcpStream, to: Ipv4Addr, links: &Mutex<Links>) -> io::Resul
         .and_then(|()| forward(&client, &server))
         .and_then(|()| io::copy(&mut server, &mut client));
     lock()?.open.retain(|(_, _, open)| open.peer_addr().is_ok_and(|other| other != peer));
-    client.shutdown(Shutdown::Both).and(copied.map(drop))
+    client.shutdown(Shutdown::Both)?;
+    copied.map(drop)
 }

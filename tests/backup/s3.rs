@@ -132,5 +132,6 @@ fn serve(mut client: TcpStream, server: SocketAddr, shared: &Mutex<Shared>) -> i
     forward(&client, &server)?;
     let most = if let Mode::Cuts(most) = mode { most } else { u64::MAX };
     let copied = io::copy(&mut server.take(most), &mut client);
-    client.shutdown(Shutdown::Both).and(copied.map(drop))
+    client.shutdown(Shutdown::Both)?;
+    copied.map(drop)
 }

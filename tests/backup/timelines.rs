@@ -181,10 +181,10 @@ async fn running_backup_repairs_a_lost_part_with_a_snapshot() {
     let (store, text) = store_in(&cluster);
     let backup = start_backup(&cluster, &text, &[]);
     put_and_wait(&cluster, &store, "lost").await;
-    let lost = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
-    let lost: Vec<_> = lost.collect();
+    let parts = objects(&store).into_iter().filter(|(_, object)| matches!(object, Object::Part(..)));
+    let parts: Vec<_> = parts.collect();
     put_and_wait(&cluster, &store, "later").await;
-    for (path, _) in lost {
+    for (path, _) in parts {
         fs::remove_file(path).unwrap();
     }
     until("there is another snapshot", || count_fulls(&store) == 2);
@@ -201,9 +201,9 @@ async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
     let backup = Backup::start(&cluster, 0, &text, &["--hash-every", "1s"]);
     put_and_wait(&cluster, &store, "first").await;
     let hashed = put(&cluster);
-    let hashes = || walkdir::WalkDir::new(&store).into_iter().flatten().map(walkdir::DirEntry::into_path);
+    let files = || walkdir::WalkDir::new(&store).into_iter().flatten().map(walkdir::DirEntry::into_path);
     let hash = || {
-        hashes().find(|path| {
+        files().find(|path| {
             path.parent().unwrap().ends_with("hash")
                 && path.to_str().unwrap().contains(&format!("-{hashed}-"))
         })

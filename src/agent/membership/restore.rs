@@ -45,8 +45,7 @@ impl Agent {
             permit.token.clone(),
         );
         let (progress, now) = watch::channel(None);
-        let work = recover_in(&scratch, request, &member, &progress);
-        tokio::pin!(work);
+        let mut work = Box::pin(recover_in(&scratch, request, &member, &progress));
         let done = loop {
             tokio::select! {
                 done = &mut work => break done,

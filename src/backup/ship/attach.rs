@@ -88,10 +88,10 @@ impl Session {
         let mut waits = 2;
         loop {
             let found = stop.run_until_cancelled(self.examine(link)).await.transpose()?;
-            let Some((step, start, look)) = found else { return Ok(None) };
+            let Some((decided, start, look)) = found else { return Ok(None) };
             let current = start.place.timeline;
             let next = TimelineId { number: current.number + 1, ..current };
-            let timeline = match step {
+            let timeline = match decided {
                 None => current,
                 Some(Step::ContinueWal | Step::ContinueSnapshot) => {
                     self.timeline = Some(current);
@@ -121,7 +121,7 @@ impl Session {
             };
             let place = Place { timeline, ..start.place };
             let full = link.take_full(place, stop).await?;
-            if matches!(step, Some(Step::StartOver { .. })) {
+            if matches!(decided, Some(Step::StartOver { .. })) {
                 self.started_over = Some(Instant::now());
             }
             (self.timeline, self.store_failed) = (Some(timeline), false);

@@ -13,6 +13,7 @@ use super::observer::Look;
 use super::requests::Requests;
 use super::{BETWEEN_FULLS, Link, Place, ShipError};
 use crate::backup::catalog::{Catalog, Listing};
+use crate::backup::history::History;
 use crate::backup::label::Label;
 use crate::backup::object::{Full, Note};
 use crate::backup::plan::choose_fulls;
@@ -236,7 +237,7 @@ impl Chores {
             self.faults.0 = None;
         }
         self.taken = taken;
-        Ok(history.and_then(|history| history.indices()).map_or(0, |(_, last)| last))
+        Ok(history.and_then(History::indices).map_or(0, |(_, last)| last))
     }
 
     /// Lists the store now and then. Returns `false` if it has lost its last parts.

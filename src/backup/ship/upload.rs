@@ -36,12 +36,12 @@ enum End {
     Stop,
     /// The store and the member must be compared again.
     Detach,
-    Failed(ShipError),
+    Failed(Box<ShipError>),
 }
 
 impl<E: Into<ShipError>> From<E> for End {
     fn from(error: E) -> Self {
-        Self::Failed(error.into())
+        Self::Failed(Box::new(error.into()))
     }
 }
 
@@ -100,7 +100,7 @@ impl<'s> Upload<'s> {
     pub(super) async fn follow(mut self, stop: &CancellationToken) -> Result<bool, ShipError> {
         let Err(mut end) = self.run(stop).await;
         // If the member has failed, this may be the last that is ever known of it.
-        if !matches!(end, End::Failed(ShipError::Store(_)))
+        if !matches!(&end, End::Failed(error) if matches!(**error, ShipError::Store(_)))
             && let Err(failed) = self.upload(When::Now).await
         {
             end = failed;
@@ -114,7 +114,7 @@ impl<'s> Upload<'s> {
             }
             End::Stop => Ok(false),
             End::Detach => Ok(true),
-            End::Failed(error) => Err(error),
+            End::Failed(error) => Err(*error),
         }
     }
 

@@ -16,7 +16,7 @@ const RESUMES: u32 = 3;
 /// How much of a local file is read at once, in bytes.
 const PIECE: u64 = 1024 * 1024;
 /// Number of objects that are fetched at the same time.
-const AHEAD: usize = 64;
+const AHEAD: usize = 128;
 
 type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
 

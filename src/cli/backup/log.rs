@@ -131,7 +131,7 @@ async fn find_requests(
                     );
                 }
                 Some(Content::Mark(mark)) => {
-                    add(&mut waiting, before.replace(time_of(&mark)), time_of(&mark))
+                    add(&mut waiting, before.replace(time_of(&mark)), time_of(&mark));
                 }
                 None => {}
             }

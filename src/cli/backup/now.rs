@@ -39,8 +39,8 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let store = args.store.open().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
     let which = args.cluster.cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
-    let none = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
-    let history = catalog.select(args.cluster.id()).pop().ok_or_else(none)?;
+    let no_backup = || failed(Refusal::NoBackup { store: store.location().to_string(), which });
+    let history = catalog.select(args.cluster.id()).pop().ok_or_else(no_backup)?;
     let (directory, before) = (history.directory(), &history.timeline.fulls);
     // Names have whole seconds. A snapshot with a later one than the note has begun after it.
     let now = Timestamp::now();

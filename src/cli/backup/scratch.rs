@@ -65,7 +65,7 @@ fn remove(directory: &Path) {
                 warn(&format!("delete {}, which has a copy of the data: {error}", directory.display()));
             }
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                std::thread::sleep(Duration::from_millis(50))
+                std::thread::sleep(Duration::from_millis(50));
             }
             _ => return,
         }

@@ -134,7 +134,7 @@ impl World {
             1 | 2 => ("burst", |world, _| world.record.burst()),
             3 => ("store down", |world, tenths| world.fail_store(Mode::Down, tenths)),
             4 => ("store slow", |world, tenths| {
-                world.fail_store(Mode::Slow(Duration::from_millis(1500)), tenths)
+                world.fail_store(Mode::Slow(Duration::from_millis(1500)), tenths);
             }),
             5 => ("store lies", |world, tenths| {
                 let mode = [Mode::Conflicts, Mode::NoConditions, Mode::AppendOnly][world.dice.below(3)];

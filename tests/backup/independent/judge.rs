@@ -51,6 +51,11 @@ fn parse_time(text: &str) -> Timestamp {
     format!("{}Z", text.trim().trim_end_matches(" UTC")).parse().unwrap()
 }
 
+fn parse_period(text: &str) -> (Timestamp, Timestamp) {
+    let (from, until) = text.split_once(" and ").unwrap_or((text, text));
+    (parse_time(from.trim().trim_start_matches("between")), parse_time(until))
+}
+
 /// Whether the cluster had a state at some time in a period.
 fn had(steps: &[Step], state: &State, (from, until): (Timestamp, Timestamp)) -> bool {
     let first = steps.iter().rposition(|step| step.acknowledged <= from).unwrap_or(0);
@@ -145,9 +150,9 @@ impl World {
                 )
             }
         };
-        self.tally.count("recoveries");
-        let mut results = vec![self.recover_moment(&flags)];
-        if let [Err(refusal)] = &results[..]
+        self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
+        let mut result = self.recover_moment(&flags);
+        if let Err(refusal) = &result
             && refusal.contains("is in several timelines")
         {
             // A person takes the choice whose period has the time that they mean.
@@ -164,10 +169,10 @@ impl World {
                 choices.map(|(flags, _)| flags.split_whitespace().map(str::to_owned).collect()).collect();
             if let Some(choice) = choices.last() {
                 self.tally.count("asked to choose a timeline first");
-                results = vec![self.recover_moment(&[flags.clone(), choice.clone()].concat())];
+                result = self.recover_moment(&[flags.clone(), choice.clone()].concat());
             }
         }
-        let verdict = match results.remove(0) {
+        let verdict = match result {
             Ok(found) => self.judge_state(wanted, &found, is_offered).map(|how| format!("{how}: by {kind}")),
             Err(refusal) if is_offered && is_promised => Err(format!("list offers it, but: {refusal}")),
             Err(refusal) => match CAUSES.iter().find(|(text, _)| refusal.contains(text)) {
@@ -240,13 +245,8 @@ impl World {
             return Err(String::from_utf8_lossy(&output.stderr).into_owned());
         }
         let said = String::from_utf8_lossy(&output.stdout);
-        let printed = said.lines().find_map(|line| line.trim().strip_prefix("time")).map_or(
-            (Timestamp::UNIX_EPOCH, Timestamp::now()),
-            |time| {
-                let (from, until) = time.split_once(" and ").unwrap_or((time, time));
-                (parse_time(from.trim().trim_start_matches("between")), parse_time(until))
-            },
-        );
+        let time = said.lines().find_map(|line| line.trim().strip_prefix("time"));
+        let printed = time.map_or_else(|| (Timestamp::UNIX_EPOCH, Timestamp::now()), parse_period);
         self.cluster.inspect(&data);
         let state = Client::new(self.cluster.client(0)).read();
         self.cluster.kill(0);

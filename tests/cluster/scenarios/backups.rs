@@ -1,7 +1,7 @@
-//! Backups to a real object store, and a cluster that is recovered as `docs/recover.md` says.
+//! Backups to a real object store, and a cluster that is recovered as `docs/back-up.md` and `docs/recover.md` say.
 
 use std::process::Command;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
@@ -42,7 +42,7 @@ fn store(shop: &Namespace<'_>) -> String {
 
 /// Returns the manifests of the documentation, adapted to the test's namespace, images and storage.
 fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
-    let page = include_str!("../../../docs/recover.md");
+    let page = concat!(include_str!("../../../docs/back-up.md"), include_str!("../../../docs/recover.md"));
     let blocks = page.split("```yaml\n").skip(1).filter_map(|rest| rest.split("```").next());
     let changes = [
         ("namespace: shop", format!("namespace: {}", shop.name)),
@@ -121,6 +121,12 @@ fn snapshot_is_taken_before_the_members_hibernate(shop: &Namespace<'_>, main: &E
     main.until_ready();
 }
 
+fn revision(main: &Etcd<'_>) -> i64 {
+    let answer: Value =
+        serde_json::from_str(&main.etcdctl(0, &["get", "x", "--write-out=json"]).ok()).unwrap();
+    answer["header"]["revision"].as_i64().unwrap()
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
 fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
@@ -154,7 +160,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
         let job = format!("job/{name}");
         shop.kubectl(&["wait", "--for=condition=Complete", "--timeout=60s", &job]).attempt()?;
         let logs = shop.kubectl(&["logs", &job]).attempt()?;
-        if logs.contains("it contained exactly what the cluster did") { Ok(()) } else { Err(logs) }
+        if logs.contains("The keys had the cluster's hash") { Ok(()) } else { Err(logs) }
     });
     main.until("BackupVerified", "True", "contained what the cluster did");
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
@@ -192,6 +198,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
         request.and_then(|line| line.split(' ').next()).map(str::to_owned).ok_or(log)
     });
     assert_eq!(keys(""), 0);
+    let seen = revision(&main);
     let directory = tempfile::tempdir().unwrap();
     let arguments = ["restore", "main", "--namespace", &shop.name, "--before", &index, "--yes"];
     let restored = without_proxy(main.program(&arguments)).current_dir(directory.path()).output().unwrap();
@@ -206,6 +213,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     }
     println!("{said}");
     assert_eq!((main.get(2, "color").as_str(), keys("written/")), ("red", written));
+    assert!(revision(&main) > seen, "the second recovery has lowered the revision");
     main.until("BackupReady", "True", "every second from ");
     assert!(main.object()["metadata"]["annotations"]["etcd-warden.dev/restore"].is_null());
 
@@ -269,4 +277,60 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     let missing = acknowledged.last().unwrap().0.saturating_sub(acknowledged[there - 1].0);
     println!("of {} writes, those of the last {missing:.1?} are missing", acknowledged.len());
     assert!(missing <= PERIOD, "{missing:?}");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn typo_in_the_secret_fails_the_backup_and_no_connection() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let address = store(&shop);
+    let [secret, ..] = &documented(&shop, &address)[..] else { panic!("no Secret") };
+    shop.apply(secret);
+    let mut wanted = spec(3, IMAGE_3_6);
+    let store = json!({
+        "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
+    });
+    let resources = json!({"requests": {"cpu": "1m", "memory": "16Mi"}, "limits": {"memory": "128Mi"}});
+    wanted["backup"] = json!({"store": store, "resources": resources});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    main.until("BackupReady", "True", "every second from ");
+
+    let apply = |secret: &str, mark: &str| {
+        shop.apply(secret);
+        // A kubelet updates a mounted Secret within a minute or two, and at once if its pod changes.
+        shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "--overwrite", mark])
+            .ok();
+    };
+    apply(&secret.replace("endpoint: http://", "endpoint: "), "secret=wrong");
+    let (began, mut connections, mut failed) = (Instant::now(), 0, None);
+    let message = "--output=jsonpath={.status.conditions[?(@.type==\"BackupReady\")].message}";
+    let put = [
+        "exec",
+        "main-0",
+        "--container=etcd",
+        "--",
+        "etcdctl",
+        "--endpoints=http://main-client:2379",
+        "put",
+        "a",
+        "b",
+    ];
+    while connections < 40 || failed.is_none() {
+        let has_failed = shop.kubectl(&["get", "etcd", "main", message]).ok().contains("endpoint is invalid");
+        failed = failed.or_else(|| has_failed.then(|| began.elapsed()));
+        assert!(failed.is_some() || began.elapsed() < SOON, "BackupReady is still True");
+        shop.kubectl(&put).ok();
+        connections += 1;
+        std::thread::sleep(Duration::from_secs(1));
+    }
+    println!("BackupReady was False after {failed:.0?}; all {connections} new connections succeeded");
+    main.until("BackupReady", "False", "endpoint is invalid");
+    main.until("AllMembersReady", "True", "");
+    let restarts = "--output=jsonpath={.items[*].status.containerStatuses[*].restartCount}";
+    let restarts = shop.kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main", restarts]).ok();
+    assert_eq!(restarts, ["0"; 6].join(" "));
+    apply(secret, "secret=right");
+    main.until("BackupReady", "True", "every second from ");
 }
