@@ -35,6 +35,7 @@ var (
 	megabytes = flag.Int("megabytes", 1000, "size of the database")
 	changes   = flag.Int("changes", 1_000_000, "changes after the full snapshot")
 	writers   = flag.Int("writers", 32, "clients that write at the same time")
+	scaling   = flag.Bool("scaling", false, "measure how the cost grows instead")
 	directory string
 )
 
@@ -58,6 +59,10 @@ func main() {
 	directory, err = os.MkdirTemp("", "backup-")
 	check(err)
 	defer os.RemoveAll(directory)
+	if *scaling {
+		measureScaling()
+		return
+	}
 
 	etcd, client := startEtcd("data", first)
 	keys := *megabytes * 1_000_000 / large
@@ -72,14 +77,8 @@ func main() {
 	revision := revisionOf(client)
 	stop(etcd, client)
 
-	began := time.Now()
-	recovery := exec.Command("etcd-warden", "backup", "restore", path("store"), path("recovered"), "--keep-revisions")
-	said, err := recovery.CombinedOutput()
-	must(err, string(said))
-	recovered := costOf(recovery, began)
-	if !strings.Contains(string(said), fmt.Sprintf("Recovered revision %d.", revision)) {
-		fail(fmt.Sprintf("revision %d isn't recovered: %s", revision, said))
-	}
+	recovered := runAndExpect(fmt.Sprintf("Recovered revision %d.", revision),
+		"etcd-warden", "backup", "restore", path("store"), path("recovered"), "--keep-revisions")
 	replayed := replay(keys)
 
 	fmt.Printf("%d MB, then %d changes from %d clients\n\n%-54s%8s %10s %11s\n", *megabytes, *changes, *writers, "", "time", "CPU", "memory")
@@ -212,10 +211,15 @@ func replay(keys int) cost {
 	return cost{time: restored.time + took, cpu: restored.cpu + replayed.cpu, memory: max(restored.memory, replayed.memory)}
 }
 
-func run(name string, arguments ...string) cost {
+func run(name string, arguments ...string) cost { return runAndExpect("", name, arguments...) }
+
+func runAndExpect(text, name string, arguments ...string) cost {
 	command, began := exec.Command(name, arguments...), time.Now()
 	said, err := command.CombinedOutput()
 	must(err, string(said))
+	if !strings.Contains(string(said), text) {
+		fail(fmt.Sprintf("%q is missing in: %s", text, said))
+	}
 	return costOf(command, began)
 }
 
