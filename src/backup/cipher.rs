@@ -66,7 +66,9 @@ pub enum CipherError {
     )]
     NoKey,
     /// The key is another one, or the object was changed.
-    #[error("it can't be decrypted: the key is another one, or the object was changed")]
+    #[error(
+        "it can't be decrypted: the key is another one, or the object was changed. Give former keys in further lines"
+    )]
     Rejected,
     /// The system has no random numbers, or the object is too long.
     #[error("it can't be encrypted")]

@@ -133,7 +133,7 @@ impl Wal {
 pub(super) struct Cursor<'r> {
     database: Database<'r>,
     /// The last entry that the database contains.
-    index: u64,
+    pub(super) index: u64,
     wal: Wal,
     /// The rest of the part that was read last.
     entries: VecDeque<Entry>,

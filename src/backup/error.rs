@@ -15,6 +15,9 @@ pub(crate) enum RecoveryError {
     /// An object is damaged, or a step fails.
     #[error(transparent)]
     Replay(#[from] ReplayError),
+    /// A part of the WAL can't be read. The entries before `before` can.
+    #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
+    Wal { cause: Box<ReplayError>, before: u64 },
     /// A delta of etcd-backup-restore is damaged.
     #[error("{name}: {fault}")]
     Changes { name: String, fault: ChangesError },
@@ -45,6 +48,16 @@ impl From<ToolsError> for RecoveryError {
 }
 
 impl RecoveryError {
+    /// Adds how far a replay has come, if a damaged part has stopped it.
+    pub(super) fn after(self, index: u64) -> Self {
+        match self {
+            Self::Replay(cause @ ReplayError::Part { .. }) => {
+                Self::Wal { cause: Box::new(cause), before: index + 1 }
+            }
+            other => other,
+        }
+    }
+
     /// Whether an object doesn't exist.
     pub(crate) const fn is_not_found(&self) -> bool {
         matches!(self, Self::Replay(ReplayError::Store(error)) if error.is_not_found())
@@ -54,6 +67,7 @@ impl RecoveryError {
     pub(super) fn into_replay_error(self) -> ReplayError {
         match self {
             Self::Replay(error) => error,
+            Self::Wal { cause, .. } => *cause,
             Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
             Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
             other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),

@@ -103,6 +103,11 @@ impl History {
         self.timeline.fulls.iter().chain(&self.unusable)
     }
 
+    /// Whether a snapshot has fewer entries than an earlier one.
+    pub(crate) fn is_behind(&self, full: &Full) -> bool {
+        self.described().any(|earlier| earlier.taken <= full.taken && earlier.at_least > full.at_most)
+    }
+
     /// Returns the last entry and the last time that the WAL after a snapshot leads to.
     pub(crate) fn reach(&self, full: &Full) -> (u64, Timestamp) {
         self.runs.reach(full)

@@ -58,6 +58,7 @@ impl From<RecoveryError> for RecoverError {
         match error {
             RecoveryError::Refused(Refusal::NoBackup { store, which }) => Self::None { store, which },
             RecoveryError::Refused(Refusal::Unrecoverable(why)) => why.into(),
+            RecoveryError::Refused(Refusal::NoSnapshot(id)) => Unrecoverable::Empty(id.cluster).into(),
             RecoveryError::Refused(Refusal::NoRequests) => Self::NoRequests,
             RecoveryError::Changes { name, fault } => Self::Changes { name, fault },
             RecoveryError::Replay(ReplayError::Store(error)) => error.into(),
@@ -101,6 +102,8 @@ pub(crate) struct Prepared {
     pub(crate) source: Source,
     /// No backup in the store leads to a higher revision.
     highest_revision: i64,
+    /// Whether another timeline has newer backups than its own.
+    pub(crate) is_former: bool,
 }
 
 /// The objects that a recovery reads.
@@ -143,8 +146,7 @@ impl Prepared {
         }
         let source = match plan(&catalog, moment, of_druid)? {
             Plan::Wal { history, mut fulls } => {
-                let best =
-                    fulls.first().ok_or_else(|| Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
+                let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
                 let last = find_index(store, history, best, target).await?;
                 fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).0));
                 Source::Wal { history: Box::new(history.clone()), fulls, last }
@@ -155,7 +157,9 @@ impl Prepared {
                 Source::Druid { chain, sizes }
             }
         };
-        Ok(Self { target, source, highest_revision: highest_revision(&catalog) })
+        let newest = catalog.select(None).pop().map(|history| history.id);
+        let is_former = matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
+        Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
     }
 
     /// Returns the timeline that it is from, unless the backups are etcd-druid's.
@@ -200,7 +204,7 @@ impl Prepared {
                 let wal = early.filter(|_| fulls.first() == Some(&full));
                 let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
                 let mut cursor = Cursor::new(&recovery, base, wal);
-                cursor.advance_to_target(self.target).await?;
+                cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
                 let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let recovered = cursor.finish().await?;
                 let time = self.time_of_state(history, &full, &marks, recovered.index);
@@ -299,7 +303,7 @@ pub(super) async fn find_index(
     }
     match index_at(&marks, time) {
         Ok(index) => Ok(Some(index.min(history.reach(full).0))),
-        Err(Some(gap)) => Err(Refusal::Unmarked { time, gap }.into()),
+        Err(Some(gap)) => Err(Refusal::Unmarked { id: history.id, time, gap }.into()),
         Err(None) => Err(outside(time, history.periods()).into()),
     }
 }

@@ -187,6 +187,7 @@ impl Timeline {
                 return fulls.first().map(|full| self.chain(full)).ok_or(Unrecoverable::Empty(self.cluster));
             }
             (Err(Refusal::Unrecoverable(why)), _) => return Err(why),
+            (Err(Refusal::NoSnapshot(_)), _) => return Err(Unrecoverable::Empty(self.cluster)),
             (_, Target::Latest) => "the newest state".to_owned(),
             (_, Target::Time(time)) => time.to_string(),
             (_, Target::Before(index)) => format!("the state before entry {index}"),

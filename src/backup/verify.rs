@@ -80,7 +80,7 @@ pub async fn verify(
         Ok(Verified { recovered, until, compared, .. }) => {
             Ok(Outcome { recovered, until, compared: compared.last().copied() })
         }
-        Err(RecoveryError::Refused(Refusal::Unrecoverable(why))) => Err(why.into()),
+        Err(RecoveryError::Refused(Refusal::NoSnapshot(id))) => Err(Unrecoverable::Empty(id.cluster).into()),
         Err(RecoveryError::Differs { revision, expected, found }) => {
             Err(VerifyError::Differs { revision, expected, found })
         }
@@ -116,8 +116,7 @@ impl Verified {
                 replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
             last = Some((recovered, history.reach(full).1, compared.len() > before));
         }
-        let (recovered, until, is_newest_compared) =
-            last.ok_or_else(|| Refusal::from(Unrecoverable::Empty(history.id.cluster)))?;
+        let (recovered, until, is_newest_compared) = last.ok_or(Refusal::NoSnapshot(history.id))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
         for gap in &unmarked {
             if let Err(error) = recovery

@@ -107,7 +107,9 @@ impl Fault {
         }
         let by_word = WORDS.iter().find(|(word, _)| text.contains(word)).map(|(_, kind)| *kind);
         let kind = by_word.unwrap_or(otherwise);
-        Self { kind, message: format!("{url}: {}{}", tail(text), remedy(kind)) }
+        // The certificate names a user that doesn't exist.
+        let remedy = remedy(if text.contains("user name not found") { Kind::Authentication } else { kind });
+        Self { kind, message: format!("{url}: {}{remedy}", tail(text)) }
     }
 
     /// Creates the fault for an endpoint that can't even be connected to, because its URL or certificates are unusable.

@@ -247,7 +247,7 @@ async fn damage_is_named_and_nothing_is_overwritten() {
     // A part is cut off.
     fs::write(middle, &content[..content.len() / 2]).unwrap();
     let error = fail(&cluster, &["export", &text, file]);
-    assert!(error.contains("is damaged") && error.contains(&part.first.to_string()), "{error}");
+    assert!(error.contains("is damaged") && error.contains(&format!("--before {}", part.first)), "{error}");
     let before = part.first.to_string();
     succeed(&cluster, &["export", &text, file, "--before", &before]);
     assert!(scratch_is_gone());

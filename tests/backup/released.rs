@@ -1,7 +1,8 @@
 //! Stores that earlier releases have written are recovered whole, and continued.
 //!
-//! Each archive in `stores/` has a plain and an encrypted store of one member of etcd 3.5, the key, that member's data
-//! directory, and what `etcdctl get` printed at the end. Never delete one.
+//! Each archive in `stores/` has a plain and an encrypted store of one member, the key, that member's data directory, and
+//! what `etcdctl get` printed at the end. Never delete one. In `etcd-3.4`, a lease was granted just before the snapshot,
+//! whose own index omits that entry.
 
 use std::fs;
 use std::path::Path;

@@ -139,7 +139,12 @@ async fn second_recovery_asks_which_cluster_and_raises_the_revision() {
     assert!(error.contains(&format!("--cluster {original}")), "{error}");
     assert!(succeed(&cluster, &["log", &text, "--around", &incident]).contains("put old-3"));
     let said = succeed(&cluster, &[&restore[..], &["--before=15", "--cluster", &original]].concat());
-    assert!(said.contains(&format!("cluster  {original}\n  index    14\n  time")), "{said}");
+    assert!(
+        said.contains(&format!(
+            "cluster  {original}, timeline 1 (not the newest in the store)\n  index    14\n  time"
+        )),
+        "{said}"
+    );
     cluster.recover_in_place(&data);
     let revision = Client::new(cluster.client(0)).read().revision;
     assert!(

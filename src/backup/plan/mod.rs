@@ -16,6 +16,8 @@ use super::timeline::{Period, Target, Unrecoverable};
 
 /// The names of snapshots have whole seconds.
 const SECOND: SignedDuration = SignedDuration::from_secs(1);
+/// For how long a timeline may still be uploaded after its successor's first snapshot.
+const OVERLAP: SignedDuration = SignedDuration::from_hours(1);
 /// How many periods a refusal lists on each side of the wanted time.
 const NEAREST: usize = 2;
 
@@ -38,11 +40,15 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
             None => plan_druid(catalog, target),
         };
     };
-    let own = choose_timeline(&histories, newest, target)
-        .and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
+    let chosen = match target {
+        Target::Latest if cluster.is_none() => find_successor(&histories, newest),
+        _ => choose_timeline(&histories, newest, target),
+    };
+    let own = chosen.and_then(|history| Ok(Plan::Wal { history, fulls: choose_fulls(history, target)? }));
     // A prefix has both kinds after a move from etcd-druid, or back to it.
     let foreign = newest_foreign(catalog).filter(|_| cluster.is_none());
     match (own, foreign, target) {
+        (Err(refusal @ Refusal::NoSuccessor { .. }), ..) if !has_deltas(catalog) => Err(refusal),
         (_, Some(foreign), Target::Latest) if newest.end() < foreign.taken.checked_sub(SECOND).ok() => {
             plan_druid(catalog, target)
         }
@@ -69,6 +75,15 @@ fn no_backup(catalog: &Catalog, which: String) -> Refusal {
     Refusal::NoBackup { store: catalog.store.clone(), which }
 }
 
+/// Returns the timeline with the newest backup, or the one that has replaced it just then.
+fn find_successor<'c>(histories: &[&'c History], newest: &'c History) -> Result<&'c History, Refusal> {
+    let Some(at) = newest.replaced() else { return Ok(newest) };
+    let is_successor = |history: &&History| {
+        history.replaced().is_none() && history.end().is_some_and(|end| at.duration_since(end) < OVERLAP)
+    };
+    histories.iter().copied().rfind(is_successor).ok_or(Refusal::NoSuccessor { id: newest.id, at })
+}
+
 /// Returns the one timeline that a moment belongs to.
 fn choose_timeline<'c>(
     histories: &[&'c History],
@@ -88,8 +103,10 @@ fn choose_timeline<'c>(
         }
         Target::Revision(wanted) => {
             let has = |history: &History| {
+                // Clients know revisions of the running cluster that aren't uploaded yet.
+                let is_open = history.id == newest.id;
                 history.described().any(|full| full.revision <= wanted)
-                    && history.last_revision.is_none_or(|last| wanted <= last)
+                    && (is_open || history.last_revision.is_none_or(|last| wanted <= last))
             };
             (those(&has), format!("revision {wanted}"))
         }
@@ -97,9 +114,12 @@ fn choose_timeline<'c>(
     match (found.as_slice(), target) {
         ([history], _) => Ok(history),
         ([], Target::Time(time)) => {
-            let has_gap = |history: &History| history.unmarked().any(|gap| gap.contains(time));
+            // A cluster that was replaced and came back has a gap around all of the other one's.
+            let gap = |history: &History| history.unmarked().find(|gap| gap.contains(time));
             let periods = histories.iter().flat_map(|history| history.periods());
-            those(&has_gap).pop().ok_or_else(|| outside(time, periods.collect()))
+            let nearest =
+                those(&|history| gap(history).is_some()).into_iter().max_by_key(|history| gap(history));
+            nearest.ok_or_else(|| outside(time, periods.collect()))
         }
         ([], Target::Revision(wanted)) => {
             let earlier = those(&|history| history.described().any(|full| full.revision <= wanted)).pop();
@@ -129,7 +149,7 @@ pub(super) fn outside(time: Timestamp, mut periods: Vec<Period>) -> Refusal {
 /// shortest WAL. There is at least one.
 pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full>, Refusal> {
     let fulls = &history.timeline.fulls;
-    let Some(oldest) = fulls.first() else { return Err(Unrecoverable::Empty(history.id.cluster).into()) };
+    let Some(oldest) = fulls.first() else { return Err(Refusal::NoSnapshot(history.id)) };
     let those = |leads: &dyn Fn(&Full) -> bool| {
         let found: Vec<Full> = fulls.iter().rev().copied().filter(leads).collect();
         Some(found).filter(|found| !found.is_empty())
@@ -142,7 +162,7 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
         Target::Time(time) => {
             let is_its_time = |full: &Full| full.taken <= time && time.duration_since(full.taken) < SECOND;
             if let Some(gap) = history.unmarked().find(|gap| gap.contains(time)) {
-                return those(&is_its_time).ok_or(Refusal::Unmarked { time, gap });
+                return those(&is_its_time).ok_or(Refusal::Unmarked { id: history.id, time, gap });
             }
             those(&|full| is_its_time(full) || (full.taken <= time && time <= history.reach(full).1))
                 .ok_or_else(|| outside(time, history.periods()))
@@ -169,12 +189,12 @@ pub(crate) fn choose_fulls(history: &History, target: Target) -> Result<Vec<Full
 /// Returns the last entry of a timeline, if a snapshot and the WAL lead to it.
 fn find_end(history: &History) -> Result<u64, Refusal> {
     let reached = history.timeline.fulls.iter().map(|full| history.reach(full)).max();
-    let (last, until) = reached.ok_or(Unrecoverable::Empty(history.id.cluster))?;
+    let (last, until) = reached.ok_or(Refusal::NoSnapshot(history.id))?;
     if history.indices().is_some_and(|(_, highest)| highest > last) {
         return Err(Refusal::Gap { missing: last + 1, until });
     }
     match history.unusable.iter().find(|full| full.taken > until && full.at_most < last) {
-        Some(full) if history.described().any(|earlier| earlier.at_least > full.at_most) => {
+        Some(full) if history.is_behind(full) => {
             Err(Refusal::Behind { snapshot: full.snapshot_name(), until, before: last + 1 })
         }
         _ => Ok(last),

@@ -15,6 +15,16 @@ pub(crate) enum Refusal {
     /// There is no full snapshot, or the moment is outside of all periods.
     #[error(transparent)]
     Unrecoverable(#[from] Unrecoverable),
+    /// A timeline has lost its snapshots.
+    #[error("cluster {0}, has no full snapshot left: backup list shows what other timelines have")]
+    NoSnapshot(TimelineId),
+    /// The timeline that took the newest one's place is gone.
+    #[error(
+        "cluster {id}, was replaced at {at:.0}, but its successor is missing in the store. To recover its own last state, \
+         give {flags}",
+        flags = .id.flags()
+    )]
+    NoSuccessor { id: TimelineId, at: Timestamp },
     /// Later objects show that the chain to the newest state is broken.
     #[error(
         "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to accept the loss of \
@@ -31,10 +41,10 @@ pub(crate) enum Refusal {
     #[error(
         "{time:.0} can't be recovered: the backup has no times from {from:.0} to {until:.0}, when it didn't run or its \
          member had no quorum. For the state at the start, recover with --before {before}; at the end, with --before \
-         {after}. backup log shows the requests in between",
-        from = .gap.from, until = .gap.until, before = .gap.before + 1, after = .gap.after + 1
+         {after}. Add {flags}. backup log shows the requests in between",
+        from = .gap.from, until = .gap.until, before = .gap.before + 1, after = .gap.after + 1, flags = .id.flags()
     )]
-    Unmarked { time: Timestamp, gap: Unmarked },
+    Unmarked { id: TimelineId, time: Timestamp, gap: Unmarked },
     /// No chain has the entry. `ranges` are the values that `--before` can have.
     #[error("the state before entry {index} can't be recovered. What can be: --before {}", show_ranges(.ranges))]
     Index { index: u64, ranges: Vec<(u64, u64)> },
@@ -50,8 +60,8 @@ pub(crate) enum Refusal {
          later one, or test it with backup export"
     )]
     UncertainRevision { wanted: i64, certain: i64 },
-    /// Several timelines have the moment.
-    #[error("{wanted} is in several timelines. Choose one:{}", show_choices(.choices))]
+    /// Several timelines have the moment, or may have it.
+    #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
     /// An index was given for backups that have none.
     #[error("etcd-druid's backups contain no requests: choose a time or a revision")]

@@ -114,6 +114,26 @@ fn number_in_several_timelines_must_be_chosen() {
 }
 
 #[test]
+fn revision_that_the_newest_timeline_may_reach_must_be_chosen() {
+    let mut catalog =
+        Catalog::of_names([full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(REWOUND, 5, 300)].concat());
+    (catalog.histories[0].last_revision, catalog.histories[1].last_revision) = (Some(90), Some(5));
+    let refusal = plan(&catalog, Moment { target: Target::Revision(20), cluster: None }, false).unwrap_err();
+    assert!(matches!(refusal, Refusal::Ambiguous { .. }), "{refusal}");
+}
+
+#[test]
+fn replaced_timeline_is_never_the_newest_state() {
+    let replaced = vec![Label::Replaced(at(302)).name(FIRST.directory())];
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 301), replaced, full(REWOUND, 5, 300)];
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(REWOUND), vec![5])));
+    // Only its snapshot is left.
+    names[3] = full(REWOUND, 5, 400)[1..2].to_vec();
+    refuses(&names, Target::Latest, "its successor is missing");
+    assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
+}
+
+#[test]
 fn newer_backups_of_etcd_druid_win() {
     let druid =
         ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"].map(str::to_owned).to_vec();

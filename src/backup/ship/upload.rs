@@ -254,7 +254,7 @@ impl<'s> Upload<'s> {
         // Before the part, so that the listing never offers that time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
-            tracing::warn!(from = %gap.from, until = %gap.until, "the WAL of this time can be recovered only by index");
+            tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after its first two seconds, it can be recovered only by index");
             self.link.label(timeline, Label::Unmarked(gap)).await?;
             known_from = Timestamp::from_second(gap.until.as_second() + 1).ok();
         }

@@ -5,12 +5,12 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use super::monitor::{Findings, MonitorArgs};
-use super::{StoreArgs, failed, shown, shown_timeline};
+use super::{StoreArgs, failed, shown, shown_origin, shown_timeline};
 use crate::backup::catalog::Catalog;
 use crate::backup::druid;
 use crate::backup::history::History;
 use crate::backup::moment::Moment;
-use crate::backup::plan::{Plan, has_deltas, newest_foreign, plan};
+use crate::backup::plan::{Plan, Refusal, choose_fulls, has_deltas, newest_foreign, plan};
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
 use crate::text::size;
@@ -74,7 +74,8 @@ fn describe_all(catalog: &Catalog) -> Findings {
 fn describe_druid(chain: &druid::Chain) -> String {
     let newest = chain.changes.last().unwrap_or(&chain.full);
     format!(
-        "Backups of etcd-druid. The newest state is of {} UTC, revision {}: a full snapshot of {}, and {} of its changes.\n",
+        "From {}.\nThe newest state is of {} UTC, revision {}: a full snapshot of {}, and {} deltas.\n",
+        shown_origin(chain),
         shown(newest.taken),
         newest.revision,
         shown(chain.full.taken),
@@ -97,7 +98,7 @@ fn describe(history: &History) -> String {
     for period in &periods {
         let _ = writeln!(text, "  {} to {}", shown(period.from), shown(period.until));
     }
-    if let Some(verified) = history.timeline.verified() {
+    if let Some(verified) = history.timeline.verified().filter(|_| !periods.is_empty()) {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
     }
     let wal = size(history.sizes.values().sum());
@@ -105,12 +106,27 @@ fn describe(history: &History) -> String {
     for full in &history.timeline.fulls {
         let _ = writeln!(text, "  {}  {}", shown(full.taken), full.revision);
     }
-    for full in &history.unusable {
-        let _ =
-            writeln!(text, "  Not usable: {} is missing, or behind an earlier one.", full.snapshot_name());
+    for loss in describe_losses(history) {
+        let _ = writeln!(text, "  Warning: {loss}.");
     }
     text.push('\n');
     text
+}
+
+/// Returns what a timeline has lost.
+pub(super) fn describe_losses(history: &History) -> Vec<String> {
+    let snapshots = history.unusable.iter().map(|full| {
+        let why =
+            if history.is_behind(full) { "has fewer entries than an earlier snapshot" } else { "is missing" };
+        format!("{} {why}", full.snapshot_name())
+    });
+    let gap = match choose_fulls(history, Target::Latest) {
+        Err(Refusal::Gap { missing, until }) => {
+            Some(format!("entry {missing} is missing, so the WAL after {} is lost", shown(until)))
+        }
+        _ => None,
+    };
+    snapshots.chain(gap).collect()
 }
 
 fn to_json(history: &History) -> Value {
@@ -123,6 +139,7 @@ fn to_json(history: &History) -> Value {
         "timeline": history.id.number,
         "periods": periods.map(|period| json!({"from": period.from.to_string(), "until": period.until.to_string()})).collect::<Value>(),
         "snapshots": snapshots.collect::<Value>(),
+        "warnings": describe_losses(history),
         "walBytes": history.sizes.values().sum::<u64>(),
         "verified": history.timeline.verified().map(|at| at.to_string()),
         "replaced": history.replaced().map(|at| at.to_string()),
@@ -162,7 +179,7 @@ Full snapshots, and 512 B of log:
   TAKEN                REVISION
   2025-12-20 09:46:40  7
   2025-12-20 12:16:40  7
-  Not usable: v2/Full-00000000-00000007-1766227000.gz is missing, or behind an earlier one.
+  Warning: v2/Full-00000000-00000007-1766227000.gz is missing.
 
 ";
         assert_eq!(describe_all(&Catalog::of_names(names)).text, expected);

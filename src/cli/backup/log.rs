@@ -80,9 +80,23 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     );
     if sections.is_empty() {
         let (from, until) = (shown(window.from), shown(window.until));
-        let why = if end < window.until { format!(": {ends}") } else { String::new() };
+        let key = if args.key.is_empty() {
+            String::new()
+        } else {
+            format!(" for keys that begin with {:?}", args.key)
+        };
+        let start = histories
+            .iter()
+            .filter_map(|history| history.timeline.fulls.first())
+            .map(|full| full.taken)
+            .min();
+        let why = match start.filter(|start| window.until < *start) {
+            Some(start) => format!(": the backup starts at {} UTC", shown(start)),
+            None if end < window.until => format!(": {ends}"),
+            None => String::new(),
+        };
         return Err(Failure::Failed(format!(
-            "the log has no such request from {from} to {until} (UTC){why}"
+            "the log has no request{key} from {from} to {until} (UTC){why}"
         )));
     }
     if end < args.around {
@@ -121,7 +135,11 @@ async fn find_requests(
     };
     let mut fetched = prefetch(store, history, parts);
     for part in parts {
-        for record in parse_part(history.directory(), part, &fetched.next().await?)?.records {
+        let parsed = parse_part(history.directory(), part, &fetched.next().await?);
+        let parsed = parsed.inspect_err(|error| {
+            warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last))
+        });
+        for record in parsed.map(|content| content.records).unwrap_or_default() {
             match record.content {
                 Some(Content::Entry(entry)) => {
                     let is_wanted =

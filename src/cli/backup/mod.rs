@@ -23,6 +23,7 @@ use self::scratch::until_signal;
 use super::which::ClusterAccess;
 use super::{Failure, run_until_done};
 use crate::backup::cipher::NoKey;
+use crate::backup::druid;
 use crate::backup::history::{TIMELINES_MAX, TimelineId};
 use crate::backup::moment::Moment;
 use crate::backup::replay::Progress;
@@ -234,6 +235,15 @@ fn shown(time: Timestamp) -> impl std::fmt::Display {
 /// Returns a timeline for people. Most clusters have only one.
 fn shown_timeline(id: TimelineId) -> String {
     if id.number == 1 { id.cluster.to_string() } else { id.to_string() }
+}
+
+/// Says whose backups a chain has. Without deltas, the names don't show that.
+fn shown_origin(chain: &druid::Chain) -> &'static str {
+    if chain.changes.is_empty() {
+        "a snapshot without a WAL: etcd-druid's, or one whose objects in warden/ are lost"
+    } else {
+        "backups of etcd-druid"
+    }
 }
 
 fn warn(message: &str) {

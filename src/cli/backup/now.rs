@@ -6,7 +6,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use tokio::time::{Instant, sleep};
 
-use super::{ClusterArgs, StoreArgs, failed, shown};
+use super::{ClusterArgs, StoreArgs, failed, shown, warn};
 use crate::backup::catalog::Catalog;
 use crate::backup::history::History;
 use crate::backup::object::{Note, OWN, Object};
@@ -54,6 +54,12 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let note = Note::FullWanted(at);
     store.create(&note.name(directory), Bytes::new()).await.map_err(failed)?;
     print_as_is(b"Waits for the full snapshot, which begins within a minute.\n")?;
+    if let Some(ended) = history.timeline.ended() {
+        warn(&format!(
+            "a backup run stopped at {} UTC, and none has uploaded since: is one running?",
+            shown(ended)
+        ));
+    }
     let since = Instant::now();
     let new = loop {
         sleep(LOOK).await;

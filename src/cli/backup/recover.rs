@@ -7,14 +7,15 @@ use std::{fs, io};
 
 use super::scratch::{Scratch, is_scratch, parent};
 use super::{
-    ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown, shown_timeline,
-    warn,
+    ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
+    shown_timeline, warn,
 };
 use crate::backup::cursor::parts_until;
+use crate::backup::history::History;
 use crate::backup::recover::{Outcome, Prepared, Source};
 use crate::backup::replay::append_checksum;
 use crate::backup::timeline::{Period, Target};
-use crate::backup::tools::{Member, Tools};
+use crate::backup::tools::{Member, Tools, ToolsError};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::text::size;
@@ -32,7 +33,7 @@ pub(super) struct SourceArgs {
     /// Recovers from the backups that etcd-druid has taken [default: if they have the moment]
     #[arg(long, help_heading = STORE, conflicts_with_all = ["before", "cluster"])]
     etcd_druid: bool,
-    /// Prints which objects would be read, and creates nothing
+    /// Prints which objects would be read, and creates nothing. It doesn't check their content
     #[arg(long, help_heading = MOMENT)]
     dry_run: bool,
     #[command(flatten)]
@@ -50,7 +51,13 @@ pub(super) struct ToolsArgs {
 impl ToolsArgs {
     pub(super) async fn find(&self) -> Result<Tools, Failure> {
         let search = self.etcd_dir.clone().map(OsString::from).or_else(|| std::env::var_os("PATH"));
-        Tools::find(&search.unwrap_or_default()).await.map(Tools::tied_to_this_process).map_err(failed)
+        match (Tools::find(&search.unwrap_or_default()).await, &self.etcd_dir) {
+            (Err(ToolsError::Missing(name)), Some(directory)) => Err(Failure::Failed(format!(
+                "--etcd-dir {} has no {name}: it needs etcd and etcdutl",
+                directory.display()
+            ))),
+            (found, _) => found.map(Tools::tied_to_this_process).map_err(failed),
+        }
     }
 }
 
@@ -73,7 +80,7 @@ pub(super) struct RestoreArgs {
     #[arg(long, value_name = "NAME", help_heading = ETCD, default_value = "default")]
     name: String,
     /// Peer URL of the member
-    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL)]
+    #[arg(long, value_name = "URL", help_heading = ETCD, default_value = LOCAL_PEER_URL, value_parser = peer_urls)]
     initial_advertise_peer_urls: String,
     /// Keeps the revisions as they were. Clients that watched the old cluster, such as those of Kubernetes, then miss changes
     #[arg(long, help_heading = ETCD)]
@@ -94,21 +101,31 @@ pub(super) struct ExportArgs {
     file: PathBuf,
 }
 
+fn peer_urls(text: &str) -> Result<String, &'static str> {
+    let has_schemes = text.split(',').all(|url| url.contains("://"));
+    has_schemes
+        .then(|| text.to_owned())
+        .ok_or("write a URL with its scheme and port, such as https://10.0.0.1:2380")
+}
+
 pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     let directory = &args.directory;
     let exists = fs::symlink_metadata(directory).is_ok();
     if exists && !is_empty(directory) {
         let name = directory.display();
         return Err(Failure::Usage(format!(
-            "{name} exists: give a new or an empty directory, nothing is overwritten"
+            "{name} exists: give the store first, and then a new or an empty directory; nothing is overwritten"
         )));
     }
     // On the target's file system, so that the result appears by one rename.
     let place = if exists { directory } else { parent(directory) };
-    let Some((outcome, tools, scratch)) = args.source.recover(place).await? else { return Ok(()) };
+    let Some(Made { outcome, description, tools, scratch }) = args.source.recover(place).await? else {
+        return Ok(());
+    };
     let (name, urls) = (args.name, args.initial_advertise_peer_urls);
     let token = format!("restored-{:016x}", fastrand::u64(..));
-    let mut member = Member::restored(&name, format!("{name}={urls}"), urls, token);
+    let cluster = urls.split(',').map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",");
+    let mut member = Member::restored(&name, cluster, urls, token);
     member.revision_bump = member.revision_bump.filter(|_| !args.keep_revisions);
     let made = scratch.path.join("data");
     let revision = outcome.restore(&tools, &made, &member).await.map_err(failed)?;
@@ -121,7 +138,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
     let mut text = format!(
         "{}The data directory {} is ready, and starts at revision {revision}. Start etcd with it:\n  etcd --name {} \
          --data-dir {} --initial-advertise-peer-urls {} …\n",
-        describe(&outcome),
+        description,
         directory.display(),
         member.name,
         directory.display(),
@@ -142,7 +159,11 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
         Err(_) => Ok(()),
     };
     must_be_new()?;
-    let Some((outcome, _, _scratch)) = args.source.recover(parent(file)).await? else { return Ok(()) };
+    let Some(Made { outcome, description, scratch: _scratch, .. }) =
+        args.source.recover(parent(file)).await?
+    else {
+        return Ok(());
+    };
     let ((_, bump), database) = (outcome.bump().map_err(failed)?, &outcome.recovered.database);
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
     must_be_new()?;
@@ -150,7 +171,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     let text = format!(
         "{}The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
          --bump-revision={bump} --mark-compacted\n",
-        describe(&outcome),
+        description,
         file.display()
     );
     print_as_is(text.as_bytes())
@@ -166,7 +187,16 @@ fn is_empty(directory: &Path) -> bool {
     fs::read_dir(directory).is_ok_and(|mut entries| entries.all(|entry| entry.is_ok_and(is_leftover)))
 }
 
-fn describe(Outcome { recovered, timeline, time, .. }: &Outcome) -> String {
+/// Names a timeline, and says so if it isn't the newest one.
+fn describe_timeline(prepared: &Prepared, history: &History) -> String {
+    if prepared.is_former {
+        format!("{} (not the newest in the store)", history.id)
+    } else {
+        shown_timeline(history.id)
+    }
+}
+
+fn describe(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
     let Period { from, until } = *time;
     // Marks are a second apart.
     let time = if until.duration_since(from).as_secs() < 2 {
@@ -174,19 +204,22 @@ fn describe(Outcome { recovered, timeline, time, .. }: &Outcome) -> String {
     } else {
         format!("between {} and {}", shown(from), shown(until))
     };
-    let origin = timeline.map_or_else(
-        || "  from     backups of etcd-druid\n".to_owned(),
-        |id| format!("  cluster  {}\n  index    {}\n", shown_timeline(id), recovered.index),
-    );
+    let origin = match &prepared.source {
+        Source::Wal { history, .. } => {
+            format!("  cluster  {}\n  index    {}\n", describe_timeline(prepared, history), recovered.index)
+        }
+        Source::Druid { chain, .. } => format!("  from     {}\n", shown_origin(chain)),
+    };
     format!("Recovered revision {}.\n{origin}  time     {time} UTC\n", recovered.revision)
 }
 
 /// Describes a plan. Writing to a string can't fail.
-pub(in crate::cli) fn describe_plan(Prepared { target, source, .. }: &Prepared) -> String {
+pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
+    let Prepared { target, source, .. } = prepared;
     let mut text = "Would recover:\n".to_owned();
     let end = match source {
         Source::Wal { history, fulls, last } => {
-            let _ = writeln!(text, "  cluster   {}", shown_timeline(history.id));
+            let _ = writeln!(text, "  cluster   {}", describe_timeline(prepared, history));
             let Some(full) = fulls.first() else { return text };
             let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.snapshot_name(), shown(full.taken));
             let parts = parts_until(history, full, *last);
@@ -201,7 +234,7 @@ pub(in crate::cli) fn describe_plan(Prepared { target, source, .. }: &Prepared) 
         }
         Source::Druid { chain, sizes } => {
             let (full, bytes) = (&chain.full, size(sizes.iter().sum()));
-            let _ = writeln!(text, "  from      backups of etcd-druid");
+            let _ = writeln!(text, "  from      {}", shown_origin(chain));
             let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.name, shown(full.taken));
             let _ = writeln!(text, "  deltas    {}, {bytes}", sizes.len());
             chain.changes.last().unwrap_or(full).taken
@@ -216,9 +249,17 @@ pub(in crate::cli) fn describe_plan(Prepared { target, source, .. }: &Prepared) 
     text
 }
 
+/// A recovered state in its scratch directory.
+struct Made {
+    outcome: Outcome,
+    description: String,
+    tools: Tools,
+    scratch: Scratch,
+}
+
 impl SourceArgs {
     /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
-    async fn recover(&self, place: &Path) -> Result<Option<(Outcome, Tools, Scratch)>, Failure> {
+    async fn recover(&self, place: &Path) -> Result<Option<Made>, Failure> {
         let store = self.store.open().await?;
         let prepared = Prepared::read(&store, self.moment.moment(), self.etcd_druid).await.map_err(failed)?;
         if self.dry_run {
@@ -232,6 +273,6 @@ impl SourceArgs {
         for damage in &outcome.skipped {
             warn(&format!("{damage}; an older snapshot was used instead"));
         }
-        Ok(Some((outcome, tools, scratch)))
+        Ok(Some(Made { description: describe(&prepared, &outcome), outcome, tools, scratch }))
     }
 }

@@ -7,10 +7,14 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::list::describe_losses;
 use super::monitor::{Findings, MonitorArgs};
 use super::recover::ToolsArgs;
 use super::scratch::Scratch;
-use super::{ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_timeline, warn};
+use super::{
+    ClusterArgs, ETCD, StoreArgs, end_progress, failed, show_progress, shown, shown_origin, shown_timeline,
+    warn,
+};
 use crate::backup::catalog::Catalog;
 use crate::backup::error::RecoveryError;
 use crate::backup::history::History;
@@ -89,7 +93,11 @@ impl Args {
         let moment = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let newest = plan(catalog, moment, false)?;
         let (mut proof, mut timelines) = (None, Vec::new());
+        let mut warnings = Vec::new();
         for history in catalog.select(moment.cluster) {
+            warnings.extend(
+                describe_losses(history).into_iter().map(|loss| format!("cluster {}: {loss}", history.id)),
+            );
             let (is_newest, fulls): (bool, &[Full]) = match &newest {
                 Plan::Wal { history: of, fulls } if of.id == history.id && self.newest => {
                     (true, fulls.get(..1).unwrap_or_default())
@@ -113,13 +121,21 @@ impl Args {
             }
         }
         findings.json.insert("timelines".to_owned(), timelines.into());
-        if let Plan::Druid(_) = newest {
+        for warning in &warnings {
+            warn(warning);
+        }
+        findings.json.insert("warnings".to_owned(), warnings.into());
+        if let Plan::Druid(chain) = newest {
             let outcome = Prepared::read(store, moment, true)
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
             findings.newest = Some(outcome.time.until);
-            findings.text.push_str("Backups of etcd-druid: only the newest state was recovered.\n");
+            let _ = writeln!(
+                findings.text,
+                "Only the newest state was recovered, from {}.",
+                shown_origin(&chain)
+            );
             findings.text.push_str(&describe_newest(outcome.time.until, outcome.recovered.revision, false));
             findings.json.insert("compared".to_owned(), false.into());
         }
@@ -158,7 +174,7 @@ fn describe_newest(until: Timestamp, revision: i64, is_compared: bool) -> String
     let limit = if is_compared {
         ""
     } else {
-        "It has no hash to be compared with, so it doesn't count as verified.\n"
+        "It has no hash to be compared with, so no verification is recorded.\n"
     };
     format!("The newest backup, of {} UTC, can be recovered: revision {revision}.\n{limit}", shown(until))
 }

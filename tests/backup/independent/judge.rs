@@ -17,7 +17,7 @@ const SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 /// What a refusal may say, and the cause that this names.
 const CAUSES: [(&str, &str); 12] = [
-    ("is in several timelines", "several timelines have the moment"),
+    ("in several timelines", "several timelines have the moment"),
     ("the backup has no times", "no marks at that time"),
     ("is missing in the store", "an object is missing"),
     ("no full snapshot", "an object is missing"),
@@ -153,7 +153,7 @@ impl World {
         self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
         let mut result = self.recover_moment(&flags);
         if let Err(refusal) = &result
-            && refusal.contains("is in several timelines")
+            && refusal.contains("in several timelines")
         {
             // A person takes the choice whose period has the time that they mean.
             let meant = match *wanted {
