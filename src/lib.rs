@@ -23,7 +23,7 @@
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`telemetry`] | logging | nothing |
 //! | [`text`] | escapes and shortens untrusted text for messages | nothing |
-//! | `memory` | finds the memory limit of the container | nothing |
+//! | `memory` | finds how much memory a process may use | nothing |
 //! | `time` | parses times as people type them | nothing |
 //! | [`cli`] | the command line, with one file per command | all |
 

@@ -1,4 +1,4 @@
-//! Finds the memory limit of the container that this process runs in.
+//! Finds how much memory this process may use.
 
 use std::fs;
 
@@ -12,6 +12,13 @@ pub(crate) fn limit() -> Option<u64> {
         .into_iter()
         .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok());
     limits.filter(|limit| *limit < UNLIMITED).min()
+}
+
+/// Returns how much memory the machine has left, in bytes, if the system says so.
+pub(crate) fn available() -> Option<u64> {
+    let text = fs::read_to_string("/proc/meminfo").ok()?;
+    let kilobytes = text.lines().find_map(|line| line.strip_prefix("MemAvailable:")?.strip_suffix("kB"))?;
+    kilobytes.trim().parse::<u64>().ok()?.checked_mul(1024)
 }
 
 /// Returns the files that can have the limit. A container may see its own cgroup as the root.

@@ -85,7 +85,7 @@ impl Replica {
         let alarms = alarms.map(|alarm| (alarm.member_id, alarm.alarm)).collect();
         let (reserved, address) = reserve_port().map_err(failed)?;
         let url = format!("http://{address}");
-        let etcd = tools.start_follower(data, &url, crate::memory::limit(), &data.with_extension("log"))?;
+        let etcd = tools.start_follower(data, &url, &data.with_extension("log"))?;
         let mut connector = HttpConnector::new();
         connector.set_nodelay(true);
         let client = Client::builder(TokioExecutor::new()).build(connector);

@@ -15,6 +15,7 @@ use tokio::process::{Child, Command};
 use super::replica::Replica;
 use crate::etcd::{Minor, Release};
 use crate::etcd_client::endpoint::KeyHash;
+use crate::memory;
 use crate::text::tail;
 
 /// The first minor that can replay a log without a cluster.
@@ -191,19 +192,17 @@ impl Tools {
         self.spawn(self.command(&self.etcd), data, [client_url, ANY_PORT], log)
     }
 
-    /// Does the same for an etcd that takes entries at `peer_url`, and keeps few of them. `memory` is the limit of the
-    /// container, in bytes.
-    pub(super) fn start_follower(
-        &self,
-        data: &Path,
-        peer_url: &str,
-        memory: Option<u64>,
-        log: &Path,
-    ) -> Result<Etcd, ToolsError> {
+    /// Does the same for an etcd that takes entries at `peer_url`, and keeps few of them.
+    pub(super) fn start_follower(&self, data: &Path, peer_url: &str, log: &Path) -> Result<Etcd, ToolsError> {
         let mut command = self.command(&self.etcd);
         // etcd deletes WAL files only every 30 seconds, and exits if another program is faster.
         command.args(["--pre-vote=true", "--snapshot-count=5000", "--max-wals=0"]);
-        command.envs(memory.map(|memory| ("GOMEMLIMIT", (memory / 2).to_string())));
+        // Collecting garbage less often saves a third of the time. Near its share of the memory, Go collects more often.
+        let shares =
+            [memory::limit().map(|limit| limit / 2), memory::available().map(|available| available / 4)];
+        if let Some(share) = shares.into_iter().flatten().min() {
+            command.env("GOGC", "400").env("GOMEMLIMIT", share.to_string());
+        }
         self.spawn(command, data, [ANY_PORT, peer_url], log)
     }
 
