@@ -121,7 +121,7 @@ pub(crate) struct Outcome {
     pub(crate) recovered: Recovered,
     /// Its timeline. `None` for backups of etcd-druid, which have no index either.
     pub(crate) timeline: Option<TimelineId>,
-    /// The cluster had this state at some time in this period.
+    /// The cluster had this state at some time in this period. It has no end if no mark follows the last entry.
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
     pub(crate) skipped: Vec<ReplayError>,
@@ -265,20 +265,21 @@ impl Prepared {
     /// Returns when the cluster had the state after an entry.
     fn time_of_state(&self, history: &History, full: &Full, marks: &[Mark], index: u64) -> Period {
         let (last, end) = history.reach(full);
-        let time = match self.target {
-            Target::Time(time) => time,
-            _ if index >= last => end,
-            _ if marks.is_empty() => full.taken,
-            _ => {
-                let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of);
-                let until = marks.iter().find(|mark| mark.index >= index).map(time_of);
-                let later =
-                    || history.timeline.parts.iter().map(|part| part.until).find(|until| *until > from);
-                let until = until.or_else(later).unwrap_or(end);
-                return Period { from: from.min(until), until };
-            }
+        let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
+        // A part that wasn't read has only marks of this entry, or of later ones.
+        let later = || history.timeline.parts.iter().map(|part| part.until).find(|until| *until > from);
+        let until = match marks.iter().find(|mark| mark.index >= index) {
+            Some(mark) => Some(time_of(mark)),
+            None if index <= full.at_least => Some(full.taken),
+            None => later(),
         };
-        Period { from: time, until: time }
+        let (from, until) = match (self.target, until) {
+            (Target::Time(time), _) => (time, time),
+            (_, None) => (from, Timestamp::MAX),
+            _ if index >= last => (end, end),
+            (_, Some(until)) => (from.min(until), until),
+        };
+        Period { from, until }
     }
 }
 

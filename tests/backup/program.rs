@@ -139,3 +139,8 @@ pub fn last_entry(store: &Path) -> u64 {
     };
     objects(store).into_iter().map(last).max().unwrap_or_default()
 }
+
+/// Returns the number of full snapshots in a store.
+pub fn count_fulls(store: &Path) -> usize {
+    objects(store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count()
+}

@@ -8,13 +8,12 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use etcd_warden::backup::object::Object;
 use serde_json::Value;
 
 use super::client::Client;
 use super::cluster::Cluster;
 use super::exact::{put, recovered_revision, start_backup};
-use super::program::{objects, succeed};
+use super::program::{count_fulls, succeed};
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
@@ -63,8 +62,6 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
         let last = put(&cluster);
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);
-        let fulls =
-            objects(Path::new(&store)).into_iter().filter(|(_, object)| matches!(object, Object::Full(..)));
-        assert_eq!(fulls.count(), 1, "the WAL goes on without another snapshot");
+        assert_eq!(count_fulls(Path::new(&store)), 1, "the WAL goes on without another snapshot");
     }
 }

@@ -4,13 +4,12 @@ use std::fs;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use etcd_warden::backup::object::Object;
 use serde_json::json;
 
 use super::bad_luck::{put_and_wait, store_in};
 use super::cluster::Cluster;
 use super::exact::{put, recovered_revision, start_backup};
-use super::program::{Backup, objects, succeed, until};
+use super::program::{Backup, count_fulls, objects, succeed, until};
 use super::s3::{Mode, S3, URL};
 
 /// Fills a cluster with values that can't be compressed.
@@ -22,10 +21,6 @@ pub fn fill(cluster: &Cluster, megabytes: usize) {
             json!({"key": STANDARD.encode(format!("large-{number}")), "value": STANDARD.encode(&value)});
         until("the value is written", || cluster.ask(0, "/v3/kv/put", &put).is_some());
     }
-}
-
-fn count_fulls(store: &std::path::Path) -> usize {
-    objects(store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,11 +12,7 @@ use super::client::{Client, number};
 use super::cluster::Cluster;
 use super::druid::etcdctl;
 use super::exact::{export, put, recovered_revision, start_backup, wait_until};
-use super::program::{Backup, fail, objects, run, succeed, until};
-
-fn count_fulls(store: &std::path::Path) -> usize {
-    objects(store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count()
-}
+use super::program::{Backup, count_fulls, fail, objects, run, succeed, until};
 
 fn list(cluster: &Cluster, store: &str) -> Value {
     serde_json::from_slice(&run(cluster, &["list", store, "--output=json"]).stdout).unwrap()

@@ -114,6 +114,9 @@ impl<'s> Upload<'s> {
             }
             End::Stop => Ok(false),
             End::Detach => Ok(true),
+            End::Failed(error) if stop.is_cancelled() && matches!(*error, ShipError::Etcd(_)) => {
+                self.link.note_end(self.place.timeline).await.and(Err(*error))
+            }
             End::Failed(error) => Err(*error),
         }
     }
@@ -175,6 +178,9 @@ impl<'s> Upload<'s> {
             if is_last && self.follower.next() > applied {
                 break;
             }
+        }
+        if self.follower.next() <= applied {
+            return Err(FollowError::Gap { next: self.follower.next(), found: applied }.into());
         }
         Ok(())
     }

@@ -5,6 +5,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use jiff::Timestamp;
+
 use super::scratch::{Scratch, is_scratch, parent};
 use super::{
     ETCD, MOMENT, MomentArgs, STORE, StoreArgs, end_progress, failed, show_progress, shown, shown_origin,
@@ -199,7 +201,9 @@ fn describe_timeline(prepared: &Prepared, history: &History) -> String {
 fn describe(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
     let Period { from, until } = *time;
     // Marks are a second apart.
-    let time = if until.duration_since(from).as_secs() < 2 {
+    let time = if until == Timestamp::MAX {
+        format!("after {}", shown(from))
+    } else if until.duration_since(from).as_secs() < 2 {
         shown(until).to_string()
     } else {
         format!("between {} and {}", shown(from), shown(until))

@@ -52,6 +52,9 @@ fn parse_time(text: &str) -> Timestamp {
 }
 
 fn parse_period(text: &str) -> (Timestamp, Timestamp) {
+    if let Some(from) = text.trim().strip_prefix("after") {
+        return (parse_time(from), Timestamp::now());
+    }
     let (from, until) = text.split_once(" and ").unwrap_or((text, text));
     (parse_time(from.trim().trim_start_matches("between")), parse_time(until))
 }
@@ -190,8 +193,8 @@ impl World {
 
     fn judge_state(&self, wanted: &Wanted, found: &Found, is_offered: bool) -> Result<&'static str, String> {
         let (steps, state, (from, until)) = (&self.record.steps, &found.state, found.printed);
-        // The newest state also has the entries after the last mark.
-        let until = if matches!(wanted, Wanted::Latest) { Timestamp::MAX } else { until + SECOND };
+        // A printed time has whole seconds.
+        let until = until + SECOND;
         let is_of_printed_time = had(steps, state, (from - EXACT, until));
         let is_unknown =
             |step: &Step| step.follows_unknown && step.sent <= until && from - EXACT <= step.acknowledged;
