@@ -133,7 +133,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let address = store(&shop);
-    let [secret, task, check, recovered] = documented(&shop, &address).try_into().unwrap();
+    let [secret, check, task, recovered] = documented(&shop, &address).try_into().unwrap();
     shop.apply(&secret);
     let backup = json!({
         "store": {
