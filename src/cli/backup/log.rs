@@ -137,7 +137,7 @@ async fn find_requests(
     for part in parts {
         let parsed = parse_part(history.directory(), part, &fetched.next().await?);
         let parsed = parsed.inspect_err(|error| {
-            warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last))
+            warn(&format!("{error}; entries {} to {} aren't shown", part.first, part.last));
         });
         for record in parsed.map(|content| content.records).unwrap_or_default() {
             match record.content {

@@ -191,16 +191,20 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     main.until("BackupReady", "True", "every second from ");
     main.etcdctl(0, &["put", "color", "red"]).ok();
     main.etcdctl(0, &["del", "", "--prefix"]).ok();
-    let index = eventually(SOON, "the log shows the request", || {
+    let (cluster, index) = eventually(SOON, "the log shows the request", || {
         let log = ["backup", "log", "main", "--namespace", &shop.name, "--around", "1m", "--within", "5m"];
         let log = Output::of(&mut without_proxy(main.program(&log)), "").attempt()?;
         let request = log.lines().find(|line| line.contains("delete"));
-        request.and_then(|line| line.split(' ').next()).map(str::to_owned).ok_or(log)
+        // The former cluster's backups have that index, too. The newest cluster comes last.
+        let cluster = log.lines().rev().find_map(|line| line.strip_prefix("Cluster ")?.split(',').next());
+        let index = request.and_then(|line| line.split(' ').next());
+        cluster.map(str::to_owned).zip(index.map(str::to_owned)).ok_or(log)
     });
     assert_eq!(keys(""), 0);
     let seen = revision(&main);
     let directory = tempfile::tempdir().unwrap();
-    let arguments = ["restore", "main", "--namespace", &shop.name, "--before", &index, "--yes"];
+    let arguments =
+        ["restore", "main", "--namespace", &shop.name, "--before", &index, "--cluster", &cluster, "--yes"];
     let restored = without_proxy(main.program(&arguments)).current_dir(directory.path()).output().unwrap();
     let said = String::from_utf8_lossy(&restored.stdout).into_owned();
     assert!(restored.status.success(), "{said}{}", String::from_utf8_lossy(&restored.stderr));
