@@ -65,6 +65,11 @@ fn split(text: &str) -> Option<(Date, Option<Time>, Offset)> {
     Some((pieces.date(), pieces.time(), offset))
 }
 
+/// Returns the first whole second after a time.
+pub(crate) fn next_second(time: Timestamp) -> Timestamp {
+    Timestamp::from_second(time.as_second() + 1).unwrap_or(time)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

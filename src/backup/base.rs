@@ -51,11 +51,12 @@ impl Recovery<'_> {
         Ok((base, description))
     }
 
-    /// Downloads any snapshot. Returns its checksum, too.
-    pub(super) async fn download(&self, name: &str) -> Result<(Recovered, String), ReplayError> {
-        self.download_with_size(name, 0).await
+    /// Downloads a snapshot that has no description.
+    pub(super) async fn download(&self, name: &str) -> Result<Recovered, ReplayError> {
+        Ok(self.download_with_size(name, 0).await?.0)
     }
 
+    /// Downloads a snapshot whose database has this size. Returns its checksum, too.
     async fn download_with_size(&self, name: &str, size: u64) -> Result<(Recovered, String), ReplayError> {
         let path = self.scratch.join("base.db");
         let write = |cause| ReplayError::Write { path: path.clone(), cause };

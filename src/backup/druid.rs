@@ -47,6 +47,13 @@ pub struct Chain {
     pub changes: Vec<Snapshot>,
 }
 
+impl Chain {
+    /// Returns its last delta, or the full snapshot if it has none.
+    pub(crate) fn newest(&self) -> &Snapshot {
+        self.changes.last().unwrap_or(&self.full)
+    }
+}
+
 /// Why changes can't be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangesError {

@@ -8,7 +8,7 @@ use super::catalog::Catalog;
 use super::cursor::{AHEAD, Cursor, Database, Wal};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
-use super::history::{History, TimelineId};
+use super::history::History;
 use super::marks::{index_at, time_of};
 use super::moment::Moment;
 use super::object::{Full, Part};
@@ -119,8 +119,6 @@ pub(crate) enum Source {
 #[derive(Debug)]
 pub(crate) struct Outcome {
     pub(crate) recovered: Recovered,
-    /// Its timeline. `None` for backups of etcd-druid, which have no index either.
-    pub(crate) timeline: Option<TimelineId>,
     /// The cluster had this state at some time in this period. It has no end if no mark follows the last entry.
     pub(crate) time: Period,
     /// Why newer snapshots weren't used.
@@ -221,13 +219,7 @@ impl Prepared {
             return Err(RecoveryError::Revision { found: recovered.revision, expected });
         }
         let highest_revision = self.highest_revision.max(recovered.revision);
-        Ok(Outcome {
-            recovered,
-            timeline: self.history().map(|history| history.id),
-            time,
-            skipped,
-            highest_revision,
-        })
+        Ok(Outcome { recovered, time, skipped, highest_revision })
     }
 
     /// Downloads the first snapshot that is whole, and not too new. Returns the damage of those before it, too.
@@ -344,7 +336,7 @@ async fn recover_of_druid(
 ) -> Result<(Recovered, Period), RecoveryError> {
     let names = chain.changes.iter().map(|delta| delta.name.clone());
     let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()), AHEAD);
-    let (base, _) = recovery.download(&chain.full.name).await?;
+    let base = recovery.download(&chain.full.name).await?;
     let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
     let at = |time: Timestamp| Period { from: time, until: time };
     let mut time = at(chain.full.taken);

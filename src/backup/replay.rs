@@ -150,7 +150,7 @@ impl Recovery<'_> {
 
     /// Begins with a snapshot of etcd-backup-restore, which has no description.
     pub async fn begin_with(&self, snapshot: &str) -> Result<Recovered, ReplayError> {
-        Ok(self.download(snapshot).await?.0)
+        self.download(snapshot).await
     }
 
     /// Goes on to a later moment of the same chain.

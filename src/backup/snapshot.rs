@@ -18,6 +18,7 @@ use crate::etcd_client::{Endpoint, Fault, Kind};
 use crate::member::{ClusterId, MemberId};
 use crate::pb::walpb::Entry;
 use crate::text::{hexadecimal, sha256};
+use crate::time::next_second;
 
 /// The version of a description.
 const VERSION: u32 = 1;
@@ -175,8 +176,7 @@ pub(super) async fn confirm_quorum(endpoint: &Endpoint) -> Result<(), Fault> {
 
 /// Returns the current time in seconds, rounded up: what the snapshot contains was there at that time.
 pub(super) fn now_in_seconds() -> Timestamp {
-    let now = Timestamp::now();
-    Timestamp::from_second(now.as_second() + 1).unwrap_or(now)
+    next_second(Timestamp::now())
 }
 
 /// Uploads a snapshot. Returns the size and the checksum of its database.

@@ -20,6 +20,7 @@ use super::store::{Store, StoreError};
 use super::timeline::{Target, Timeline, Unrecoverable};
 use super::tools::{Tools, ToolsError};
 use crate::pb::backuppb::Mark;
+use crate::time::next_second;
 
 /// What was proved.
 #[derive(Clone, Debug)]
@@ -187,7 +188,7 @@ async fn find_unlisted(
     let periods = history.periods();
     let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
     let is_offered = |gap: &Unmarked| {
-        let second = Timestamp::from_second(gap.last_known().as_second() + 1).unwrap_or(gap.until);
+        let second = next_second(gap.last_known());
         let overlaps = |from: Timestamp, until| gap.contains(from.max(second)) && from.max(second) <= until;
         periods.iter().any(|period| overlaps(period.from.max(first), period.until))
     };

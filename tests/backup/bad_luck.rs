@@ -13,7 +13,7 @@ use rustix::process::Signal;
 use serde_json::json;
 
 use super::cluster::Cluster;
-use super::program::{Backup, fail, last_entry, objects, run, succeed, until};
+use super::program::{Backup, count_fulls, fail, last_entry, objects, run, succeed, until};
 
 pub fn store_in(cluster: &Cluster) -> (PathBuf, String) {
     let store = cluster.directory().join("store");
@@ -75,7 +75,7 @@ async fn backup_goes_on_after_every_failure() {
     backup = Backup::start(&cluster, 1, &text, &[]);
     put_and_wait(&cluster, &store, "last").await;
     backup.stop();
-    let fulls = objects(&store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count();
+    let fulls = count_fulls(&store);
     assert_eq!(fulls, 1, "the log has no gap, so that no further snapshot was due");
     let recovered = cluster.directory().join("recovered");
     succeed(&cluster, &["restore", &text, recovered.to_str().unwrap()]);
@@ -92,7 +92,7 @@ async fn member_that_was_interrupted_goes_on_with_full_snapshots() {
     let cluster = Cluster::start("3.6", 1);
     let (store, text) = store_in(&cluster);
     let backup = Backup::start(&cluster, 0, &text, &["--full-every", "2s"]);
-    let fulls = || objects(&store).iter().filter(|(_, object)| matches!(object, Object::Full(..))).count();
+    let fulls = || count_fulls(&store);
     until("a full snapshot was taken", || fulls() > 0);
     cluster.signal(0, Signal::STOP);
     until("the failure is logged", || backup.log().contains("interrupted"));

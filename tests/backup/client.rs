@@ -94,7 +94,7 @@ impl Client {
         self.insist("/v3/maintenance/status", &json!({}))
     }
 
-    /// Reads everything. Nobody may write meanwhile.
+    /// Reads keys, leases and users. No other client may write meanwhile.
     pub fn read(&mut self) -> State {
         let range = self.insist("/v3/kv/range", &json!({"key": "AA==", "range_end": "AA=="}));
         let list = |answer: &Value, name: &str| answer[name].as_array().cloned().unwrap_or_default();

@@ -89,7 +89,7 @@ async fn recover_in(
     }
     let directory = scratch.join("member");
     let starts_at = outcome.restore(&tools, &directory, member).await?;
-    let (cluster, time) = (outcome.timeline.map(|id| id.to_string()), outcome.time.from);
+    let (cluster, time) = (prepared.history().map(|history| history.id.to_string()), outcome.time.from);
     let Recovered { index, revision, .. } = outcome.recovered;
     tracing::info!(cluster, %time, index, revision, starts_at, "the backup is recovered");
     Ok(directory)

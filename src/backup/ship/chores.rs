@@ -69,8 +69,10 @@ pub(super) struct Chores {
     attached: Timestamp,
     /// When a leader asked last for a follower to take over, as far as this member has followed it.
     handed_over: Timestamp,
-    /// Why the last snapshot has failed, and why the last request to the store has.
-    faults: (Option<String>, Option<String>),
+    /// Why the last snapshot has failed.
+    snapshot_fault: Option<String>,
+    /// Why the last request to the store has failed.
+    store_fault: Option<String>,
 }
 
 /// The hashes that `verify` compares.
@@ -106,7 +108,8 @@ impl Chores {
             led: 0,
             attached: Timestamp::now(),
             handed_over: Timestamp::now(),
-            faults: (None, None),
+            snapshot_fault: None,
+            store_fault: None,
         }
     }
 
@@ -136,14 +139,14 @@ impl Chores {
         };
         done.await.unwrap_or_else(|error| {
             tracing::error!(%error, "the store has failed, and is tried again soon");
-            self.faults.1 = Some(error.to_string());
+            self.store_fault = Some(error.to_string());
             Turn::Keep
         })
     }
 
     /// Returns what keeps snapshots from being taken.
     pub(super) fn fault(&self) -> Option<String> {
-        self.faults.1.clone().or_else(|| self.faults.0.clone())
+        self.store_fault.clone().or_else(|| self.snapshot_fault.clone())
     }
 
     /// Whether the WAL is to be uploaded before it is due.
@@ -167,13 +170,13 @@ impl Chores {
             Ok(full) => full,
             Err(error) => {
                 tracing::error!(%error, "no full snapshot can be taken, it is tried again soon");
-                self.faults.0 = Some(error.to_string());
+                self.snapshot_fault = Some(error.to_string());
                 return;
             }
         };
         let begun = self.begun.take();
         self.requests.full_is_stored(&self.link, begun, &full);
-        (self.taken, self.faults.0, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
+        (self.taken, self.snapshot_fault, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
         if let Some((wanted, _)) = self.wanted.take_if(|(_, seen)| Some(*seen) <= begun) {
             self.served = wanted.iter().copied().max();
             let names = wanted.iter().map(|at| Note::FullWanted(*at).name(self.place.timeline.directory()));
@@ -192,7 +195,7 @@ impl Chores {
         let is_requested = self.requests.wants_full(self.begun.filter(|_| is_recent(AGAIN)));
         if !is_requested {
             // After a failure of the store, the listing waits for the next notes.
-            if !self.is_due(is_working) || is_recent(BETWEEN_FULLS) || self.faults.1.is_some() {
+            if !self.is_due(is_working) || is_recent(BETWEEN_FULLS) || self.store_fault.is_some() {
                 return Ok(());
             }
             self.list().await?;
@@ -234,7 +237,7 @@ impl Chores {
         let is_known = self.taken.is_some() || newest.is_some_and(|full| full.taken > self.attached);
         let taken = newest.filter(|_| is_known).map(|full| full.taken);
         if taken > self.taken {
-            self.faults.0 = None;
+            self.snapshot_fault = None;
         }
         self.taken = taken;
         Ok(history.and_then(History::indices).map_or(0, |(_, last)| last))
@@ -274,7 +277,7 @@ impl Chores {
         let (store, directory) = (self.link.store(), self.place.timeline.directory());
         let mut listing = Listing::default();
         store.visit(&Note::directory(directory), None, |name, size| listing.add(name, size)).await?;
-        self.faults.1 = None;
+        self.store_fault = None;
         let catalog = listing.finish(String::new());
         let history = catalog.find(directory);
         let notes = history.map_or(&[][..], |history| &history.timeline.notes);

@@ -9,6 +9,7 @@ use crate::backup::label::Label;
 use crate::backup::object::Full;
 use crate::backup::snapshot::{self, now_in_seconds};
 use crate::data_dir::follower::FollowError;
+use crate::time::next_second;
 
 impl Link {
     /// Takes a full snapshot. If `stop` is cancelled, it leaves no open upload.
@@ -38,8 +39,7 @@ impl Link {
         for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
             let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
             if other.replaced().is_none() && (is_earlier || other.end() <= Some(full.taken)) {
-                let at = other.end().unwrap_or(full.taken).max(now_in_seconds());
-                let at = Timestamp::from_second(at.as_second() + 1).unwrap_or(at);
+                let at = next_second(other.end().unwrap_or(full.taken).max(now_in_seconds()));
                 store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
             }
         }

@@ -139,7 +139,7 @@ impl Handle {
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
             self.record(Look { began, status, quorum, era: 0 }, time);
-            // Either the time is over, or somebody waits for a look.
+            // Waits for the next second, or for a call of `fresh`.
             let _ = timeout_at(began + EVERY, self.wanted.notified()).await;
         }
     }

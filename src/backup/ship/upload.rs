@@ -20,6 +20,7 @@ use crate::backup::pending::{PART, Pending};
 use crate::data_dir::database;
 use crate::data_dir::follower::{FollowError, Follower};
 use crate::pb::backuppb::{Header, Mark};
+use crate::time::next_second;
 
 /// How long entries that the member has applied may be missing in its WAL. Then the WAL is unreadable.
 const MISSING: Duration = Duration::from_mins(1);
@@ -262,7 +263,7 @@ impl<'s> Upload<'s> {
         for gap in find_unmarked(&marks) {
             tracing::warn!(from = %gap.from, until = %gap.until, "this time has no marks: after its first two seconds, it can be recovered only by index");
             self.link.label(timeline, Label::Unmarked(gap)).await?;
-            known_from = Timestamp::from_second(gap.until.as_second() + 1).ok();
+            known_from = Some(next_second(gap.until));
         }
         let (part, bytes) =
             part::write(&self.header, self.pending.first(), self.last.0.until, self.pending.records())?;

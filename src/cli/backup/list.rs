@@ -40,7 +40,7 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
         findings = describe_all(&catalog);
         let newest = match plan(&catalog, LATEST, false).map_err(failed)? {
             Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
-            Plan::Druid(chain) => Some(chain.changes.last().unwrap_or(&chain.full).taken),
+            Plan::Druid(chain) => Some(chain.newest().taken),
         };
         findings.newest = newest;
         newest.map_or(Ok(()), |newest| args.monitor.check_age(newest))
@@ -61,7 +61,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
         && let Ok(Plan::Druid(chain)) = plan(catalog, LATEST, true)
     {
         text.push_str(&describe_druid(&chain));
-        let newest = chain.changes.last().unwrap_or(&chain.full);
+        let newest = chain.newest();
         json.insert(
             "etcdDruid".to_owned(),
             json!({"until": newest.taken.to_string(), "revision": newest.revision}),
@@ -72,7 +72,7 @@ fn describe_all(catalog: &Catalog) -> Findings {
 
 /// Describes the newest backup that etcd-druid has taken.
 fn describe_druid(chain: &druid::Chain) -> String {
-    let newest = chain.changes.last().unwrap_or(&chain.full);
+    let newest = chain.newest();
     format!(
         "From {}.\nThe newest state is of {} UTC, revision {}: a full snapshot of {}, and {} deltas.\n",
         shown_origin(chain),

@@ -13,6 +13,7 @@ use crate::backup::object::{Note, OWN, Object};
 use crate::backup::plan::Refusal;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
+use crate::time::next_second;
 
 /// Time between two looks at the store.
 const LOOK: Duration = Duration::from_secs(2);
@@ -49,7 +50,7 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
             .saturating_sub(Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into())),
     )
     .await;
-    let at = Timestamp::from_second(now.as_second() + 1).unwrap_or(now);
+    let at = next_second(now);
     let at = before.iter().map(|full| full.taken).fold(at, Timestamp::max);
     let note = Note::FullWanted(at);
     store.create(&note.name(directory), Bytes::new()).await.map_err(failed)?;

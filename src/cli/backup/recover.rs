@@ -241,7 +241,7 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             let _ = writeln!(text, "  from      {}", shown_origin(chain));
             let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.name, shown(full.taken));
             let _ = writeln!(text, "  deltas    {}, {bytes}", sizes.len());
-            chain.changes.last().unwrap_or(full).taken
+            chain.newest().taken
         }
     };
     let _ = match *target {
