@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::path::Path;
 
 use bytes::Bytes;
-use futures_util::StreamExt as _;
+use futures_util::stream::{BoxStream, StreamExt as _};
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tokio::task::spawn_blocking;
 
@@ -13,7 +13,7 @@ use super::compression::Decoder;
 use super::object::Full;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
 use super::snapshot::{Checked, Description, Stored};
-use super::store::Store;
+use super::store::{Store, StoreError};
 use crate::data_dir::database::{self, Position};
 use crate::member::ClusterId;
 
@@ -36,15 +36,18 @@ pub(super) async fn read_description(
 impl Recovery<'_> {
     /// Downloads a snapshot of this timeline.
     pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Description), ReplayError> {
-        let description = read_description(self.store, self.cluster, full).await?.description;
+        let name = full.snapshot_name();
+        let (stored, stream) =
+            tokio::join!(read_description(self.store, self.cluster, full), self.store.stream(&name));
+        let description = stored?.description;
         self.can_read(&description.etcd)?;
-        let (mut base, sha256) = self.download_with_size(&full.snapshot_name(), description.size).await?;
+        let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
         let entries = full.at_least..=full.at_most.saturating_add(1);
         let is_of_peer = entries.contains(&base.index)
             && base.revision.abs_diff(full.revision) <= entries.end() - entries.start();
         if sha256 != description.sha256 && !is_of_peer {
-            return Err(ReplayError::Snapshot(full.snapshot_name()));
+            return Err(ReplayError::Snapshot(name));
         }
         // A database's own index omits the last entries if they changed no key.
         base.index = base.index.max(full.at_least);
@@ -53,17 +56,21 @@ impl Recovery<'_> {
 
     /// Downloads a snapshot that has no description.
     pub(super) async fn download(&self, name: &str) -> Result<Recovered, ReplayError> {
-        Ok(self.download_with_size(name, 0).await?.0)
+        Ok(self.save(name, self.store.stream(name).await?, 0).await?.0)
     }
 
-    /// Downloads a snapshot whose database has this size. Returns its checksum, too.
-    async fn download_with_size(&self, name: &str, size: u64) -> Result<(Recovered, String), ReplayError> {
+    /// Saves the database of a snapshot, which needs `space` bytes. Returns its checksum, too.
+    async fn save(
+        &self,
+        name: &str,
+        (size, mut pieces): (u64, BoxStream<'static, Result<Bytes, StoreError>>),
+        space: u64,
+    ) -> Result<(Recovered, String), ReplayError> {
         let path = self.scratch.join("base.db");
         let write = |cause| ReplayError::Write { path: path.clone(), cause };
         // It is left from another snapshot, if it exists.
         let _ = fs::remove_file(&path);
-        check_space(self.scratch, size)?;
-        let (size, mut pieces) = self.store.stream(name).await?;
+        check_space(self.scratch, space)?;
         let (decoder, file) = (Decoder::of(name), create_private(&path).map_err(write)?);
         let ((to_decode, compressed), (to_write, plain)) = (channel(QUEUE), channel(QUEUE));
         let unpacked = spawn_blocking(move || decode(decoder, compressed, &to_write));

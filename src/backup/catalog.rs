@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::history::{History, TimelineId};
 use super::label::Label;
-use super::object::{OWN, Object, Part, SNAPSHOTS};
+use super::object::{Full, OWN, Object, Part, SNAPSHOTS};
 use super::store::{Store, StoreError};
 use super::timeline::{Timeline, timelines};
 use crate::member::ClusterId;
@@ -44,6 +44,11 @@ impl Listing {
         }
     }
 
+    fn lacks_snapshot(&self) -> bool {
+        let is_missing = |full: &Full| !self.snapshots.contains_key(&full.snapshot_name());
+        self.objects.iter().any(|object| matches!(object, Object::Full(_, full) if is_missing(full)))
+    }
+
     /// Sorts the objects by timeline.
     pub(crate) fn finish(self, store: String) -> Catalog {
         let Self { objects, mut labels, mut sizes, snapshots } = self;
@@ -68,10 +73,16 @@ impl Listing {
 impl Catalog {
     /// Lists a store.
     pub(crate) async fn read(store: &Store) -> Result<Self, StoreError> {
-        let mut listing = Listing::default();
-        // In this order, since a description is created after its snapshot.
-        for directory in [OWN, SNAPSHOTS] {
-            store.visit(directory, None, |name, size| listing.add(name, size)).await?;
+        let (mut listing, mut snapshots) = (Listing::default(), BTreeMap::new());
+        let mut add_snapshot = |name: &str, size| _ = snapshots.insert(name.to_owned(), size);
+        tokio::try_join!(
+            store.visit(OWN, None, |name, size| listing.add(name, size)),
+            store.visit(SNAPSHOTS, None, &mut add_snapshot),
+        )?;
+        listing.snapshots = snapshots;
+        // A description is created after its snapshot, so only a later list shows that a snapshot is lost.
+        if listing.lacks_snapshot() {
+            store.visit(SNAPSHOTS, None, |name, size| listing.add(name, size)).await?;
         }
         Ok(listing.finish(store.location().to_string()))
     }
