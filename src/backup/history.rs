@@ -181,8 +181,11 @@ impl History {
         // A part without marks has the time of the one before it, so the first part with a time has its mark.
         let parts = || self.timeline.parts.iter().copied();
         let before = parts().filter(|part| part.until < time).rev().max_by_key(|part| part.until);
-        let after = parts().filter(|part| part.until >= time).min_by_key(|part| part.until);
-        before.into_iter().chain(after).collect()
+        let later = || parts().filter(|part| part.until >= time);
+        let after = later().min_by_key(|part| part.until);
+        // Parts of two members can overlap. The one that ends first may begin after the time.
+        let overlapping = later().min_by_key(|part| (part.first, part.until));
+        before.into_iter().chain(overlapping.filter(|part| Some(*part) != after)).chain(after).collect()
     }
 }
 

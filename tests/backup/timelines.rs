@@ -236,3 +236,21 @@ async fn verify_reads_old_parts_compares_hashes_and_checks_the_age() {
     assert!(fail(&cluster, &verify).contains("is damaged"));
     succeed(&cluster, &with(&["--newest"]));
 }
+
+/// After `--force-new-cluster`, entries that were never uploaded are replaced, and their hash would make `verify` fail.
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn hash_is_stored_after_its_entries() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let _backup = start_backup(&cluster, &text, &["--hash-every", "1s", "--period", "6s"]);
+    let revision = put(&cluster);
+    let index: u64 = number(&Client::new(cluster.client(0)).status()["raftAppliedIndex"]);
+    let is_hash = |entry: walkdir::DirEntry| {
+        entry.path().parent().unwrap().ends_with("hash")
+            && entry.file_name().to_str().unwrap().contains(&format!("-{revision}-"))
+    };
+    until("the keys are hashed", || walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash));
+    let has_entry = |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
+    assert!(objects(&store).iter().any(has_entry));
+}

@@ -165,3 +165,14 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn marks_of_a_time_are_sought_in_overlapping_parts() {
+    let parts = [(11, 50, 200), (51, 90, 301), (80, 90, 300), (91, 99, 400)];
+    let names = parts.into_iter().flat_map(|(first, last, until)| part(FIRST, first, last, until));
+    let catalog = Catalog::of_names(names);
+    let around = |time| -> Vec<u64> {
+        catalog.histories[0].parts_around(at(time)).iter().map(|part| part.first).collect()
+    };
+    assert_eq!((around(250), around(350)), (vec![11, 51, 80], vec![51, 91]));
+}

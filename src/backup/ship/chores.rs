@@ -81,6 +81,8 @@ struct Hashes {
     /// When the last one was begun, and of which revision.
     last: (Instant, i64),
     task: JoinSet<Result<Check, Fault>>,
+    /// A hash whose entries aren't in the store yet. If they never get there, other entries can take their indices.
+    waiting: Option<Check>,
 }
 
 impl Chores {
@@ -102,7 +104,7 @@ impl Chores {
             wanted_wal: None,
             wanted: None,
             served: None,
-            hash: Hashes { every: hash_every, last: (now, 0), task: JoinSet::new() },
+            hash: Hashes { every: hash_every, last: (now, 0), task: JoinSet::new(), waiting: None },
             noted: now,
             listed_next: now + notes_period(link) * LISTINGS.0,
             led: 0,
@@ -134,7 +136,7 @@ impl Chores {
                 return Ok(Turn::Detach);
             }
             self.begin_full_if_due(is_working).await?;
-            self.hash_if_due(look, is_working).await?;
+            self.hash_if_due(look, is_working, stored).await?;
             Ok::<_, ShipError>(turn)
         };
         done.await.unwrap_or_else(|error| {
@@ -252,18 +254,22 @@ impl Chores {
         Ok(!is_working || self.link.shipper.settings.period.is_none() || last >= stored)
     }
 
-    async fn hash_if_due(&mut self, look: &Look, is_working: bool) -> Result<(), ShipError> {
+    async fn hash_if_due(&mut self, look: &Look, is_working: bool, stored: u64) -> Result<(), ShipError> {
         match self.hash.task.try_join_next().transpose()? {
             Some(Ok(check)) if self.link.observer.fresh().await.era == self.place.era => {
-                self.link.label(self.place.timeline, Label::Hash(check)).await?;
+                self.hash.waiting = Some(check);
             }
             Some(Err(fault)) => tracing::info!(%fault, "the member has given no hash"),
             _ => {}
         }
+        if let Some(check) = self.hash.waiting.take_if(|check| check.index <= stored) {
+            self.link.label(self.place.timeline, Label::Hash(check)).await?;
+        }
         let ((begun, hashed), revision) = (self.hash.last, look.header().revision);
         let is_due = self.hash.every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
         let has_wal = self.link.shipper.settings.period.is_some();
-        if is_due && is_working && has_wal && self.hash.task.is_empty() && self.full.is_empty() {
+        let is_idle = self.hash.task.is_empty() && self.hash.waiting.is_none() && self.full.is_empty();
+        if is_due && is_working && has_wal && is_idle {
             let endpoint = self.link.shipper.endpoint.clone();
             self.hash.last = (Instant::now(), revision);
             self.hash.task.spawn(async move { snapshot::check(&endpoint).await });
