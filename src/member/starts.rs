@@ -62,8 +62,11 @@ impl Starts {
         self.members.insert(pod.to_owned(), seen);
     }
 
-    /// Reads the ConfigMap's text.
+    /// Reads the ConfigMap's text. Before it had a version, that was the map of the members alone.
     pub fn read(text: &str) -> Result<Self, String> {
+        if let Ok(members) = serde_json::from_str(text) {
+            return Ok(Self { members });
+        }
         format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY))
     }
 
@@ -95,5 +98,11 @@ mod tests {
         assert_eq!(starts.text(), text);
         assert_eq!(Starts::read(text), Ok(starts));
         assert!(Starts::read(r#"{"members":{"main-0":{}}}"#).unwrap_err().contains("starts.json"));
+    }
+
+    #[test]
+    fn text_without_a_version_is_read() {
+        let starts = Starts::read(r#"{"main-0":{"member":"8","starts":3}}"#).unwrap();
+        assert_eq!(starts.of("main-0"), Some(SeenStarts { member: MemberId(8), starts: 3, committed: 0 }));
     }
 }
