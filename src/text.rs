@@ -58,7 +58,7 @@ pub fn replaced(text: &str) -> String {
 }
 
 /// Whether a terminal, a log or an HTTP header would interpret a character instead of showing it.
-fn is_unsafe(character: char) -> bool {
+pub(crate) fn is_unsafe(character: char) -> bool {
     character.is_control()
         || matches!(character,
             '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'

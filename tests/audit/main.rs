@@ -2,6 +2,8 @@
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 #[cfg(test)]
+mod collectors;
+#[cfg(test)]
 mod follow;
 #[cfg(test)]
 mod logs;

@@ -100,7 +100,11 @@ async fn no_matching_record_causes_a_warning() {
             "warning: no record fits: none of the 21 in the log is of those that the flags select\n";
         assert_eq!((none.status, none.err.as_str()), (0, expected), "{command}");
         let nothing = log.audit(&[command, "/dev/null"]);
-        assert_eq!(nothing.err, "warning: no record fits: there is none in the log\n", "{command}");
+        assert!(
+            nothing.status == 2 && nothing.err.contains("nothing was read"),
+            "{command}: {}",
+            nothing.err
+        );
     }
 }
 

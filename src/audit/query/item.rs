@@ -15,10 +15,10 @@ const SHOWN_MAX: usize = 160;
 
 /// The byte order mark that some programs write before a text. If several files are
 /// concatenated, each may begin with one.
-const MARK: &[u8] = b"\xef\xbb\xbf";
+pub(super) const MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// The first bytes of every record that the server writes.
-const BEGINNING: &[u8] = br#"{"time":"#;
+pub(super) const BEGINNING: &[u8] = br#"{"time":"#;
 
 /// A record, with the line that it was read from.
 #[derive(Clone, Debug)]
@@ -131,9 +131,10 @@ fn entry(text: &[u8]) -> Result<Option<Entry>, Why> {
     }
 }
 
-/// Splits a line before its first `{`. Returns `None` unless other text and then white space precede it.
+/// Splits a line before the server's first object, or else before its first `{`. Returns `None` unless other text and then white space precede it.
 fn split_prefix(line: &[u8]) -> Option<(&[u8], &[u8])> {
-    let at = memchr::memchr(b'{', line)?;
+    // The lines of the server's own log begin with `timestamp`.
+    let at = memchr::memmem::find(line, br#"{"time"#).or_else(|| memchr::memchr(b'{', line))?;
     let (prefix, rest) = line.split_at_checked(at)?;
     let is_apart = prefix.last().is_some_and(u8::is_ascii_whitespace);
     (is_apart && !prefix.trim_ascii().is_empty()).then_some((prefix, rest))

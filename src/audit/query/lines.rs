@@ -69,6 +69,11 @@ impl<R: BufRead> Lines<R> {
         self.input.fill_buf()
     }
 
+    /// Returns the input. Call it before the first line is read.
+    pub(super) fn into_input(self) -> R {
+        self.input
+    }
+
     /// Returns the unfinished last line. Call it when no more input will come.
     pub fn rest(&mut self) -> Option<Line> {
         (self.length > 0).then(|| self.take())

@@ -6,8 +6,12 @@ use std::io::{self, BufReader, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use encoding_rs_io::DecodeReaderBytes;
+
+use super::collected::Collected;
 use super::item::{Recorded, Skipped};
-use super::lines::{Line, Lines};
+use super::lines::Lines;
+use super::reflow::{self, Reflow};
 use super::series::{self, Id, Opened};
 
 /// Size of the read buffer: large enough for few system calls, but still small.
@@ -66,6 +70,11 @@ pub struct Log {
     stdin: Option<Id>,
     /// Whether more lines may follow the end of the last file.
     follows: bool,
+    /// What the lines that were read contain, and the name of their file.
+    collected: Collected,
+    file: String,
+    /// Whether it is a pipe or a device.
+    is_stream: bool,
 }
 
 /// The file or stream that is being read.
@@ -81,6 +90,8 @@ struct Reading {
 enum Input {
     File(Arc<File>),
     Stdin(io::Stdin),
+    Utf16(Box<DecodeReaderBytes<BufReader<Self>, Vec<u8>>>),
+    Reflowed(Box<Reflow<BufReader<Self>>>),
 }
 
 impl Read for Input {
@@ -88,6 +99,8 @@ impl Read for Input {
         match self {
             Self::File(file) => file.read(buffer),
             Self::Stdin(stdin) => stdin.read(buffer),
+            Self::Utf16(decoder) => decoder.read(buffer),
+            Self::Reflowed(reflow) => reflow.read(buffer),
         }
     }
 }
@@ -101,22 +114,25 @@ impl Reading {
         Self::new(path.display().to_string(), Input::File(Arc::clone(&file)), Some((file, id)))
     }
 
-    /// Returns an error if the file is compressed. Checks this only before the first line is read.
-    fn check(&mut self) -> Result<(), LogError> {
+    /// Looks at the beginning, if no line was read yet. Converts a file that isn't lines of UTF-8, and returns an error if
+    /// it is compressed.
+    fn prepare(mut self) -> Result<Self, LogError> {
         if self.lines.read() != (0, 0) {
-            return Ok(());
+            return Ok(self);
         }
         let begins =
             self.lines.ahead().map_err(|cause| LogError::unreadable(Path::new(&self.name), cause))?;
-        match COMPRESSED.iter().find(|(magic, _)| begins.starts_with(magic)) {
-            Some((_, program)) => Err(LogError::Compressed { file: self.name.clone(), program }),
-            None => Ok(()),
+        if let Some((_, program)) = COMPRESSED.iter().find(|(magic, _)| begins.starts_with(magic)) {
+            return Err(LogError::Compressed { file: self.name, program });
         }
-    }
-
-    fn item(&self, line: Line) -> Option<Item> {
-        let named = |why| Skipped { file: self.name.clone(), line: self.lines.number(), why };
-        Recorded::read(line).map_err(named).transpose()
+        let input = if matches!(begins, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
+            Input::Utf16(Box::new(DecodeReaderBytes::new(self.lines.into_input())))
+        } else if reflow::is_needed(begins) {
+            Input::Reflowed(Box::new(Reflow::new(self.lines.into_input())))
+        } else {
+            return Ok(self);
+        };
+        Self::new(self.name, input, None).prepare()
     }
 }
 
@@ -147,6 +163,9 @@ impl Log {
             known: Vec::new(),
             stdin: None,
             follows: false,
+            collected: Collected::default(),
+            file: path.display().to_string(),
+            is_stream: true,
         };
         if path.as_os_str() == STDIN {
             log.stdin = Id::behind(&io::stdin());
@@ -167,6 +186,7 @@ impl Log {
                     _ => Err(unreadable(error)),
                 });
                 log.waiting = found?.into();
+                log.is_stream = false;
             }
         }
         if log.current.is_none() && log.waiting.is_empty() {
@@ -211,28 +231,35 @@ impl Log {
     /// Returns the next record or skipped line, or `None` at the end. If the log is followed, more may come later.
     pub fn next_item(&mut self) -> Result<Option<Item>, LogError> {
         loop {
-            let Some(current) = &mut self.current else {
+            if let Some(found) = self.collected.take() {
+                return Ok(Some(found.map_err(|(line, why)| Skipped { file: self.file.clone(), line, why })));
+            }
+            let Some(current) = self.current.take() else {
                 let Some(opened) = self.waiting.pop_front() else { return Ok(None) };
+                self.file = opened.path.display().to_string();
                 self.current = Some(Reading::from_opened(opened));
                 continue;
             };
-            current.check()?;
-            let next = current.lines.next_whole().map_err(|cause| LogError::unreadable(&self.path, cause))?;
-            let Some(line) = next else {
-                match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                    End::More => continue,
+            let lines = &mut self.current.insert(current.prepare()?).lines;
+            match lines.next_whole().map_err(|cause| LogError::unreadable(&self.path, cause))? {
+                Some(line) => self.collected.add(lines.number(), line),
+                None => match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
+                    End::More => {}
                     End::ForNow => return Ok(None),
-                    End::OfFile => {}
-                }
-                if let Some(item) = self.close_current() {
-                    return Ok(Some(item));
-                }
-                continue;
-            };
-            if let Some(item) = current.item(line) {
-                return Ok(Some(item));
+                    End::OfFile => self.close_current(),
+                },
             }
         }
+    }
+
+    /// Whether a line was from the server's own log.
+    pub(crate) fn has_server_log(&self) -> bool {
+        self.collected.has_server_log
+    }
+
+    /// Whether it is a pipe or a device.
+    pub(crate) fn is_stream(&self) -> bool {
+        self.is_stream
     }
 
     /// Whether no more lines can come. This is possible for a followed log, too, if it is a stream that has ended.
@@ -240,11 +267,14 @@ impl Log {
         self.current.is_none() && self.waiting.is_empty()
     }
 
-    /// Closes the current file. Returns the text after its last newline, which is a line, too.
-    fn close_current(&mut self) -> Option<Item> {
-        let mut left = self.current.take()?;
-        let line = left.lines.rest()?;
-        left.item(line)
+    /// Closes the current file. The text after its last newline is a line, too.
+    fn close_current(&mut self) {
+        if let Some(Reading { mut lines, .. }) = self.current.take()
+            && let Some(line) = lines.rest()
+        {
+            self.collected.add(lines.number(), line);
+        }
+        self.collected.end();
     }
 
     fn handle_end(&mut self) -> io::Result<End> {

@@ -48,6 +48,11 @@ impl Merged {
         self.logs.iter().any(|(log, _)| log.claims(path))
     }
 
+    /// Returns the logs.
+    pub(crate) fn logs(&self) -> impl Iterator<Item = &Log> {
+        self.logs.iter().map(|(log, _)| log)
+    }
+
     /// Whether no log can have any more lines.
     pub fn is_over(&self) -> bool {
         self.logs.iter().all(|(log, ahead)| ahead.is_none() && log.is_over())

@@ -5,6 +5,7 @@
 //! | `entry` | a record as it is read, of this release or another |
 //! | `lines` | reads lines from a stream, in bounded memory |
 //! | `item` | a line: a record, or something else that is skipped and reported |
+//! | `collected`, `reflow` | find records in what log collectors return |
 //! | `series` | the files of one log, oldest first |
 //! | `log` | reads one log from its oldest record on, and can follow it |
 //! | `merged` | merges several logs by time |
@@ -17,6 +18,7 @@
 //!
 //! Only `series` and `log` touch files.
 
+mod collected;
 mod entry;
 mod filter;
 #[cfg(not(test))]
@@ -28,6 +30,7 @@ mod log;
 mod merged;
 mod moment;
 mod newest;
+mod reflow;
 mod series;
 mod summary;
 mod tally;

@@ -15,7 +15,7 @@ use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
 use super::reader::{Logs, Reader};
 use super::select::Selection;
 use super::table::{Column, Row, Table};
-use super::{OUTPUT, how_many, yaml};
+use super::{OUTPUT, how_many, printable_yaml};
 
 /// Interval at which a followed log is read. `--help` documents it.
 const POLL: Duration = Duration::from_millis(500);
@@ -74,6 +74,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         print_as_they_come(&mut reader, &mut printer)?;
     }
     reader.finish();
+    reader.check_is_log()?;
     reader.warn_of_nothing();
     Ok(())
 }
@@ -167,7 +168,7 @@ impl Printer {
 pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
     let whole: serde_json::Value = serde_json::from_slice(recorded.line())
         .map_err(|error| Failure::Failed(format!("can't read the record {}: {error}", recorded.entry.uid)))?;
-    yaml(&whole)
+    printable_yaml(&whole)
 }
 
 fn short(entry: &Entry) -> Row {

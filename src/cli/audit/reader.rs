@@ -179,6 +179,31 @@ impl Reader {
         self.skipped
     }
 
+    /// Fails if nothing that a server wrote was read. A server that has rejected nothing leaves an empty file, or only its
+    /// own log.
+    pub(super) fn check_is_log(&self) -> Result<(), Failure> {
+        let is_empty_file = self.skipped == 0 && !self.merged.logs().any(Log::is_stream);
+        if is_empty_file || self.merged.logs().any(Log::has_server_log) {
+            Ok(())
+        } else {
+            self.check_has_records()
+        }
+    }
+
+    /// Fails if no record was read.
+    pub(super) fn check_has_records(&self) -> Result<(), Failure> {
+        let why = match (self.read, self.skipped) {
+            (1.., _) => return Ok(()),
+            (0, 0) => {
+                "the log has no record: check the command before the pipe, or the server's --audit and --audit-log"
+            }
+            (0, _) => {
+                "no line is a record: give the server's audit log, or a collector's export of it as JSON or text"
+            }
+        };
+        Err(Failure::Unreadable(format!("nothing was read: {why}")))
+    }
+
     /// Warns if no record was selected.
     pub(super) fn warn_of_nothing(&self) {
         if self.selected == 0 {

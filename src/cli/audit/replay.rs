@@ -30,7 +30,7 @@ const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision
 decisions (--audit all) it also tells what the present rules would reject.
 
 Exit status: 0 where every verdict is what it was, 1 where a rejection is an acceptance now or the
-other way round, 2 where a log can't be read.
+other way round, 2 where a log can't be read or has no record.
 
 Examples:
   etcd-warden audit replay audit.log
@@ -116,8 +116,9 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         }
     }
     reader.finish();
-    reader.warn_of_nothing();
     written(printer.end(&counts))?;
+    reader.check_has_records()?;
+    reader.warn_of_nothing();
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
 }
 

@@ -59,6 +59,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
             newest.add(recorded);
         }
     }
+    reader.check_is_log()?;
     reader.warn_of_nothing();
     let command =
         format!("etcd-warden audit list {} {}", args.selection.flags(&decisions), args.logs.in_shell());

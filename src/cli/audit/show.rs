@@ -69,6 +69,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         found.add(recorded);
     }
     reader.finish();
+    reader.check_is_log()?;
     check_unique(&args.uid, &uids)?;
     let style = args.color.into();
     let mut out = io::stdout().lock();

@@ -13,7 +13,7 @@ use crate::text::{escaped, shortened};
 
 use super::reader::Logs;
 use super::select::Selection;
-use super::{OUTPUT, how_many, yaml};
+use super::{OUTPUT, how_many, printable_yaml};
 
 /// Decisions that are counted by default: the final ones about requests. A violation that `/mutate` found is in the log
 /// a second time if `/validate` rejects it.
@@ -62,11 +62,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         summary.add(&recorded.entry);
     }
     let object = summary.told(reader.finish());
+    reader.check_is_log()?;
     reader.warn_of_nothing();
     let text = match args.output {
         Output::Text => text(&summary, args.top, terminal_width()),
         Output::Json => json(&object)?,
-        Output::Yaml => yaml(&object)?,
+        Output::Yaml => printable_yaml(&object)?,
     };
     let mut out = io::stdout().lock();
     written(out.write_all(text.as_bytes()).and_then(|()| out.flush()))
