@@ -148,22 +148,6 @@ pub(super) fn is_edited(change: &Change<'_>) -> bool {
     members_edited(change, old, new).is_some() || endpoints_edited(change).is_some()
 }
 
-/// Whether members were only taken from the list: the others and the client endpoints are as they were.
-pub(super) fn is_reduced(change: &Change<'_>) -> bool {
-    let (old, new) = (urls_of_sources(change.old), urls_of_sources(change.new));
-    let is_kept = |(name, urls): (&&str, &Vec<&UrlAt<'_>>)| {
-        old.get(name).is_some_and(|before| urls_edited(before, urls).is_none())
-    };
-    new.len() < old.len() && new.iter().all(is_kept) && endpoints_edited(change).is_none()
-}
-
-/// Returns the peer URLs of each source member, by the member's name.
-fn urls_of_sources<'v, 'a>(view: &'v View<'a>) -> HashMap<&'a str, Vec<&'v UrlAt<'a>>> {
-    let mut urls = view.urls_by_member();
-    let named = view.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?)));
-    named.map(|(index, name)| (name, urls.remove(&index).unwrap_or_default())).collect()
-}
-
 /// Rejects changes of the number of members before the join is complete, except from 0 to the first size.
 pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
