@@ -31,7 +31,8 @@ pub fn line(source: &Source, finding: &Finding) -> String {
 
 /// Returns what is wrong, where, and the help.
 fn message(finding: &Finding) -> String {
-    let field = finding.field.iter().filter(|field| !field.is_empty()).map(|field| format!("{field}: "));
+    let field =
+        finding.field.iter().filter(|field| !field.is_empty()).map(|field| format!("{}: ", escaped(field)));
     let help = finding.help.iter().map(|help| format!("\nhelp: {help}"));
     field.chain([finding.message.clone()]).chain(help).collect()
 }

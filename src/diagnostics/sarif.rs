@@ -106,7 +106,7 @@ fn result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -> Sari
         rule_id: &finding.rule,
         rule_index: rules.iter().position(|rule| rule.id == finding.rule),
         level: finding.level.name(),
-        message: text(&message(finding)),
+        message: text(&without_links(message(finding))),
         locations: [place],
         related_locations: alias.into_iter().collect(),
     }
@@ -117,6 +117,14 @@ fn message(finding: &Finding) -> String {
         Some(help) => format!("{}. Help: {help}", finding.message),
         None => finding.message.clone(),
     }
+}
+
+/// Escapes the brackets of a message in which they would make a link, as in `[text](url)`.
+fn without_links(message: String) -> String {
+    if !message.contains("](") {
+        return message;
+    }
+    message.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]")
 }
 
 fn physical(source: &Source, span: Option<Span>) -> PhysicalLocation {

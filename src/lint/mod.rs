@@ -12,6 +12,7 @@ mod entries;
 mod fields;
 mod filter;
 mod manifest;
+mod moves;
 mod own;
 mod review;
 mod select;
@@ -22,6 +23,7 @@ mod types;
 
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
+pub(crate) use moves::Moves;
 pub use own::{OWN, OwnRule};
 pub use stored::Stored;
 
@@ -30,8 +32,7 @@ use crate::manifest as reader;
 use crate::rules::Settings;
 use backups::Backups;
 use select::Subject;
-use std::collections::BTreeMap;
-use stored::Ambiguous;
+use std::collections::{BTreeMap, HashSet};
 
 /// Validates texts with these settings.
 #[derive(Debug, Default)]
@@ -152,6 +153,17 @@ struct Validated {
     is_rejected: bool,
 }
 
+impl Validated {
+    /// Adds a warning for each error that the object has only if its join isn't complete.
+    fn or_while_joining(mut self, joining: Self) -> Self {
+        let place = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
+        let known: HashSet<_> = self.findings.iter().map(place).collect();
+        let errors = joining.findings.into_iter().filter(|finding| finding.level == Level::Error);
+        self.findings.extend(errors.filter(|error| !known.contains(&place(error))).map(own::join_unknown));
+        self
+    }
+}
+
 impl<'l> Run<'l> {
     /// Validates all documents of a text.
     fn of(
@@ -178,6 +190,7 @@ impl<'l> Run<'l> {
                     found.extend(self.etcd(part));
                     let own = fields::unknown(part).into_iter();
                     let own = own.chain(own::duplicate_keys(document, part, source));
+                    let own = own.chain(own::replaced_bytes(document, part));
                     let object = Some(manifest::described(part, self.lint.namespace.as_deref()));
                     found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
                     advice::merge_mistyped(&mut found);
@@ -190,25 +203,32 @@ impl<'l> Run<'l> {
                 Subject::Review(part) => {
                     let validated = review::validated(self.lint, part);
                     found.extend(self.counted(validated, part));
+                    found.extend(own::replaced_bytes(document, part));
                 }
                 Subject::Foreign { part, why } => found.push(own::foreign_etcd(part, &why)),
                 Subject::Other(kind) => *self.counts.passed_over.entry(kind).or_default() += 1,
             }
         }
+        found.extend(own::replaced_etcd(document, document.root(text), source));
         self.findings.extend(allow::apply(found, &document.comments, text));
     }
 
     fn etcd(&mut self, part: reader::Part<'_>) -> Vec<Finding> {
         let old = match self.stored.of(part, self.lint.namespace.as_deref()) {
             Ok(old) => old,
-            Err(Ambiguous(namespaces)) => {
+            Err(ambiguous) => {
                 self.counts.not_validated += 1;
-                return vec![own::ambiguous(part, &namespaces)];
+                return vec![own::ambiguous(part, &ambiguous)];
             }
         };
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
-        let validated = self.lint.manifest(part, old, self.backups, &mut self.found_backups);
+        let mut validate = |old| self.lint.manifest(part, old, self.backups, &mut self.found_backups);
+        let joined = old.filter(|_| self.stored.is_from_git).and_then(stored::as_joined);
+        let validated = match &joined {
+            Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
+            None => validate(old),
+        };
         self.counted(validated, part)
     }
 

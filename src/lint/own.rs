@@ -2,8 +2,9 @@
 
 use super::manifest::described;
 use super::select::Foreign;
+use super::stored::Ambiguous;
 use crate::diagnostics::{Finding, Level, Source};
-use crate::etcd::{GROUP, KIND, VERSION};
+use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{Entry, Kind, NOT_VALIDATED};
 use crate::text::{escaped, quoted};
@@ -56,15 +57,13 @@ const FOREIGN_ETCD: &str = "foreign-etcd";
 const DUPLICATE_KEY: &str = "duplicate-key";
 const TEXT_AFTER_END: &str = "text-after-end";
 const VARIABLE: &str = "variable";
+const ENCODING: &str = "encoding";
+const JOIN_UNKNOWN: &str = "join-unknown";
 
 /// The rules that only `lint` has.
 pub const OWN: &[OwnRule] = &[
     own!("syntax", Level::Error, "A document isn't YAML or JSON that kubectl can read."),
-    own!(
-        "unreadable",
-        Level::Error,
-        "A file can't be read or isn't UTF-8, or a folder contains no manifests."
-    ),
+    own!("unreadable", Level::Error, "A file can't be read, or a folder contains no manifests."),
     own!("left-out", Level::Error, "An object breaks rules at more places than are told one by one."),
     own!("unknown-field", Level::Warning, "A field isn't one of the resource: the API server drops it."),
     own!("duplicate-key", Level::Warning, "A key appears twice in one mapping: the later one counts."),
@@ -78,6 +77,12 @@ pub const OWN: &[OwnRule] = &[
         "variable",
         Level::Warning,
         "A value contains a variable such as `${NAME}`, which another tool replaces. It isn't validated."
+    ),
+    own!("encoding", Level::Warning, "A key or a value has bytes that aren't UTF-8: kubectl replaces them."),
+    own!(
+        "join-unknown",
+        Level::Warning,
+        "With `--against`: a change is rejected until the join is complete, and Git has no status."
     ),
     own!("allow", Level::Warning, "An `allow` comment isn't written as one, or names what can't be allowed."),
 ];
@@ -182,19 +187,76 @@ fn no_text(part: Part<'_>, field: &str, object: &str) -> String {
 }
 
 /// Reports that a manifest may replace one of several stored objects.
-pub(super) fn ambiguous(part: Part<'_>, namespaces: &[&str]) -> Finding {
+pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
     let metadata = part.field("metadata");
     let place = metadata.and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
-    let shown: Vec<String> = namespaces.iter().map(|namespace| quoted(namespace)).collect();
-    let message = format!(
-        "this Etcd names no namespace, and what is stored has its name in the namespaces {}: it isn't validated",
-        listed(&shown)
-    );
-    let help = "say with --namespace which it replaces, or write metadata.namespace".to_owned();
+    let (message, help) = match ambiguous {
+        Ambiguous::Namespaces(namespaces) => {
+            let shown: Vec<String> = namespaces.iter().map(|namespace| quoted(namespace)).collect();
+            let message = format!(
+                "this Etcd names no namespace, and what is stored has its name in the namespaces {}: it isn't validated",
+                listed(&shown)
+            );
+            (message, "say with --namespace which it replaces, or write metadata.namespace")
+        }
+        Ambiguous::Files(files) => {
+            let shown: Vec<String> = files.iter().map(|file| quoted(file)).collect();
+            let message = format!(
+                "several Etcds with this name have moved or are new, and it isn't clear which of them was in {}: it isn't \
+                 validated",
+                listed(&shown)
+            );
+            (message, "move the files in a commit that changes nothing else, or compare this one with --old")
+        }
+    };
     Finding {
         object: Some(described(part, None)),
-        ..at(Level::Error, NOT_VALIDATED, place.span, message, Some(help))
+        ..at(Level::Error, NOT_VALIDATED, place.span, message, Some(help.to_owned()))
     }
+}
+
+/// Turns the violation of a rule that holds only during a join into a warning.
+pub(super) fn join_unknown(violation: Finding) -> Finding {
+    let message = format!(
+        "Git has no status: if the join isn't complete, {} rejects this change of {}",
+        violation.rule,
+        violation.field.as_deref().unwrap_or_default()
+    );
+    let help = format!("apply it when the condition {BOOTSTRAPPED} is True");
+    Finding { level: Level::Warning, rule: JOIN_UNKNOWN.to_owned(), message, help: Some(help), ..violation }
+}
+
+/// Reports the first character of an object that replaces invalid bytes. In comments, they do no harm.
+pub(super) fn replaced_bytes(document: &Document, part: Part<'_>) -> Option<Finding> {
+    let is_comment = |at: &usize| {
+        let next = document.comments.partition_point(|comment| comment.span.end <= *at);
+        document.comments.get(next).is_some_and(|comment| comment.span.start <= *at)
+    };
+    let found = part.source().match_indices(char::REPLACEMENT_CHARACTER);
+    let start = found.map(|(offset, _)| part.span().start + offset).find(|at| !is_comment(at))?;
+    let span = Span::new(start, start + char::REPLACEMENT_CHARACTER.len_utf8());
+    let message = "this isn't UTF-8: kubectl sends U+FFFD in its place".to_owned();
+    Some(at(Level::Warning, ENCODING, span, message, Some("save the file as UTF-8".to_owned())))
+}
+
+/// Reports an Etcd that another object in its document replaces, as when the `---` between them is missing.
+pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source) -> Option<Finding> {
+    let kind = root.field("kind").filter(|kind| kind.text() != Some(KIND))?;
+    let column = |key: Span| source.position(key.start).column;
+    let was_etcd = |first: Span| {
+        let rest = source.text().get(first.end..).unwrap_or_default();
+        let rest = rest.trim_start_matches([' ', '\t', ':', '"', '\'']).strip_prefix(KIND);
+        rest.is_some_and(|rest| !rest.starts_with(char::is_alphanumeric))
+    };
+    // Only keys of the document's own mapping count, and those begin in one column.
+    let own = column(kind.location().key?);
+    let duplicate = document.duplicates.iter().find(|duplicate| {
+        duplicate.name == "kind" && column(duplicate.second) == own && was_etcd(duplicate.first)
+    })?;
+    let line = source.position(duplicate.first.start).line;
+    let message = format!("this replaces \"kind: {KIND}\" on line {line}: kubectl doesn't apply that Etcd");
+    let help = "write \"---\" on a line between the two objects".to_owned();
+    Some(at(Level::Error, DUPLICATE_KEY, duplicate.second, message, Some(help)))
 }
 
 /// Joins names in a sentence: `a, b and c`.

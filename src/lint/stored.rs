@@ -3,22 +3,32 @@
 use super::select::{self, Subject};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::Source;
+use crate::etcd::BOOTSTRAPPED;
 use crate::manifest::{self as reader, Part};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::HashMap;
 
 /// Namespace and name of an object.
-type Key = (String, String);
+pub(super) type Key = (String, String);
 
 /// The stored objects that manifests replace.
 #[derive(Debug, Default)]
 pub struct Stored {
-    objects: HashMap<Key, Value>,
+    pub(super) objects: HashMap<Key, Value>,
+    /// Objects that may have moved here, with the files that they may be from.
+    pub(super) unclear: HashMap<Key, Vec<String>>,
+    /// Whether the objects are former manifests, whose status says nothing about the cluster.
+    pub(super) is_from_git: bool,
 }
 
-/// The name of a manifest without a namespace fits several stored objects. Contains their namespaces, sorted.
+/// Why it isn't clear which object a manifest replaces.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Ambiguous<'s>(pub(super) Vec<&'s str>);
+pub(super) enum Ambiguous<'s> {
+    /// It has no namespace, and its name fits several stored objects. Contains their namespaces, sorted.
+    Namespaces(Vec<&'s str>),
+    /// It may have moved from one of these files.
+    Files(&'s [String]),
+}
 
 impl Stored {
     /// Whether nothing is stored.
@@ -31,7 +41,13 @@ impl Stored {
         for (key, object) in &others.objects {
             self.objects.entry(key.clone()).or_insert_with(|| object.clone());
         }
+        self.unclear.extend(others.unclear.clone());
         self
+    }
+
+    /// Marks the objects as former manifests.
+    pub(crate) fn in_git(self) -> Self {
+        Self { is_from_git: true, ..self }
     }
 
     /// Returns the object that a manifest replaces, or `None` if there is none. One of the two may have no namespace.
@@ -40,10 +56,10 @@ impl Stored {
         manifest: Part<'_>,
         namespace: Option<&str>,
     ) -> Result<Option<&Value>, Ambiguous<'_>> {
-        if self.is_empty() {
-            return Ok(None);
-        }
         let key = key(manifest, namespace);
+        if let Some(files) = self.unclear.get(&key) {
+            return Err(Ambiguous::Files(files));
+        }
         if let Some(exact) = self.objects.get(&key) {
             return Ok(Some(exact));
         }
@@ -59,7 +75,7 @@ impl Stored {
                 let mut namespaces: Vec<&str> =
                     several.iter().map(|((namespace, _), _)| namespace.as_str()).collect();
                 namespaces.sort_unstable();
-                Err(Ambiguous(namespaces))
+                Err(Ambiguous::Namespaces(namespaces))
             }
         }
     }
@@ -83,8 +99,17 @@ impl Lint {
             }
         }
         let (report, unreadable) = self.report(source, findings, &file);
-        (Stored { objects }, Linted { report, counts: Counts::default(), unreadable })
+        (Stored { objects, ..Stored::default() }, Linted { report, counts: Counts::default(), unreadable })
     }
+}
+
+/// Returns a manifest as it is stored once its join is complete. Returns `None` if it joins no cluster.
+pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
+    manifest.pointer("/spec/etcd/bootstrapWithExistingCluster").filter(|block| block.is_object())?;
+    let mut joined = manifest.clone();
+    let status = json!({"conditions": [{"type": BOOTSTRAPPED, "status": "True"}]});
+    joined.as_object_mut()?.insert("status".to_owned(), status);
+    Some(joined)
 }
 
 fn key(object: Part<'_>, namespace: Option<&str>) -> Key {

@@ -9,6 +9,8 @@ use std::rc::Rc;
 
 /// Maximum number of values that aliases may add to a document. go-yaml begins to reject documents at this number.
 const ALIASED_MAX: usize = 400_000;
+/// Maximum length of the text that aliases may add to a document, in bytes. An API server accepts requests of 3 MiB.
+const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// What one document's text contains.
 pub(super) struct Built {
@@ -51,6 +53,8 @@ struct Builder<'t> {
     duplicates: Vec<Duplicate>,
     /// Number of values read so far. Values that an alias repeats don't count.
     written: usize,
+    /// Length of the text that aliases have repeated so far, in bytes.
+    repeated: usize,
 }
 
 /// An event, and its position in the whole text.
@@ -71,6 +75,7 @@ impl<'t> Builder<'t> {
             comments: Vec::new(),
             duplicates: Vec::new(),
             written: 0,
+            repeated: 0,
         })
     }
 
@@ -171,6 +176,7 @@ impl<'t> Builder<'t> {
         if let Event::Alias(id) = event {
             let node = self.anchors.get(&id).cloned();
             let node = node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
+            self.repeated += node.bytes;
             return self.bounded(Child { key, alias: Some(span), node });
         }
         let anchor = event.anchor_id();
@@ -195,13 +201,17 @@ impl<'t> Builder<'t> {
     }
 
     fn check_size(&self, child: &Child) -> Result<(), SyntaxError> {
-        if child.node.size.saturating_sub(self.written) <= ALIASED_MAX {
+        let (message, help) = if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
+            let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
+            (format!("aliases repeat more than {ALIASED_MAX} values"), help)
+        } else if self.repeated > ALIASED_BYTES_MAX {
+            let help = "no API server accepts such an object: use fewer aliases of long values";
+            (format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20), help)
+        } else {
             return Ok(());
-        }
+        };
         let place = child.alias.unwrap_or(child.node.span);
-        let message = format!("aliases repeat more than {ALIASED_MAX} values");
-        let help = "kubectl rejects that too: use fewer aliases of values that contain aliases".to_owned();
-        Err(SyntaxError { help: Some(help), ..SyntaxError::at(self.text, place.start, message) })
+        Err(SyntaxError { help: Some(help.to_owned()), ..SyntaxError::at(self.text, place.start, message) })
     }
 
     fn scalar(

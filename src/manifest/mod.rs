@@ -9,6 +9,7 @@
 
 mod build;
 mod conflict;
+mod encoding;
 mod locate;
 mod node;
 mod scalar;
@@ -16,6 +17,7 @@ mod stream;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use encoding::decode;
 pub use locate::{Location, Part};
 pub use node::Span;
 

@@ -42,6 +42,8 @@ pub(super) struct Node {
     pub(super) depth: usize,
     /// Number of values, including all that aliases repeat.
     pub(super) size: usize,
+    /// Length of its keys and strings in bytes, including all that aliases repeat.
+    pub(super) bytes: usize,
 }
 
 #[derive(Debug)]
@@ -74,7 +76,12 @@ impl Node {
             Content::Object(fields) => sum(&mut fields.values()),
         };
         let own_level = usize::from(!matches!(content, Content::Scalar(_)));
-        Self { span, content, compact, depth: depth + own_level, size }
+        let bytes = match &content {
+            Content::Scalar(value) => value.as_str().map_or(0, str::len),
+            Content::List(items) => items.iter().map(|item| item.node.bytes).sum(),
+            Content::Object(fields) => fields.iter().map(|(key, field)| key.len() + field.node.bytes).sum(),
+        };
+        Self { span, content, compact, depth: depth + own_level, size, bytes }
     }
 
     /// Returns the value as JSON.

@@ -180,7 +180,7 @@ fn unchanged_error_is_reported_once() {
 }
 
 /// Creates a repository in a folder, and commits all its files.
-fn commit_all(folder: &Path) {
+pub fn commit_all(folder: &Path) {
     git(folder, &["init", "-q"]);
     git(folder, &["add", "."]);
     git(folder, &["commit", "-q", "-m", "first"]);

@@ -11,9 +11,13 @@ mod process;
 #[cfg(test)]
 mod program;
 #[cfg(test)]
+mod repositories;
+#[cfg(test)]
 #[path = "../support/reviews.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]
 mod reviews;
+#[cfg(test)]
+mod saved;
 #[cfg(test)]
 mod underlined;
 #[cfg(test)]

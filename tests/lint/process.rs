@@ -45,7 +45,7 @@ fn exit_status_depends_on_the_findings() {
 fn unreadable_file_does_not_stop_the_others() {
     let folder = folder();
     write(folder.path(), "a.yaml", "kind: Etcd\n  spec: x\n");
-    write(folder.path(), "b.yaml", b"kind: \xff\n");
+    write(folder.path(), "b.yaml", b"k\0i\0n\0d\0");
     write(folder.path(), "c.yaml", etcd("c", "-1"));
     let run = lint(folder.path(), &["a.yaml", "absent.yaml", "b.yaml", "c.yaml"], "");
     assert_eq!(run.status, 2);
@@ -54,7 +54,7 @@ fn unreadable_file_does_not_stop_the_others() {
         " --> a.yaml:2:7",
         "error[unreadable]: can't be read: No such file or directory",
         "--> absent.yaml",
-        "error[unreadable]: is not UTF-8 from byte 6 (line 1) on: write it in UTF-8",
+        "error[unreadable]: is UTF-16 without a byte order mark, which kubectl can't read: save it as UTF-8",
         "error[replicas-range]: ",
         "3 of them not readable",
     ];

@@ -85,7 +85,7 @@ fn every_review_gets_the_servers_verdict() {
     let mut taken = Vec::new();
     for Fixture { path, settings } in fixtures() {
         let bytes = fs::read(&path).unwrap();
-        // Both reject text that isn't UTF-8 before they parse it.
+        // The server rejects text that isn't UTF-8 before it parses it.
         let Ok(text) = String::from_utf8(bytes.clone()) else { continue };
         let lint = Lint::new(settings(), Filter::default());
         let linted = lint.text(Source::new("x", text), &Stored::default());

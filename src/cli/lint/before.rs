@@ -12,7 +12,7 @@ pub(super) enum Before {
     /// Nothing: all manifests are new.
     Nothing,
     /// The same stored objects for every file, and the findings in their text.
-    Same(Stored, Linted),
+    Same(Box<Stored>, Linted),
     /// What each file contained at a revision.
     At(Revision),
 }
@@ -30,7 +30,7 @@ impl Before {
                 if stored.is_empty() && !linted.unreadable {
                     return Err(usage(no_etcd(&linted)));
                 }
-                Ok(Self::Same(stored, linted))
+                Ok(Self::Same(Box::new(stored), linted))
             }
             (None, Some(revision)) => {
                 Revision::look_at(revision, inputs).map(Self::At).map_err(Failure::Usage)
@@ -53,9 +53,12 @@ impl Before {
                 Ok(old) => {
                     let is_unchanged = old == text;
                     let (stored, before) = lint.stored(Source::new(revision.place(input), old));
+                    let stored = stored.in_git();
                     let mut linted = lint.text(source(text.clone()), &stored);
-                    if linted.counts.creations > 0 && !revision.elsewhere(lint).is_empty() {
-                        linted = lint.text(source(text), &stored.or(revision.elsewhere(lint)));
+                    if linted.counts.creations > 0
+                        && let Some(moved) = revision.moved_to(input, lint)
+                    {
+                        linted = lint.text(source(text), &stored.or(moved));
                     }
                     let matters = before.unreadable && !is_unchanged;
                     let before = matters.then(|| syntax_errors(before, linted.counts.creations, lint));

@@ -1,5 +1,6 @@
 //! Finds and reads the files to validate.
 
+use crate::manifest;
 use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;
@@ -102,11 +103,7 @@ fn text(bytes: Vec<u8>) -> Result<String, String> {
     if bytes.len() as u64 > SIZE_MAX {
         return Err(format!("is larger than {} MiB: no manifest is", SIZE_MAX >> 20));
     }
-    String::from_utf8(bytes).map_err(|error| {
-        let at = error.utf8_error().valid_up_to();
-        let line = error.as_bytes().get(..at).unwrap_or_default().split(|byte| *byte == b'\n').count();
-        format!("is not UTF-8 from byte {at} (line {line}) on: write it in UTF-8")
-    })
+    manifest::decode(bytes)
 }
 
 /// Returns the inputs for paths, in their order, and those of a folder by name. Includes each file once, under its

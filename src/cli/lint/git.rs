@@ -2,14 +2,18 @@
 
 use super::files::{Input, is_manifest};
 use crate::diagnostics::Source;
-use crate::lint::{Lint, Stored};
+use crate::etcd::KIND;
+use crate::lint::{Lint, Moves, Stored};
+use crate::manifest;
+use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
+use std::thread;
 
 /// Names the inputs by their paths in the repository, as code scanning and pull requests need them. Outside of a
 /// repository, the names stay as they are.
@@ -26,26 +30,28 @@ pub(super) fn name_by_repository(inputs: &mut [Input]) {
     }
 }
 
-/// A revision, and the folders of the inputs as they were then.
+/// A revision, and the repositories of the inputs as they were then.
 pub(super) struct Revision {
     name: String,
-    folders: HashMap<PathBuf, Folder>,
-    /// The former Etcds of all manifests in the repository that were changed or deleted since. An Etcd that isn't new,
-    /// but wasn't in its file, was moved from one of them.
-    elsewhere: OnceLock<Stored>,
+    repositories: Vec<Repository>,
+    /// For the folder of each input, the index of its repository and its path there.
+    folders: HashMap<PathBuf, (usize, PathBuf)>,
 }
 
-/// What Git knows about the files in one folder. Git is asked once for each folder, because a process for each file
-/// would take longer than all the validation.
-struct Folder {
+/// What Git knows about the files of a repository. Git is asked once for all of them, because a process for each file or
+/// folder would take longer than all the validation.
+struct Repository {
+    root: PathBuf,
     /// Files that existed at the revision, and whether each was a symbolic link.
-    known: HashMap<OsString, bool>,
-    /// Files that have changed since the revision.
-    changed: HashSet<OsString>,
+    known: HashMap<PathBuf, bool>,
+    /// The manifests that have changed since, and the inputs that are new, each with its former content.
+    changed: HashMap<PathBuf, Vec<u8>>,
+    /// For each file, what its new Etcds were in other files.
+    moved: OnceLock<HashMap<PathBuf, Stored>>,
 }
 
 impl Revision {
-    /// Asks Git about the folders of all inputs. The error is a message for the user.
+    /// Asks Git about all inputs. The error is a message for the user.
     pub(super) fn look_at(revision: &str, inputs: &[Input]) -> Result<Self, String> {
         if revision.trim().is_empty() {
             return Err(
@@ -57,70 +63,63 @@ impl Revision {
         if inputs.iter().any(Input::is_stdin) {
             return Err("--against compares files, and standard input is none: use --old".to_owned());
         }
-        let mut folders = HashMap::new();
+        let (mut folders, mut roots) = (HashMap::new(), HashMap::new());
+        let mut found: Vec<(PathBuf, Vec<PathBuf>)> = Vec::new();
         for path in inputs.iter().filter_map(Input::path) {
             let folder = folder_of(path);
             // A missing folder is reported when its files are read.
-            if folder.is_dir() && !folders.contains_key(folder) {
-                folders.insert(folder.to_owned(), Folder::read(revision, folder)?);
+            let (Ok(real), Some(name)) = (folder.canonicalize(), path.file_name()) else { continue };
+            let top = real.ancestors().find(|above| above.join(".git").exists()).unwrap_or(&real);
+            let root = match roots.entry(top.to_owned()) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(find_root(revision, folder)?),
+            };
+            let index = found.iter().position(|(known, _)| known == root).unwrap_or_else(|| {
+                found.push((root.clone(), Vec::new()));
+                found.len() - 1
+            });
+            let Ok(within) = real.strip_prefix(root) else {
+                return Err(unknown(revision, folder, NO_REPOSITORY));
+            };
+            if let Some((_, files)) = found.get_mut(index) {
+                files.push(within.join(name));
             }
+            folders.insert(folder.to_owned(), (index, within.to_owned()));
         }
-        Ok(Self { name: revision.to_owned(), folders, elsewhere: OnceLock::new() })
+        let repositories = found.into_iter().map(|(root, files)| Repository::read(revision, root, files));
+        Ok(Self { name: revision.to_owned(), repositories: repositories.collect::<Result<_, _>>()?, folders })
     }
 
-    /// Returns the former Etcds of the manifests in the repository that were changed or deleted since.
-    pub(super) fn elsewhere(&self, lint: &Lint) -> &Stored {
-        self.elsewhere.get_or_init(|| {
-            let Some(folder) = self.folders.keys().next() else { return Stored::default() };
-            // Without an answer, an Etcd that was moved counts as new.
-            let texts = self.former_texts(folder).unwrap_or_default();
-            lint.stored(Source::new("", texts)).0
-        })
+    /// Returns the repository of an input, and its path there.
+    fn find(&self, input: &Input) -> Option<(&Repository, PathBuf)> {
+        let path = input.path()?;
+        let (index, folder) = self.folders.get(folder_of(path))?;
+        Some((self.repositories.get(*index)?, folder.join(path.file_name()?)))
     }
 
-    /// Returns their texts as one stream.
-    fn former_texts(&self, folder: &Path) -> Result<String, String> {
-        let changed =
-            ["diff", "--name-only", "--no-renames", "--diff-filter=DM", "-z", "--end-of-options", &self.name];
-        let changed = git(folder, changed.iter().map(OsStr::new))?;
-        let mut objects = String::new();
-        for name in names(&changed).filter(|name| is_manifest(Path::new(name))) {
-            objects.extend([&self.name, ":", &*name.to_string_lossy(), "\n"]);
-        }
-        let answer = git_with_input(folder, ["cat-file", "--batch"].map(OsStr::new), &objects)?;
-        let mut texts = String::new();
-        for text in documents(&answer) {
-            texts.extend(["---\n", &*String::from_utf8_lossy(text), "\n"]);
-        }
-        Ok(texts)
+    /// Returns what the Etcds that are new in a file were in other files.
+    pub(super) fn moved_to(&self, input: &Input, lint: &Lint) -> Option<&Stored> {
+        let (repository, file) = self.find(input)?;
+        repository.moved.get_or_init(|| repository.find_moves(lint)).get(&file)
     }
 
     /// Returns the text of a file at the revision: the present text if it hasn't changed, an empty one if it didn't
     /// exist.
     pub(super) fn text(&self, input: &Input, present: &str) -> Result<String, String> {
-        let Some((path, name)) = input.path().and_then(|path| Some((path, path.file_name()?))) else {
-            return Ok(String::new());
-        };
-        let Some(folder) = self.folders.get(folder_of(path)) else { return Ok(String::new()) };
-        let bytes = match (folder.known.get(name), folder.changed.contains(name)) {
+        let Some((repository, file)) = self.find(input) else { return Ok(String::new()) };
+        let bytes = match (repository.known.get(&file), repository.changed.get(&file)) {
             (None, _) => return Ok(String::new()),
-            (Some(false), false) => return Ok(present.to_owned()),
-            (Some(false), true) => self.show(folder_of(path), name)?,
+            (Some(false), None) => return Ok(present.to_owned()),
+            (Some(false), Some(former)) => former.clone(),
             // An unchanged link may lead to a changed file.
-            (Some(true), _) => self.follow(folder_of(path), name)?,
+            (Some(true), _) => self.follow(&repository.root, file.as_os_str())?,
         };
-        String::from_utf8(bytes).map_err(|_| format!("was not UTF-8 at {}", self.name))
+        manifest::decode(bytes).map_err(|why| format!("at {}, this file {why}", self.name))
     }
 
     /// Returns Git's name for an input at the revision.
     pub(super) fn place(&self, input: &Input) -> String {
         format!("{}:{}", self.name, input.name)
-    }
-
-    fn show(&self, folder: &Path, name: &OsStr) -> Result<Vec<u8>, String> {
-        let mut object = OsString::from(format!("{}:./", self.name));
-        object.push(name);
-        git(folder, ["show".as_ref(), "--end-of-options".as_ref(), object.as_os_str()])
     }
 
     /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
@@ -144,49 +143,73 @@ impl Revision {
     }
 }
 
-impl Folder {
-    fn read(revision: &str, folder: &Path) -> Result<Self, String> {
-        if revision.starts_with('^') {
-            return Err(unknown(revision, folder, ""));
+/// Returns the top folder of the repository that contains a folder, if it has the revision.
+fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, String> {
+    if revision.starts_with('^') {
+        return Err(unknown(revision, folder, ""));
+    }
+    let commit = format!("{revision}^{{commit}}");
+    let root = git(folder, ["rev-parse", "--quiet", "--verify", "--end-of-options", &commit].map(OsStr::new))
+        .and_then(|_| git(folder, ["rev-parse", "--show-toplevel"].map(OsStr::new)))
+        .map_err(|why| unknown(revision, folder, &why))?;
+    let root = Path::new(OsStr::from_bytes(root.strip_suffix(b"\n").unwrap_or(&root)));
+    root.canonicalize().map_err(|error| unknown(revision, folder, &error.to_string()))
+}
+
+impl Repository {
+    /// Reads what has changed since a revision. `inputs` are paths in the repository.
+    fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, String> {
+        let tree = git(&root, ["ls-tree", "-r", "-z", "--end-of-options", revision].map(OsStr::new))?;
+        let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
+        let differing = ["diff", "--name-only", "--no-renames", "-z", "--end-of-options", revision, "--"];
+        let differing = git(&root, differing.map(OsStr::new))?;
+        let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
+        let differing = names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
+        let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
+        let (mut changed, mut wanted, mut hashes) = (HashMap::new(), Vec::new(), String::new());
+        for file in differing.chain(new) {
+            if let Some((false, hash)) = blobs.get(file) {
+                wanted.push(file);
+                hashes.extend([*hash, "\n"]);
+            } else {
+                changed.insert(file.to_owned(), Vec::new());
+            }
         }
-        let commit = format!("{revision}^{{commit}}");
-        git(folder, ["rev-parse", "--quiet", "--verify", "--end-of-options", &commit].map(OsStr::new))
-            .map_err(|why| unknown(revision, folder, &why))?;
-        let known = ["ls-tree", "-z", "--end-of-options", revision, "./"];
-        let changed = [
-            "diff",
-            "--name-only",
-            "--relative",
-            "--no-renames",
-            "-z",
-            "--end-of-options",
-            revision,
-            "--",
-            ".",
-        ];
-        Ok(Self {
-            known: listed(&git(folder, known.map(OsStr::new))?),
-            changed: names(&git(folder, changed.map(OsStr::new))?).map(OsStr::to_owned).collect(),
-        })
+        let answer = git_with_input(&root, ["cat-file", "--batch"].map(OsStr::new), &hashes)?;
+        let mut contents = contents(&answer);
+        for file in wanted {
+            let missing = || format!("--against {revision}: Git has no content of {}", file.display());
+            changed.insert(file.to_owned(), contents.next().ok_or_else(missing)?.to_vec());
+        }
+        let known = blobs.into_iter().map(|(file, (is_link, _))| (file.to_owned(), is_link)).collect();
+        Ok(Self { root, known, changed, moved: OnceLock::new() })
+    }
+
+    fn find_moves(&self, lint: &Lint) -> HashMap<PathBuf, Stored> {
+        // A file that was deleted, or that kubectl can't read, has no Etcds.
+        let etcds = |text: Result<String, String>| match text {
+            Ok(text) if text.contains(KIND) => lint.stored(Source::new("", text)).0,
+            _ => Stored::default(),
+        };
+        let mut moves = Moves::default();
+        for (file, former) in &self.changed {
+            let present = Input::of(&self.root.join(file)).read();
+            moves.add(file, &etcds(manifest::decode(former.clone())), &etcds(present));
+        }
+        moves.finish()
     }
 }
 
 /// Returns the contents in the output of `git cat-file --batch`: for each object a line with its type and size, the
-/// content, and a line break. Skips missing objects.
-fn documents(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
+/// content, and a line break. Ends at a missing object.
+fn contents(mut output: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
-        loop {
-            let end = output.iter().position(|byte| *byte == b'\n')?;
-            let (line, rest) = output.split_at_checked(end + 1)?;
-            output = rest;
-            let line = String::from_utf8_lossy(line);
-            let Some(size) = line.trim_end().rsplit(' ').next().and_then(|size| size.parse().ok()) else {
-                continue;
-            };
-            let (content, rest) = output.split_at_checked(size)?;
-            output = rest.get(1..).unwrap_or_default();
-            return Some(content);
-        }
+        let end = output.iter().position(|byte| *byte == b'\n')?;
+        let (line, rest) = output.split_at_checked(end + 1)?;
+        let size = String::from_utf8_lossy(line).trim_end().rsplit(' ').next()?.parse().ok()?;
+        let (content, rest) = rest.split_at_checked(size)?;
+        output = rest.get(1..).unwrap_or_default();
+        Some(content)
     })
 }
 
@@ -229,19 +252,19 @@ fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or_else(|| Path::new("."))
 }
 
-fn names(output: &[u8]) -> impl Iterator<Item = &OsStr> {
+fn names(output: &[u8]) -> impl Iterator<Item = &Path> {
     let names = output.split(|byte| *byte == 0).filter(|name| !name.is_empty());
-    names.map(OsStr::from_bytes)
+    names.map(|name| Path::new(OsStr::from_bytes(name)))
 }
 
-/// Parses the files that `ls-tree` lists (mode, type and hash, a tab, the name). Returns whether each is a link.
-fn listed(output: &[u8]) -> HashMap<OsString, bool> {
-    const LINK: &[u8] = b"120000 ";
-    let files = names(output).map(OsStr::as_bytes).filter_map(|line| {
-        let tab = line.iter().position(|byte| *byte == b'\t')?;
-        Some((OsStr::from_bytes(line.get(tab + 1..)?).to_owned(), line.starts_with(LINK)))
-    });
-    files.collect()
+/// Parses a line of `ls-tree`: mode, type and hash, a tab, the name. Returns the name of a file, whether it is a link, and
+/// its hash.
+fn listed(line: &Path) -> Option<(&Path, (bool, &str))> {
+    const LINK: &str = "120000";
+    let line = line.as_os_str().as_bytes();
+    let (object, name) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
+    let (mode, hash) = str::from_utf8(object).ok()?.split_once(" blob ")?;
+    Some((Path::new(OsStr::from_bytes(name.get(1..)?)), (mode == LINK, hash)))
 }
 
 /// Runs Git and returns its standard output. The error is Git's own message.
@@ -261,11 +284,14 @@ fn git_with_input<'a>(
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let cannot_run = |error: io::Error| format!("git can't be run: {error}");
     let mut child = command.spawn().map_err(cannot_run)?;
-    if let Some(mut stdin) = child.stdin.take() {
+    let stdin = child.stdin.take();
+    // Git answers while it reads, and stops reading when nothing takes its answers.
+    let output = thread::scope(|scope| {
         // If Git ends without reading its input, it explains that on standard error.
-        let _ = stdin.write_all(input.as_bytes());
-    }
-    let output = child.wait_with_output().map_err(cannot_run)?;
+        scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
+        child.wait_with_output()
+    });
+    let output = output.map_err(cannot_run)?;
     if output.status.success() {
         return Ok(output.stdout);
     }

@@ -30,8 +30,8 @@ pub(super) fn patches(inputs: &[Input]) -> HashSet<PathBuf> {
 
 /// Returns the patches that the kustomization in a folder names.
 fn named(folder: &Path) -> HashSet<PathBuf> {
-    let text = NAMES.iter().find_map(|name| fs::read_to_string(folder.join(name)).ok()).unwrap_or_default();
-    let files = files(&text).into_iter();
+    let text = NAMES.iter().find_map(|name| Input::of(&folder.join(name)).read().ok()).unwrap_or_default();
+    let files = files(text.trim_start_matches('\u{feff}')).into_iter();
     files.filter_map(|file| fs::canonicalize(folder.join(file)).ok()).collect()
 }
 

@@ -108,7 +108,17 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         return Err(Failure::Usage("standard input can be read once: --old or PATH is a file".to_owned()));
     }
     let lint = lint(args)?;
-    let before = Before::read(args, &lint, &inputs)?;
+    let before = Before::read(args, &lint, &inputs).or_else(|failure| {
+        // A job uploads the document also after a failure, and must not find an empty file.
+        if args.format == Format::Sarif {
+            let name = inputs.first().map_or(".", |input| input.name.as_str());
+            output::print(
+                args,
+                &Found { files: vec![lint.unreadable(name, &failure.to_string())], before: None },
+            )?;
+        }
+        Err(failure)
+    })?;
     let found = validate(&lint, &inputs, &kustomize::patches(&inputs), before);
     output::print(args, &found)?;
     match status(&found) {
