@@ -1,7 +1,7 @@
 //! Finds the Etcds that have moved from one file to another.
 //!
 //! An Etcd has moved if it is gone from its file, and another file has a new one with its name. Environments often use the
-//! same names, so paths and contents decide which is which.
+//! same names, so their paths decide which is which, unless none of them has changed.
 
 use std::collections::HashMap;
 use std::ffi::OsStr;
@@ -97,8 +97,14 @@ impl Namesakes {
         if self.gone.len() == self.new.len() {
             self.pair_by(|placed| placed.file.file_name().map(OsStr::to_owned));
         }
-        self.pair_by(|placed| placed.object.to_string());
         self.pair_by(|_| ());
+        // One equal content proves nothing: a cluster may have shrunk to the size of another.
+        for etcds in [&mut self.gone, &mut self.new] {
+            etcds.sort_by_cached_key(|placed| placed.object.to_string());
+        }
+        if self.gone.iter().map(|placed| &placed.object).eq(self.new.iter().map(|placed| &placed.object)) {
+            self.pairs.extend(self.gone.drain(..).zip(self.new.drain(..)));
+        }
     }
 
     /// Pairs a former and a new Etcd if no other has the same mark: first within namespaces, then across them.

@@ -206,7 +206,7 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
                  validated",
                 listed(&shown)
             );
-            (message, "move the files in a commit that changes nothing else, or compare this one with --old")
+            (message, "move the files in a change of their own, or compare this one with --old")
         }
     };
     Finding {
@@ -241,7 +241,7 @@ pub(super) fn replaced_bytes(document: &Document, part: Part<'_>) -> Option<Find
 
 /// Reports an Etcd that another object in its document replaces, as when the `---` between them is missing.
 pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source) -> Option<Finding> {
-    let kind = root.field("kind").filter(|kind| kind.text() != Some(KIND))?;
+    let kind = root.field("kind")?;
     let column = |key: Span| source.position(key.start).column;
     let was_etcd = |first: Span| {
         let rest = source.text().get(first.end..).unwrap_or_default();
@@ -250,9 +250,12 @@ pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source
     };
     // Only keys of the document's own mapping count, and those begin in one column.
     let own = column(kind.location().key?);
-    let duplicate = document.duplicates.iter().find(|duplicate| {
-        duplicate.name == "kind" && column(duplicate.second) == own && was_etcd(duplicate.first)
-    })?;
+    let repeated = |name: &'static str| {
+        let duplicates = document.duplicates.iter();
+        duplicates.filter(move |duplicate| duplicate.name == name && column(duplicate.second) == own)
+    };
+    let is_another = kind.text() != Some(KIND) || repeated("metadata").next().is_some();
+    let duplicate = repeated("kind").find(|duplicate| is_another && was_etcd(duplicate.first))?;
     let line = source.position(duplicate.first.start).line;
     let message = format!("this replaces \"kind: {KIND}\" on line {line}: kubectl doesn't apply that Etcd");
     let help = "write \"---\" on a line between the two objects".to_owned();

@@ -60,6 +60,7 @@ fn every_form_gives_the_same_records() {
         ("line", each(|line| json!({"labels": {"pod": "a"}, "line": line, "timestamp": TIME}).to_string())),
         ("jsonPayload", each(google)),
         ("_source", each(|line| json!({"_source": {"log": object(line)}}).to_string())),
+        ("twice", each(|line| json!({"message": line, "event": {"original": line}}).to_string())),
         ("braces", each(|line| format!("{TIME} {{container=\"server\", pod=\"a\"}} {line}"))),
         ("containerd", split(16384, cri)),
         ("short pieces", split(997, cri)),
@@ -88,6 +89,9 @@ fn record_that_lacks_a_piece_is_named() {
     let run = Logged::sample().audit_of(&["list", "--output", "json", "-"], text);
     assert_eq!(parse(&run.out), parse(&lines[4]));
     assert!(run.err.contains("-:1: torn") && run.err.contains("-:3: torn"), "{}", run.err);
+    let hits = json!({"hits": [{"log": lines[0][..500]}, {"log": lines[4]}]});
+    let run = Logged::sample().audit_of(&["list", "--output", "json", "-"], hits.to_string());
+    assert!(parse(&run.out) == parse(&lines[4]) && run.err.contains("-:1: torn"), "{}", run.err);
 }
 
 #[test]

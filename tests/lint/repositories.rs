@@ -34,9 +34,9 @@ fn findings(run: &Run) -> Vec<String> {
 #[test]
 fn environments_are_told_apart() {
     let both = &[("prod/etcd.yaml", "5"), ("staging/etcd.yaml", "1")];
-    let cases: [(Files<'_>, Files<'_>, &[&str]); 7] = [
+    let unclear = &["live/etcd.yaml not-judged", "test/etcd.yaml not-judged"];
+    let cases: [(Files<'_>, Files<'_>, &[&str]); 8] = [
         (&both[..1], &[("prod/etcd.yaml", "5 # a comment"), ("staging/etcd.yaml", "1")], &[]),
-        (&both[..1], &[("production/main.yaml", "5"), ("staging/etcd.yaml", "1")], &[]),
         (both, &[("a/prod/etcd.yaml", "5"), ("a/staging/etcd.yaml", "1")], &[]),
         (
             both,
@@ -44,12 +44,10 @@ fn environments_are_told_apart() {
             &["a/prod/etcd.yaml replicas-no-shrink"],
         ),
         (both, &[("prod/db.yaml", "1"), ("staging/db.yaml", "3")], &["prod/db.yaml replicas-no-shrink"]),
-        (both, &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "1")], &["live/etcd.yaml replicas-no-shrink"]),
-        (
-            both,
-            &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "3")],
-            &["live/etcd.yaml not-judged", "test/etcd.yaml not-judged"],
-        ),
+        (both, &[("live/etcd.yaml", "5"), ("test/etcd.yaml", "1")], &[]),
+        (both, &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "1")], unclear),
+        (both, &[("live/etcd.yaml", "1")], &unclear[..1]),
+        (&both[..1], &[("live/etcd.yaml", "3"), ("test/etcd.yaml", "5")], unclear),
     ];
     for (former, present, expected) in cases {
         assert_eq!(findings(&replace(former, present)), expected, "{present:?}");
@@ -122,4 +120,21 @@ fn sarif_is_written_although_the_revision_is_unknown() {
     let run = lint(folder.path(), &["--against", "nosuch", "--format", "sarif", "."], "");
     let log: Value = serde_json::from_str(&run.out).unwrap();
     assert_eq!((run.status, &log["runs"][0]["results"][0]["ruleId"]), (2, &json!("unreadable")));
+}
+
+#[test]
+fn submodule_is_compared_with_the_commit_that_the_revision_records() {
+    let (inner, outer) = (folder(), folder());
+    write(inner.path(), "etcd.yaml", etcd("main", "5"));
+    commit_all(inner.path());
+    write(outer.path(), "README", "");
+    commit_all(outer.path());
+    let add = ["-c", "protocol.file.allow=always", "submodule", "add", inner.path().to_str().unwrap(), "db"];
+    git(outer.path(), &add);
+    let against_head = || lint(outer.path(), &["--against", "HEAD", "--format", "json", "."], "");
+    assert!(against_head().out.contains("\"updates\": 0"));
+    git(outer.path(), &["commit", "-qam", "second"]);
+    write(outer.path(), "db/etcd.yaml", etcd("main", "3"));
+    git(&outer.path().join("db"), &["commit", "-qam", "shrink"]);
+    assert_eq!(findings(&against_head()), ["db/etcd.yaml replicas-no-shrink"]);
 }

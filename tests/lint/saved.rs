@@ -39,6 +39,8 @@ fn etcd_that_a_missing_separator_replaces_is_an_error() {
     let run = lint(folder().path(), &["-"], &(etcd("main", "3") + service));
     let expected = "error[duplicate-key]: this replaces \"kind: Etcd\" on line 2";
     assert!(run.status == 1 && run.out.starts_with(expected), "{run:?}");
+    let run = lint(folder().path(), &["-"], &(etcd("main", "3") + &etcd("other", "3")));
+    assert!(run.status == 1 && run.out.contains(expected), "{run:?}");
     let run = lint(folder().path(), &["-"], &service.repeat(2));
     assert_eq!(run.status, 0, "{run:?}");
 }

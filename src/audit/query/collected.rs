@@ -24,6 +24,8 @@ pub(super) struct Collected {
     /// can alternate.
     begun: BTreeMap<bool, (u64, Vec<u8>)>,
     found: VecDeque<Found>,
+    /// Number of texts in the last line that have only the beginning of a record.
+    cut: usize,
     /// Whether a line was from the server's own log.
     pub(super) has_server_log: bool,
 }
@@ -59,7 +61,10 @@ impl Collected {
         }
         let is_understood = self.found.len() > records || self.has_server_log;
         self.has_server_log |= had_server_log;
-        if !is_understood {
+        let cut = std::mem::take(&mut self.cut);
+        if is_understood {
+            self.found.extend((0..cut).map(|_| Err((number, Why::Torn))));
+        } else {
             let piece = Piece::of_cri(&line).or_else(|| Piece::of_wrapper(wrapper.as_ref()?));
             self.join(
                 number,
@@ -139,8 +144,13 @@ impl Collected {
     }
 
     fn add_if_known(&mut self, text: &str) {
-        if let read @ Ok(_) = Recorded::read(Line::Whole(text.into())) {
-            self.push(0, read, true);
+        match (Recorded::read(Line::Whole(text.into())), self.found.back()) {
+            // Some collectors keep a line twice: as it came, and as they have parsed it.
+            (Ok(Some(recorded)), Some(Ok(last))) if recorded.entry == last.entry => {}
+            (read @ Ok(_), _) => self.push(0, read, true),
+            (Err(_), _) => {
+                self.cut += usize::from(memchr::memmem::find(text.as_bytes(), BEGINNING).is_some());
+            }
         }
     }
 }

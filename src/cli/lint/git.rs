@@ -7,7 +7,7 @@ use crate::lint::{Lint, Moves, Stored};
 use crate::manifest;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
@@ -42,6 +42,8 @@ pub(super) struct Revision {
 /// folder would take longer than all the validation.
 struct Repository {
     root: PathBuf,
+    /// What the revision means in this repository.
+    commit: String,
     /// Files that existed at the revision, and whether each was a symbolic link.
     known: HashMap<PathBuf, bool>,
     /// The manifests that have changed since, and the inputs that are new, each with its former content.
@@ -112,7 +114,7 @@ impl Revision {
             (Some(false), None) => return Ok(present.to_owned()),
             (Some(false), Some(former)) => former.clone(),
             // An unchanged link may lead to a changed file.
-            (Some(true), _) => self.follow(&repository.root, file.as_os_str())?,
+            (Some(true), _) => self.follow(repository, file.as_os_str())?,
         };
         manifest::decode(bytes).map_err(|why| format!("at {}, this file {why}", self.name))
     }
@@ -124,8 +126,12 @@ impl Revision {
 
     /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
     /// folders.
-    fn follow(&self, folder: &Path, name: &OsStr) -> Result<Vec<u8>, String> {
-        let object = format!("{}:./{}\n", self.name, name.to_string_lossy());
+    fn follow(
+        &self,
+        Repository { root: folder, commit, .. }: &Repository,
+        name: &OsStr,
+    ) -> Result<Vec<u8>, String> {
+        let object = format!("{commit}:./{}\n", name.to_string_lossy());
         let answer =
             git_with_input(folder, ["cat-file", "--batch", "--follow-symlinks"].map(OsStr::new), &object)?;
         let end = answer.iter().position(|byte| *byte == b'\n').unwrap_or(answer.len());
@@ -143,25 +149,49 @@ impl Revision {
     }
 }
 
-/// Returns the top folder of the repository that contains a folder, if it has the revision.
+/// Runs Git, and returns the line that it prints.
+fn git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, String> {
+    let line = git(folder, arguments.iter().map(OsStr::new))?;
+    Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).to_owned())
+}
+
+/// Returns the top folder of the repository that contains a folder.
 fn find_root(revision: &str, folder: &Path) -> Result<PathBuf, String> {
-    if revision.starts_with('^') {
-        return Err(unknown(revision, folder, ""));
-    }
-    let commit = format!("{revision}^{{commit}}");
-    let root = git(folder, ["rev-parse", "--quiet", "--verify", "--end-of-options", &commit].map(OsStr::new))
-        .and_then(|_| git(folder, ["rev-parse", "--show-toplevel"].map(OsStr::new)))
-        .map_err(|why| unknown(revision, folder, &why))?;
-    let root = Path::new(OsStr::from_bytes(root.strip_suffix(b"\n").unwrap_or(&root)));
-    root.canonicalize().map_err(|error| unknown(revision, folder, &error.to_string()))
+    let root = git_line(folder, &["rev-parse", "--show-toplevel"]);
+    let root = root.and_then(|root| Path::new(&root).canonicalize().map_err(|error| error.to_string()));
+    root.map_err(|why| unknown(revision, folder, &why))
+}
+
+/// Returns what a revision means in a repository. In a submodule, that is the commit which the repository around it had,
+/// unless the command runs in the submodule.
+fn find_commit(revision: &str, root: &Path) -> Result<String, String> {
+    let verify = |folder: &Path, name: &str| {
+        git_line(folder, &["rev-parse", "--quiet", "--verify", "--end-of-options", name])
+    };
+    let outer = PathBuf::from(git_line(root, &["rev-parse", "--show-superproject-working-tree"])?);
+    let is_inside = Path::new(".").canonicalize().is_ok_and(|here| here.starts_with(root));
+    let found = match root.strip_prefix(&outer) {
+        Ok(within) if outer.is_absolute() && !is_inside => {
+            let recorded =
+                verify(&outer, &format!("{}:{}", find_commit(revision, &outer)?, within.display()));
+            // A submodule that is new had the empty tree.
+            recorded.or_else(|_| git_line(root, &["hash-object", "-t", "tree", "--stdin"]))
+        }
+        _ if revision.starts_with('^') => Err(String::new()),
+        _ => verify(root, &format!("{revision}^{{commit}}")),
+    };
+    found.map(|commit| commit.to_string_lossy().into_owned()).map_err(|why| unknown(revision, root, &why))
 }
 
 impl Repository {
     /// Reads what has changed since a revision. `inputs` are paths in the repository.
     fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, String> {
-        let tree = git(&root, ["ls-tree", "-r", "-z", "--end-of-options", revision].map(OsStr::new))?;
+        let commit = find_commit(revision, &root)?;
+        let tree = git(&root, ["ls-tree", "-r", "-z", &commit].map(OsStr::new));
+        // Only a submodule can lack the commit.
+        let tree = tree.map_err(|_| unknown(&commit, &root, ""))?;
         let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
-        let differing = ["diff", "--name-only", "--no-renames", "-z", "--end-of-options", revision, "--"];
+        let differing = ["diff", "--name-only", "--no-renames", "-z", &commit, "--"];
         let differing = git(&root, differing.map(OsStr::new))?;
         let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
         let differing = names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
@@ -182,7 +212,7 @@ impl Repository {
             changed.insert(file.to_owned(), contents.next().ok_or_else(missing)?.to_vec());
         }
         let known = blobs.into_iter().map(|(file, (is_link, _))| (file.to_owned(), is_link)).collect();
-        Ok(Self { root, known, changed, moved: OnceLock::new() })
+        Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
     }
 
     fn find_moves(&self, lint: &Lint) -> HashMap<PathBuf, Stored> {
