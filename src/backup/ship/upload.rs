@@ -20,6 +20,7 @@ use crate::backup::pending::{PART, Pending};
 use crate::data_dir::database;
 use crate::data_dir::follower::{FollowError, Follower};
 use crate::pb::backuppb::{Header, Mark};
+use crate::pb::walpb::Entry;
 use crate::time::next_second;
 
 /// How long entries that the member has applied may be missing in its WAL. Then the WAL is unreadable.
@@ -123,7 +124,13 @@ impl<'s> Upload<'s> {
     }
 
     async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, End> {
-        let mut look = self.link.observer.latest().await;
+        // The follower notices another WAL only after its first read. The member then shows that this one was its own.
+        if self.link.shipper.settings.period.is_some() {
+            self.read_entries(0, 0).await?;
+        }
+        let mut look = self.link.observer.fresh().await;
+        self.check(&look)?;
+        look.status.as_ref().map_err(Clone::clone)?;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
                 self.read_the_rest().await?;
@@ -208,22 +215,27 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
-    async fn read(&mut self, applied: u64) -> Result<bool, End> {
+    /// Returns the next entries of the WAL, about `size` bytes of them.
+    async fn read_entries(&mut self, applied: u64, size: usize) -> Result<Vec<Entry>, End> {
         // In a thread of its own, since a disk may be slow.
         let mut follower = std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.wal, 0));
-        let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
+        let reading = spawn_blocking(move || (follower.entries(applied, size), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
-        let mut entries = match entries {
-            Ok(entries) => entries.into_iter().peekable(),
-            Err(error @ FollowError::Gap { .. }) => return Err(self.gap(&error)),
+        match entries {
+            Ok(entries) => Ok(entries),
+            Err(error @ FollowError::Gap { .. }) => Err(self.gap(&error)),
             Err(FollowError::Replaced(_)) => {
                 self.link.observer.start_over();
-                return Err(End::Detach);
+                Err(End::Detach)
             }
-            Err(error) => return Err(error.into()),
-        };
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
+    async fn read(&mut self, applied: u64) -> Result<bool, End> {
+        let mut entries = self.read_entries(applied, PART).await?.into_iter().peekable();
         let (has_entries, now) = (entries.peek().is_some(), Instant::now());
         for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
@@ -256,8 +268,11 @@ impl<'s> Upload<'s> {
         }
         self.compare_foreign().await?;
         let (store, timeline) = (self.link.store(), self.place.timeline);
-        let later = marks_of(self.pending.records()).filter(|mark| mark.time > self.mark.time);
-        let marks: Vec<Mark> = std::iter::once(self.mark).chain(later).collect();
+        let (earlier, later): (Vec<Mark>, Vec<Mark>) =
+            marks_of(self.pending.records()).partition(|mark| mark.time <= self.mark.time);
+        // A snapshot's time is rounded up, so a mark before it can have more entries.
+        let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
+        let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
         // Before the part, so that the listing never offers that time.
         let mut known_from = None;
         for gap in find_unmarked(&marks) {
