@@ -51,8 +51,31 @@ pub struct Follower {
     unconfirmed: VecDeque<(u64, u64)>,
 }
 
+/// A position in a WAL, by which that WAL is told from one that has taken its place.
+#[derive(Clone, Debug)]
+pub(crate) struct Bookmark(Place);
+
+impl Bookmark {
+    /// Returns the position after the last record in a directory of WAL files.
+    pub(crate) fn at_end(directory: &Path) -> Result<Option<Self>, FollowError> {
+        let mut follower = Follower::in_directory(directory, u64::MAX);
+        follower.entries(0, 1)?;
+        Ok(follower.bookmark())
+    }
+
+    /// Whether a directory still has this WAL. etcd deletes the oldest files of a WAL that grows.
+    pub(crate) fn is_in(&self, directory: &Path) -> Result<bool, WalError> {
+        let files = wal::files_in(directory)?.unwrap_or_default();
+        if files.contains(&self.0.file) {
+            self.0.is_unchanged()
+        } else {
+            Ok(files.first().is_some_and(|oldest| *oldest > self.0.file))
+        }
+    }
+}
+
 /// Where the next record begins.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Place {
     file: PathBuf,
     offset: u64,
@@ -98,6 +121,11 @@ impl Follower {
     /// Returns the index of the entry that is returned next.
     pub fn next(&self) -> u64 {
         self.next
+    }
+
+    /// Returns how far it has read.
+    pub(crate) fn bookmark(&self) -> Option<Bookmark> {
+        self.place.clone().map(Bookmark)
     }
 
     /// Returns the entries that follow, up to the one that the member had applied a moment ago, and about `size` bytes.
@@ -292,6 +320,29 @@ mod tests {
 
     fn indices(follower: &mut Follower, applied: u64) -> Vec<u64> {
         follower.entries(applied, usize::MAX).unwrap().iter().map(|entry| entry.index).collect()
+    }
+
+    #[test]
+    fn bookmark_tells_a_grown_wal_from_a_replaced_one() {
+        let mut log = Log::new();
+        let (directory, first) = (wal::directory(log.data.path()), log.file());
+        log.entry(1, 1);
+        let (copy, checksum) = (fs::read(&first).unwrap(), log.checksum);
+        log.entry(2, 1);
+        let bookmark = Bookmark::at_end(&directory).unwrap().unwrap();
+        log.entry(3, 1);
+        assert!(bookmark.is_in(&directory).unwrap());
+
+        fs::write(&first, copy).unwrap();
+        log.checksum = checksum;
+        (2..9).for_each(|index| log.entry(index, 2));
+        assert!(!bookmark.is_in(&directory).unwrap());
+
+        let bookmark = Bookmark::at_end(&directory).unwrap().unwrap();
+        log.begin_file(9);
+        fs::remove_file(first).unwrap();
+        assert!(bookmark.is_in(&directory).unwrap());
+        assert!(!bookmark.is_in(&directory.join("none")).unwrap());
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use etcd_warden::backup::object::Object;
 use jiff::Timestamp;
+use rustix::process::{Signal, kill_process};
 use serde_json::{Value, json};
 
 use super::bad_luck::{self, get, put_and_wait, store_in};
@@ -60,6 +61,33 @@ async fn rewound_cluster_starts_a_timeline_and_keeps_its_snapshots() {
     succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
     cluster.replace_by(&data);
     assert!(get(&cluster, "new-0") && get(&cluster, "new-199") && !get(&cluster, "abandoned-0"));
+}
+
+/// The rewound cluster has the same id, and passes its former index before the backup looks at it again.
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn rewind_right_after_the_attach_starts_a_timeline() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let (_, text) = store_in(&cluster);
+    let saved = cluster.directory().join("saved.db");
+    etcdctl(&cluster, &["snapshot", "save", saved.to_str().unwrap()]);
+    bad_luck::put(&cluster, "abandoned");
+    let backup = start_backup(&cluster, &text, &[]);
+    kill_process(backup.pid(), Signal::STOP).unwrap();
+    cluster.rewind(&saved);
+    (0..50).for_each(|number| bad_luck::put(&cluster, &format!("new-{number}")));
+    kill_process(backup.pid(), Signal::CONT).unwrap();
+    until("there is another timeline", || {
+        list(&cluster, &text)["timelines"][1]["snapshots"].as_array().is_some_and(|all| !all.is_empty())
+    });
+    backup.stop();
+
+    let first = list(&cluster, &text)["timelines"][0]["cluster"].as_str().unwrap().to_owned();
+    assert_eq!(recovered_revision(&cluster, &text, &["--cluster", &first, "--timeline=1"]), 3);
+    let data = cluster.directory().join("recovered");
+    succeed(&cluster, &["restore", &text, data.to_str().unwrap()]);
+    cluster.replace_by(&data);
+    assert!(get(&cluster, "new-0") && get(&cluster, "new-49") && !get(&cluster, "abandoned"));
 }
 
 #[test]

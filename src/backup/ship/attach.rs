@@ -132,6 +132,7 @@ impl Session {
     /// Compares the store with the member. There is no step if the timeline has no backup yet.
     async fn examine(&mut self, link: &Link) -> Result<(Option<Step>, Start, Look), ShipError> {
         let header = link.check_member(&link.observer.fresh().await)?;
+        link.mark_wal().await?;
         let cluster = ClusterId(header.cluster);
         if let Some(former) = self.timeline.filter(|former| former.cluster != cluster) {
             // Another cluster answers in its place, and needn't wait until it has been silent for long.

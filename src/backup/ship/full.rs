@@ -20,7 +20,8 @@ impl Link {
         }
         let taken = snapshot::upload(&self.shipper.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
-        if taken.cluster != timeline.cluster || self.observer.fresh().await.era != era {
+        let is_same = taken.cluster == timeline.cluster && self.confirm_wal().await?;
+        if !is_same || self.observer.fresh().await.era != era {
             return Err(FollowError::Replaced(taken.full.at_least).into());
         }
         let full = taken.describe(store, timeline.directory(), entry).await?;

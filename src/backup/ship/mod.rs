@@ -38,7 +38,7 @@ use super::history::{History, TimelineId};
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
 use super::store::{Mounted, Store, StoreError};
-use crate::data_dir::follower::FollowError;
+use crate::data_dir::follower::{Bookmark, FollowError};
 use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
@@ -276,13 +276,20 @@ struct Link {
     shipper: Shipper,
     /// The directory of the member's WAL files.
     wal: PathBuf,
+    /// The last known position in the WAL that was compared with the store.
+    bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
 }
 
 impl Link {
     fn new(shipper: &Shipper, options: &Options, observer: &Observer) -> Self {
         let wal = options.wal.clone().unwrap_or_else(|| wal::directory(&shipper.data));
-        Self { shipper: shipper.clone(), wal, observer: observer.handle() }
+        Self {
+            shipper: shipper.clone(),
+            wal,
+            bookmark: watch::Sender::default(),
+            observer: observer.handle(),
+        }
     }
 
     const fn store(&self) -> &Store {

@@ -11,7 +11,7 @@ use crate::backup::object::Part;
 use crate::backup::replay::{ReplayError, read_part};
 use crate::backup::snapshot::Fingerprint;
 use crate::backup::store::StoreError;
-use crate::data_dir::follower::{FollowError, Follower};
+use crate::data_dir::follower::{Bookmark, FollowError, Follower};
 use crate::member::ClusterId;
 use crate::pb::backuppb::Mark;
 use crate::pb::backuppb::record::Content;
@@ -64,6 +64,28 @@ pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, 
 }
 
 impl Link {
+    /// Notes where the member's WAL ends. What is proven from now on holds while [`Self::confirm_wal`] succeeds.
+    pub(super) async fn mark_wal(&self) -> Result<(), ShipError> {
+        if self.shipper.settings.period.is_some() {
+            let wal = self.wal.clone();
+            self.bookmark.send_replace(spawn_blocking(move || Bookmark::at_end(&wal)).await??);
+        }
+        Ok(())
+    }
+
+    /// Returns whether the member still has the WAL of the bookmark. Its answers don't show that: a rewound cluster can
+    /// pass its former index between two of them.
+    pub(super) async fn confirm_wal(&self) -> Result<bool, ShipError> {
+        let (Some(bookmark), wal) = (self.bookmark.borrow().clone(), self.wal.clone()) else {
+            return Ok(true);
+        };
+        let is_same = spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
+        if !is_same {
+            self.observer.start_over();
+        }
+        Ok(is_same)
+    }
+
     /// Reads the end of parts that follow each other. Returns `None` if one can't be read.
     pub(super) async fn read_tail(
         &self,

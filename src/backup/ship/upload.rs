@@ -124,13 +124,7 @@ impl<'s> Upload<'s> {
     }
 
     async fn run(&mut self, stop: &CancellationToken) -> Result<std::convert::Infallible, End> {
-        // The follower notices another WAL only after its first read. The member then shows that this one was its own.
-        if self.link.shipper.settings.period.is_some() {
-            self.read_entries(0, 0).await?;
-        }
-        let mut look = self.link.observer.fresh().await;
-        self.check(&look)?;
-        look.status.as_ref().map_err(Clone::clone)?;
+        let mut look = self.link.observer.latest().await;
         loop {
             if stop.run_until_cancelled(sleep(EVERY)).await.is_none() {
                 self.read_the_rest().await?;
@@ -215,15 +209,22 @@ impl<'s> Upload<'s> {
         }
     }
 
-    /// Returns the next entries of the WAL, about `size` bytes of them.
-    async fn read_entries(&mut self, applied: u64, size: usize) -> Result<Vec<Entry>, End> {
+    /// Returns the next entries of the WAL, about a part of them.
+    async fn read_entries(&mut self, applied: u64) -> Result<Vec<Entry>, End> {
         // In a thread of its own, since a disk may be slow.
         let mut follower = std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.wal, 0));
-        let reading = spawn_blocking(move || (follower.entries(applied, size), follower));
+        let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
+        // The follower itself notices another WAL only from its second read on.
+        if !self.link.confirm_wal().await? {
+            return Err(End::Detach);
+        }
         match entries {
-            Ok(entries) => Ok(entries),
+            Ok(entries) => {
+                self.link.bookmark.send_replace(self.follower.bookmark());
+                Ok(entries)
+            }
             Err(error @ FollowError::Gap { .. }) => Err(self.gap(&error)),
             Err(FollowError::Replaced(_)) => {
                 self.link.observer.start_over();
@@ -235,7 +236,7 @@ impl<'s> Upload<'s> {
 
     /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
     async fn read(&mut self, applied: u64) -> Result<bool, End> {
-        let mut entries = self.read_entries(applied, PART).await?.into_iter().peekable();
+        let mut entries = self.read_entries(applied).await?.into_iter().peekable();
         let (has_entries, now) = (entries.peek().is_some(), Instant::now());
         for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));
