@@ -1,17 +1,19 @@
 //! A database that moves forward through a timeline's WAL.
 
 use std::collections::VecDeque;
-use std::fs;
 use std::path::PathBuf;
+use std::{fs, io};
 
 use super::error::RecoveryError;
 use super::history::History;
 use super::marks::revisions_at;
 use super::object::{Full, Part};
+use super::part::PartError;
 use super::plan::Refusal;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
 use super::replica::Replica;
 use super::request::is_replayed;
+use super::snapshot::Fingerprint;
 use super::store::{Prefetch, Store};
 use super::timeline::Target;
 use crate::data_dir::database;
@@ -137,6 +139,8 @@ pub(super) struct Cursor<'r> {
     wal: Wal,
     /// The rest of the part that was read last.
     entries: VecDeque<Entry>,
+    /// The entries of that part which the next one has too.
+    overlap: Vec<Fingerprint>,
     /// The parts that were read, each with its marks.
     pub(super) read: Vec<(Part, Vec<Mark>)>,
 }
@@ -145,7 +149,14 @@ impl<'r> Cursor<'r> {
     /// Starts at a state that comes from the WAL's snapshot.
     pub(super) fn new(recovery: &'r Recovery<'r>, base: Recovered, wal: Wal) -> Self {
         let database = Database::new(recovery, base.database);
-        Self { database, index: base.index, wal, entries: VecDeque::new(), read: Vec::new() }
+        Self {
+            database,
+            index: base.index,
+            wal,
+            entries: VecDeque::new(),
+            overlap: Vec::new(),
+            read: Vec::new(),
+        }
     }
 
     /// Goes on to a revision, or else to the end of the WAL.
@@ -202,6 +213,18 @@ impl<'r> Cursor<'r> {
             Some(Content::Entry(entry)) => Some(entry),
             _ => None,
         }));
+        // Two members can upload the same indices at once, and one of them may have gone on alone.
+        let mut repeated = self.overlap.iter().zip(&self.entries);
+        if let Some((_, entry)) = repeated.find(|(earlier, entry)| **earlier != Fingerprint::of(entry)) {
+            let cause = format!(
+                "its entry {} differs from that in the part before it, so the backup mixes two histories",
+                entry.index
+            );
+            let fault = PartError::Damaged(io::Error::other(cause));
+            return Err(ReplayError::Part { name: part.name(recovery.cluster), fault });
+        }
+        let next = self.wal.parts.front().map_or(u64::MAX, |next| next.first);
+        self.overlap = self.entries.iter().filter(|entry| entry.index >= next).map(Fingerprint::of).collect();
         Ok(())
     }
 

@@ -120,6 +120,13 @@ impl Pending {
         self.records.iter()
     }
 
+    /// Returns its records up to an entry, without that.
+    pub(super) fn records_before(&self, index: u64) -> impl DoubleEndedIterator<Item = &Record> {
+        let is_later =
+            |record: &Record| matches!(&record.content, Some(Content::Entry(entry)) if entry.index >= index);
+        self.records.range(..self.records.iter().position(is_later).unwrap_or(self.records.len()))
+    }
+
     /// Returns the records to upload, or `None` if it is too early. At the end, everything is uploaded at once.
     pub fn due(&self, period: Duration, is_end: bool, now: Instant) -> Option<impl Iterator<Item = &Record>> {
         let (busy, idle) = self.turn.percent();

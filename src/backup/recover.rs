@@ -205,7 +205,7 @@ impl Prepared {
                 cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
                 let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
                 let recovered = cursor.finish().await?;
-                let time = self.time_of_state(history, &full, &marks, recovered.index);
+                let time = Self::time_of_state(self.target, history, &full, &marks, recovered.index);
                 (recovered, time, skipped)
             }
             Source::Druid { chain, sizes } => {
@@ -255,17 +255,23 @@ impl Prepared {
     }
 
     /// Returns when the cluster had the state after an entry.
-    fn time_of_state(&self, history: &History, full: &Full, marks: &[Mark], index: u64) -> Period {
+    fn time_of_state(target: Target, history: &History, full: &Full, marks: &[Mark], index: u64) -> Period {
         let (last, end) = history.reach(full);
         let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
-        // A part that wasn't read has only marks of this entry, or of later ones.
-        let later = || history.timeline.parts.iter().map(|part| part.until).find(|until| *until > from);
+        // A part that begins after the entry has only marks of it or of later ones. Without any, it has the time of the
+        // part before. One that overlaps, from another member, can have earlier marks.
+        let later = || {
+            let (before, after): (Vec<Part>, Vec<Part>) =
+                history.timeline.parts.iter().partition(|part| part.first <= index);
+            let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
+            after.iter().map(|part| part.until).find(|until| *until > known)
+        };
         let until = match marks.iter().find(|mark| mark.index >= index) {
             Some(mark) => Some(time_of(mark)),
             None if index <= full.at_least => Some(full.taken),
             None => later(),
         };
-        let (from, until) = match (self.target, until) {
+        let (from, until) = match (target, until) {
             (Target::Time(time), _) => (time, time),
             (_, None) => (from, Timestamp::MAX),
             _ if index >= last => (end, end),
@@ -365,4 +371,20 @@ async fn recover_of_druid(
     }
     let time = if let Target::Time(wanted) = target { at(wanted) } else { time };
     Ok((Recovered { database, index: base.index, revision: found }, time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_part_says_nothing_about_the_last_entry() {
+        let (cluster, at) = (ClusterId(7 << 32), |second| Timestamp::from_second(second).unwrap());
+        let full = Full { at_least: 10, at_most: 10, revision: 10, taken: at(100) };
+        let parts = [110, 111].map(|until| Part { first: 11, last: 20, until: at(until) }.name(cluster));
+        let catalog = Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
+        let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
+        let time = Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
+        assert_eq!((time.from, time.until), (at(110), Timestamp::MAX));
+    }
 }

@@ -1,6 +1,7 @@
 //! Outages, rewinds and second recoveries never mix histories, and never let a revision go back.
 
 use std::fs;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use etcd_warden::backup::object::Object;
@@ -13,7 +14,7 @@ use super::client::{Client, number};
 use super::cluster::Cluster;
 use super::druid::etcdctl;
 use super::exact::{export, put, recovered_revision, start_backup, wait_until};
-use super::program::{Backup, count_fulls, fail, objects, run, succeed, until};
+use super::program::{Backup, count_fulls, fail, last_entry, objects, run, succeed, until};
 
 fn list(cluster: &Cluster, store: &str) -> Value {
     serde_json::from_slice(&run(cluster, &["list", store, "--output=json"]).stdout).unwrap()
@@ -281,4 +282,74 @@ fn hash_is_stored_after_its_entries() {
     until("the keys are hashed", || walkdir::WalkDir::new(&store).into_iter().flatten().any(is_hash));
     let has_entry = |(_, object): &(_, Object)| matches!(object, Object::Part(_, part) if part.last >= index);
     assert!(objects(&store).iter().any(has_entry));
+}
+
+/// Lets the first member go on alone, while its backup stands still and another one uploads what the others accept.
+/// Returns the stopped backup, the other one's parts in their order, and the last revision of the others.
+fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>, i64) {
+    let store = PathBuf::from(text);
+    let first = start_backup(cluster, text, &[]);
+    kill_process(first.pid(), Signal::STOP).unwrap();
+    let earlier = objects(&store);
+    let second = Backup::start(cluster, 1, text, &[]);
+    let put_and_upload = |client: &mut Client| {
+        let revision = number(&client.insist("/v3/kv/put", &json!({"key": "a2V5"}))["header"]["revision"]);
+        client.insist("/v3/kv/range", &json!({"key": "a2V5"}));
+        let index = number(&client.status()["raftAppliedIndex"]);
+        until("the write is in the store", || last_entry(&store) >= index);
+        revision
+    };
+    let (mut own, mut other) = (Client::new(cluster.client(0)), Client::new(cluster.client(1)));
+    put_and_upload(&mut own);
+    put_and_upload(&mut own);
+    let id = number(&own.status()["header"]["member_id"]);
+    cluster.cut_off(0, id);
+    until("the others have a leader", || ![0, id].contains(&number(&other.status()["leader"])));
+    (0..8).for_each(|_| drop(other.insist("/v3/kv/put", &json!({"key": "a2V5"}))));
+    let revision = put_and_upload(&mut other);
+    second.stop();
+    cluster.force_new_cluster();
+    cluster.reconnect();
+    cluster.until_writable();
+    let is_new = |found: &(PathBuf, Object)| matches!(found.1, Object::Part(..)) && !earlier.contains(found);
+    let mut parts: Vec<PathBuf> = objects(&store).into_iter().filter(is_new).map(|(path, _)| path).collect();
+    parts.sort();
+    (first, parts, revision)
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn forced_member_fills_a_gap_but_goes_no_further() {
+    let mut cluster = Cluster::start("3.6", 3);
+    let (_, text) = store_in(&cluster);
+    let (backup, parts, revision) = force_one_member(&mut cluster, &text);
+    fs::remove_file(&parts[0]).unwrap();
+    kill_process(backup.pid(), Signal::CONT).unwrap();
+    until("there is another timeline", || backup.log().contains(r#"timeline 2","from"#));
+    backup.stop();
+
+    let id = list(&cluster, &text)["timelines"][0]["cluster"].as_str().unwrap().to_owned();
+    assert_eq!(recovered_revision(&cluster, &text, &["--cluster", &id, "--timeline=1"]), revision);
+    succeed(&cluster, &["verify", &text, "--scratch-dir", cluster.directory().to_str().unwrap()]);
+}
+
+/// Two members that upload at the same moment don't see each other's parts.
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn forced_member_whose_part_overlaps_is_never_mixed_in() {
+    let mut cluster = Cluster::start("3.6", 3);
+    let (store, text) = store_in(&cluster);
+    let (backup, parts, _) = force_one_member(&mut cluster, &text);
+    let contents: Vec<Vec<u8>> = parts.iter().map(|path| fs::read(path).unwrap()).collect();
+    for path in &parts {
+        fs::remove_file(path).unwrap();
+    }
+    kill_process(backup.pid(), Signal::CONT).unwrap();
+    let index = number(&Client::new(cluster.client(0)).status()["raftAppliedIndex"]);
+    until("its entries are in the store", || last_entry(&store) >= index);
+    drop(backup);
+    parts.iter().zip(contents).for_each(|(path, content)| fs::write(path, content).unwrap());
+
+    let error = export(&cluster, &text, &[]).unwrap_err();
+    assert!(error.contains("differs from that in the part before it"), "{error}");
 }

@@ -64,7 +64,10 @@ pub(crate) enum Refusal {
     #[error("{wanted} can be in several timelines. Choose one:{}", show_choices(.choices))]
     Ambiguous { wanted: String, choices: Vec<(TimelineId, Option<Period>)> },
     /// An index was given for backups that have none.
-    #[error("etcd-druid's backups contain no requests: choose a time or a revision")]
+    #[error(
+        "etcd-druid's backups contain no requests: choose a time or a revision. If etcd-warden has taken these snapshots, \
+         their description is missing in the store"
+    )]
     NoRequests,
 }
 

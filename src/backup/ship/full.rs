@@ -20,7 +20,9 @@ impl Link {
         }
         let taken = snapshot::upload(&self.shipper.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
-        let is_same = taken.cluster == timeline.cluster && self.confirm_wal().await?;
+        let is_same = taken.cluster == timeline.cluster
+            && !self.has_left_wal_of(timeline.directory()).await?
+            && self.confirm_wal().await?;
         if !is_same || self.observer.fresh().await.era != era {
             return Err(FollowError::Replaced(taken.full.at_least).into());
         }

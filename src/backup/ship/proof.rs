@@ -6,6 +6,7 @@ use std::path::Path;
 use tokio::task::spawn_blocking;
 
 use super::{Link, ShipError};
+use crate::backup::catalog::Catalog;
 use crate::backup::cipher::CipherError;
 use crate::backup::object::Part;
 use crate::backup::replay::{ReplayError, read_part};
@@ -84,6 +85,24 @@ impl Link {
             self.observer.start_over();
         }
         Ok(is_same)
+    }
+
+    /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster` its own WAL
+    /// goes on, while other members may have uploaded more of the former one.
+    pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
+        let catalog = Catalog::read(self.store()).await?;
+        let mut parts = catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
+        drop(catalog);
+        parts.sort_by_key(|part| (part.last, part.until));
+        let Some(last) = parts.last().filter(|_| self.shipper.settings.period.is_some()) else {
+            return Ok(false);
+        };
+        let look = self.observer.fresh().await;
+        if look.confirmed().is_ok_and(|index| index < last.last) {
+            return Ok(true);
+        }
+        let tail = self.read_tail(directory, &parts).await?.unwrap_or_default();
+        Ok(self.compare(&tail.entries, look.applied()).await? == Proof::Differs)
     }
 
     /// Reads the end of parts that follow each other. Returns `None` if one can't be read.

@@ -260,17 +260,24 @@ impl<'s> Upload<'s> {
             When::Now => pending.records().next().is_some(),
             When::IfDue => pending.due(period, false, Instant::now()).is_some(),
         };
-        if !is_due(&self.pending) {
-            return Ok(());
+        while is_due(&self.pending) {
+            let ahead = self.skip_what_is_stored().await?;
+            if is_due(&self.pending) {
+                self.upload_before(ahead).await?;
+            }
+            if ahead >= self.pending.next() {
+                break;
+            }
         }
-        self.skip_what_is_stored().await?;
-        if !is_due(&self.pending) {
-            return Ok(());
-        }
+        Ok(())
+    }
+
+    /// Uploads one part, which ends before the entry `ahead`.
+    async fn upload_before(&mut self, ahead: u64) -> Result<(), End> {
         self.compare_foreign().await?;
         let (store, timeline) = (self.link.store(), self.place.timeline);
         let (earlier, later): (Vec<Mark>, Vec<Mark>) =
-            marks_of(self.pending.records()).partition(|mark| mark.time <= self.mark.time);
+            marks_of(self.pending.records_before(ahead)).partition(|mark| mark.time <= self.mark.time);
         // A snapshot's time is rounded up, so a mark before it can have more entries.
         let index = earlier.iter().map(|mark| mark.index).fold(self.mark.index, u64::max);
         let marks: Vec<Mark> = std::iter::once(Mark { index, ..self.mark }).chain(later).collect();
@@ -281,8 +288,12 @@ impl<'s> Upload<'s> {
             self.link.label(timeline, Label::Unmarked(gap)).await?;
             known_from = Some(next_second(gap.until));
         }
-        let (part, bytes) =
-            part::write(&self.header, self.pending.first(), self.last.0.until, self.pending.records())?;
+        let (part, bytes) = part::write(
+            &self.header,
+            self.pending.first(),
+            self.last.0.until,
+            self.pending.records_before(ahead),
+        )?;
         store.create(&part.name(timeline.directory()), bytes).await?;
         self.pending.uploaded(&part, Instant::now());
         self.mark = marks.last().copied().unwrap_or(self.mark);
@@ -290,7 +301,9 @@ impl<'s> Upload<'s> {
         Ok(())
     }
 
-    async fn skip_what_is_stored(&mut self) -> Result<(), End> {
+    /// Drops what other members have uploaded. Returns the first entry of the parts after a gap, or the highest number.
+    /// This member only fills that gap: it goes on from those parts like from any others, with proof.
+    async fn skip_what_is_stored(&mut self) -> Result<u64, End> {
         let directory = self.place.timeline.directory();
         let found =
             self.link.store().list_after(&Part::directory(directory), &self.last.0.name(directory)).await?;
@@ -302,7 +315,10 @@ impl<'s> Upload<'s> {
         parts.sort_unstable();
         for part in parts {
             let (last, _) = self.last;
-            if part.first <= last.last + 1 && (part.last, part.until) > (last.last, last.until) {
+            if part.first > last.last + 1 {
+                return Ok(part.first);
+            }
+            if (part.last, part.until) > (last.last, last.until) {
                 self.pending.found(&part, Instant::now());
                 self.foreign.retain(|earlier| earlier.first <= earlier.last);
                 self.foreign.drain(..self.foreign.len().saturating_sub(FOREIGN));
@@ -310,7 +326,7 @@ impl<'s> Upload<'s> {
                 self.reached(part, None);
             }
         }
-        Ok(())
+        Ok(u64::MAX)
     }
 
     /// Checks that the parts of other members have this member's history, before it continues them.
