@@ -2,7 +2,7 @@
 //!
 //! | module | contents | may depend on |
 //! |---|---|---|
-//! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names from it | nothing |
+//! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names and the effects of a change from it | nothing |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd` |
 //! | [`audit`] | the audit log of decisions: its records, its files, and queries | `text`, `time`, `manifest` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `rules`, `etcd`, `audit` |
@@ -24,6 +24,7 @@
 //! | [`telemetry`] | logging | nothing |
 //! | [`text`] | escapes and shortens untrusted text for messages | nothing |
 //! | `memory` | finds how much memory a process may use | nothing |
+//! | `renamed` | the former names of flags, variables, JSON keys, metrics and annotations | `member` |
 //! | `time` | parses times as people type them | nothing |
 //! | [`cli`] | the command line, with one file per command | all |
 
@@ -46,6 +47,7 @@ mod memory;
 pub mod overview;
 pub mod pb;
 pub mod pki;
+mod renamed;
 pub mod rules;
 pub mod server;
 pub mod telemetry;

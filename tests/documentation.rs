@@ -24,6 +24,10 @@ mod pages;
 mod fields;
 
 #[cfg(test)]
+#[path = "support/references.rs"]
+mod references;
+
+#[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
     use std::fmt::Write;
@@ -298,18 +302,6 @@ mod tests {
         }
     }
 
-    /// The documentation shows the complete help of each command that runs a server.
-    #[test]
-    fn the_flags_are_documented() {
-        for (command, part) in [("serve", "flags"), ("controller", "controller-flags")] {
-            let help = std::process::Command::new(env!("CARGO_BIN_EXE_etcd-warden"))
-                .args(["help", command])
-                .output();
-            let help = String::from_utf8(help.unwrap().stdout).unwrap();
-            check_part("docs/flags.md", part, &format!("```text\n{}```\n", trimmed(&help)));
-        }
-    }
-
     /// Returns what bash completes for these words, of which the last one is incomplete. Sets up completion as the
     /// documentation shows it.
     fn completed(words: &[&str]) -> Vec<String> {
@@ -413,9 +405,5 @@ mod tests {
             let _ = writeln!(table, "| `{name}{suffix}` | {kind} | {meaning} |");
         }
         check_part("docs/metrics.md", "metrics", &table);
-    }
-
-    fn trimmed(help: &str) -> String {
-        help.lines().fold(String::new(), |text, line| text + line.trim_end() + "\n")
     }
 }

@@ -39,7 +39,15 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/compatibility.md`.
-const ADDED: [&str; 6] = [
+const ADDED: [&str; 14] = [
+    "spec.schedulingConstraints.tolerations",
+    "spec.volumes",
+    "spec.etcd.env",
+    "spec.etcd.volumeMounts",
+    "spec.backup.env",
+    "spec.backup.volumeMounts",
+    "spec.externallyManagedMemberAddresses",
+    "spec.etcd.additionalAdvertisedURLs",
     "status.bootstrapAttempt",
     "status.bootstrapVolumes",
     "status.join",

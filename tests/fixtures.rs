@@ -24,13 +24,14 @@ mod tests {
     use super::support::stored::Known;
 
     /// Folders that belong to no single rule or warning.
-    const FOLDERS_OF_NO_RULE: [&str; 8] = [
+    const FOLDERS_OF_NO_RULE: [&str; 9] = [
         "deletion-protected-by-flag",
         "enforcement-warn",
         "malformed",
         "malformed-at-mutate",
         "manifests",
         "mutate",
+        "next-to-druid",
         "odd",
         "wrong-registration",
     ];

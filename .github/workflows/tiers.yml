@@ -31,6 +31,8 @@ jobs:
     - uses: actions/checkout@v5
       with:
         persist-credentials: false
+        # The upgrade scenarios build earlier commits.
+        fetch-depth: 0
     - name: Make room for builds, and for the test beds' containerd and network
       run: |
         sudo rm -rf /usr/local/lib/android /usr/share/dotnet

@@ -29,12 +29,23 @@ webhooks:
     operations: [CREATE, UPDATE]
     resources: [etcds]
     scope: Namespaced
+  # The CRD's rules can reject these before /validate is asked. Only here do they get into the audit log.
+  - apiGroups: [druid.gardener.cloud]
+    apiVersions: [v1alpha1]
+    operations: [UPDATE]
+    resources: [etcds/status, etcds/scale]
+    scope: Namespaced
   matchConditions:
-  # It writes URLs, which are all in spec.
-  - name: spec-changes
+  - name: etcds-that-change
     expression: >-
-      request.operation != 'UPDATE' || object.?spec != oldObject.?spec
-  # It only writes URLs otherwise; validation decides, and fails closed.
+      request.operation != 'UPDATE' || request.?subResource.orValue('') != ''
+      || object.?spec != oldObject.?spec
+      || object.?metadata.?annotations != oldObject.?metadata.?annotations
+  - name: status-with-a-record
+    expression: >-
+      request.?subResource.orValue('') != 'status'
+      || oldObject.?status.?bootstrapWithExistingCluster.hasValue()
+  # It only writes URLs and an annotation; validation decides, and fails closed.
   failurePolicy: Ignore
   # Another webhook may have changed URLs after it.
   reinvocationPolicy: IfNeeded
@@ -67,7 +78,7 @@ webhooks:
     resources: [etcds/status, etcds/scale]
     scope: Namespaced
   matchConditions:
-  # Labels, owner references and managed fields have no rules.
+  # A change of labels, owner references or managed fields alone can't harm a cluster.
   - name: etcds-that-change
     expression: >-
       request.operation != 'UPDATE' || request.?subResource.orValue('') != ''

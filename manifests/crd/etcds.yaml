@@ -114,6 +114,18 @@ spec:
                   enableProfiling:
                     description: Lets the backup process offer profiles of itself.
                     type: boolean
+                  env:
+                    description: More environment variables of the backup process, as in a pod's spec.
+                    items:
+                      properties:
+                        name:
+                          description: Name of the volume or the variable.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                   etcdSnapshotTimeout:
                     default: 15m
                     description: "Longest time for one snapshot. Default: \"15m\"."
@@ -351,6 +363,20 @@ spec:
                         type: object
                         x-kubernetes-map-type: atomic
                     type: object
+                  volumeMounts:
+                    description: >-
+                      Mounts of spec.volumes in the container of the backup process, as in a pod's
+                      spec.
+                    items:
+                      properties:
+                        name:
+                          description: Name of the volume or the variable.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                 type: object
               etcd:
                 description: Settings of etcd. Required; {} means the defaults.
@@ -376,6 +402,60 @@ spec:
                       type: object
                     maxItems: 10
                     type: array
+                  additionalAdvertisedURLs:
+                    description: More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
+                    properties:
+                      clientURLs:
+                        description: More URLs for clients. With https if clientUrlTls is set, otherwise with http.
+                        properties:
+                          members:
+                            description: "The members with more URLs: 1 to 10."
+                            items:
+                              properties:
+                                name:
+                                  description: "Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>."
+                                  type: string
+                                urls:
+                                  description: "Its URLs, such as \"https://10.0.0.7:2380\": 1 to 5."
+                                  items:
+                                    type: string
+                                  type: array
+                              type: object
+                            type: array
+                          overrideDefaultURL:
+                            description: >-
+                              Whether the listed members advertise only these URLs, and not their name in the
+                              cluster's DNS.
+                            type: boolean
+                        type: object
+                      peerURLs:
+                        description: More URLs for peers. With https if peerUrlTls is set, otherwise with http.
+                        properties:
+                          members:
+                            description: "The members with more URLs: 1 to 10."
+                            items:
+                              properties:
+                                name:
+                                  description: "Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>."
+                                  maxLength: 253
+                                  type: string
+                                urls:
+                                  description: "Its URLs, such as \"https://10.0.0.7:2380\": 1 to 5."
+                                  items:
+                                    maxLength: 2048
+                                    type: string
+                                  maxItems: 5
+                                  type: array
+                              type: object
+                            maxItems: 10
+                            type: array
+                          overrideDefaultURL:
+                            description: >-
+                              Whether the listed members advertise only these URLs, and not their name in the
+                              cluster's DNS.
+                            type: boolean
+                        type: object
+                    type: object
                   authSecretRef:
                     description: Has no effect.
                     properties:
@@ -510,6 +590,18 @@ spec:
                     default: false
                     description: "Lets etcd also offer its API as JSON. Default: false."
                     type: boolean
+                  env:
+                    description: More environment variables of the container with etcd, as in a pod's spec.
+                    items:
+                      properties:
+                        name:
+                          description: Name of the volume or the variable.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                   etcdDefragTimeout:
                     default: 15m
                     description: "Longest time for one defragmentation, such as \"10m\". Default: \"15m\"."
@@ -651,6 +743,18 @@ spec:
                     description: "Number of transactions between two snapshots of etcd's log. Default: 10000."
                     format: int64
                     type: integer
+                  volumeMounts:
+                    description: Mounts of spec.volumes in the container with etcd, as in a pod's spec.
+                    items:
+                      properties:
+                        name:
+                          description: Name of the volume or the variable.
+                          type: string
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                    type: array
                   wrapperPort:
                     description: Port for readiness probes. Without it, 9095.
                     format: int32
@@ -662,6 +766,13 @@ spec:
                   messageExpression: "'etcd\\'s minor version can stay or rise by one: an older one can\\'t read the data, and skipping one destroys the cluster. Write an image with the stored minor version or the next' + ' [image-minor-jump]'"
                   reason: FieldValueForbidden
                   rule: "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !self.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in [0, 1]"
+              externallyManagedMemberAddresses:
+                description: >-
+                  IP addresses of members that run outside of the Etcd's pods, one for each
+                  replica.
+                items:
+                  type: string
+                type: array
               labels:
                 additionalProperties:
                   type: string
@@ -1532,6 +1643,45 @@ spec:
                             type: array
                         type: object
                     type: object
+                  tolerations:
+                    description: Taints of nodes that the pods tolerate.
+                    items:
+                      description: >-
+                        The pod this Toleration is attached to tolerates any taint that matches the
+                        triple <key,value,effect> using the matching operator <operator>.
+                      properties:
+                        effect:
+                          description: >-
+                            Effect indicates the taint effect to match. Empty means match all taint
+                            effects. When specified, allowed values are NoSchedule, PreferNoSchedule and NoExecute.
+                          type: string
+                        key:
+                          description: >-
+                            Key is the taint key that the toleration applies to. Empty means match all
+                            taint keys. If the key is empty, operator must be Exists; this combination means to
+                            match all values and all keys.
+                          type: string
+                        operator:
+                          description: >-
+                            Operator represents a key's relationship to the value. Valid operators are
+                            Exists and Equal. Defaults to Equal. Exists is equivalent to wildcard for value, so
+                            that a pod can tolerate all taints of a particular category.
+                          type: string
+                        tolerationSeconds:
+                          description: >-
+                            TolerationSeconds represents the period of time the toleration (which must be
+                            of effect NoExecute, otherwise this field is ignored) tolerates the taint. By
+                            default, it is not set, which means tolerate the taint forever (do not evict). Zero
+                            and negative values will be treated as 0 (evict immediately) by the system.
+                          format: int64
+                          type: integer
+                        value:
+                          description: >-
+                            Value is the taint value the toleration matches to. If the operator is Exists,
+                            the value should be empty, otherwise just a regular string.
+                          type: string
+                      type: object
+                    type: array
                   topologySpreadConstraints:
                     description: >-
                       How the pods spread over zones and nodes. With a constraint on
@@ -1716,6 +1866,18 @@ spec:
                   Name of the volume claim template. Without it, the name of the Etcd. A claim is
                   named <template>-<pod>. Immutable.
                 type: string
+              volumes:
+                description: More volumes of the pods, as in a pod's spec.
+                items:
+                  properties:
+                    name:
+                      description: Name of the volume or the variable.
+                      type: string
+                  required:
+                  - name
+                  type: object
+                  x-kubernetes-preserve-unknown-fields: true
+                type: array
             type: object
             x-kubernetes-validations:
             - fieldPath: .memberNamePrefix
@@ -2049,6 +2211,11 @@ spec:
           messageExpression: "'the URLs can\\'t change before the join is complete (when the condition BootstrappedWithExistingCluster becomes True): the existing cluster may already know members by these addresses. Restore the stored value, and change it after the join' + ' [bootstrap-settings-frozen]'"
           reason: FieldValueForbidden
           rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || (((has(self.spec) && has(self.spec.etcd) && has(self.spec.etcd.additionalAdvertisePeerURLs)) ? self.spec.etcd.additionalAdvertisePeerURLs.filter(m, has(m.memberName)).size() : 0) == ((has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.additionalAdvertisePeerURLs)) ? oldSelf.spec.etcd.additionalAdvertisePeerURLs.filter(m, has(m.memberName)).size() : 0) && (!(has(self.spec) && has(self.spec.etcd) && has(self.spec.etcd.additionalAdvertisePeerURLs)) || !(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.additionalAdvertisePeerURLs)) || self.spec.etcd.additionalAdvertisePeerURLs.all(m, !has(m.memberName) || oldSelf.spec.etcd.additionalAdvertisePeerURLs.exists(o, has(o.memberName) && o.memberName == m.memberName && has(o.urls) == has(m.urls) && (!has(m.urls) || (size(o.urls) == size(m.urls) && o.urls.all(u, u in m.urls || [u.lowerAscii().replace('.:', ':')].all(p, m.urls.exists(v, v.lowerAscii().replace('.:', ':') == p)))))))))"
+        - fieldPath: .spec.etcd.additionalAdvertisedURLs.peerURLs
+          message: breaks the rule [bootstrap-settings-frozen]
+          messageExpression: "'the URLs can\\'t change before the join is complete (when the condition BootstrappedWithExistingCluster becomes True): the existing cluster may already know members by these addresses. Restore the stored value, and change it after the join' + ' [bootstrap-settings-frozen]'"
+          reason: FieldValueForbidden
+          rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || ((has(self.spec) && has(self.spec.etcd) && has(self.spec.etcd.additionalAdvertisedURLs) && has(self.spec.etcd.additionalAdvertisedURLs.peerURLs)) == (has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.additionalAdvertisedURLs) && has(oldSelf.spec.etcd.additionalAdvertisedURLs.peerURLs)) && (!(has(self.spec) && has(self.spec.etcd) && has(self.spec.etcd.additionalAdvertisedURLs) && has(self.spec.etcd.additionalAdvertisedURLs.peerURLs)) || self.spec.etcd.additionalAdvertisedURLs.peerURLs == oldSelf.spec.etcd.additionalAdvertisedURLs.peerURLs))"
         - fieldPath: .spec.replicas
           message: breaks the rule [replicas-no-shrink]
           messageExpression: "'can\\'t shrink: no controller here removes members from a cluster, so the stopped ones would still count as voters, and the cluster could lose its quorum. Write the stored number or more, or 0 to hibernate the cluster' + ' [replicas-no-shrink]'"

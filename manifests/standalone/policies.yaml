@@ -32,10 +32,11 @@ spec:
     expression: "request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue([])"
   validations:
   # Two different bootstrap permits make two clusters, and each of the other requests takes a voter away, if only for a while.
+  # `form`, `leave` and `member` are the former names of a permit, a removal request and a report.
   - expression: >-
       request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden-controller'
       || ['etcd-warden.dev/bootstrap-permit', 'etcd-warden.dev/removal-request', 'etcd-warden.dev/eviction-request',
-      'etcd-warden.dev/task-request', 'etcd-warden.dev/snapshot-request'].all(key,
+      'etcd-warden.dev/task-request', 'etcd-warden.dev/snapshot-request', 'etcd-warden.dev/form', 'etcd-warden.dev/leave'].all(key,
       variables.before[?key] == variables.after[?key])
     message: >-
       the annotations etcd-warden.dev/bootstrap-permit, /removal-request, /eviction-request, /task-request and /snapshot-request are
@@ -43,7 +44,8 @@ spec:
     reason: Forbidden
   # What a member reports is believed.
   - expression: >-
-      ['etcd-warden.dev/member-report', 'etcd-warden.dev/backup-report'].all(key, variables.before[?key] == variables.after[?key])
+      ['etcd-warden.dev/member-report', 'etcd-warden.dev/backup-report', 'etcd-warden.dev/member'].all(key,
+      variables.before[?key] == variables.after[?key])
       || variables.pod == [object.?metadata.?uid.orValue('')]
     message: >-
       the annotations etcd-warden.dev/member-report and etcd-warden.dev/backup-report are a member's reports, written with its
@@ -119,6 +121,8 @@ spec:
       request.userInfo.username == 'system:serviceaccount:' + request.namespace + ':'
       + oldObject.?spec.?serviceAccountName.orValue('default')
   variables:
+  - name: reports
+    expression: "['etcd-warden.dev/member-report', 'etcd-warden.dev/backup-report', 'etcd-warden.dev/member']"
   - name: before
     expression: "oldObject.?metadata.?annotations.orValue({})"
   - name: after
@@ -129,8 +133,8 @@ spec:
       && object.?metadata.?labels == oldObject.?metadata.?labels
       && object.?metadata.?finalizers == oldObject.?metadata.?finalizers
       && object.?metadata.?ownerReferences == oldObject.?metadata.?ownerReferences
-      && variables.before.all(key, key in ['etcd-warden.dev/member-report', 'etcd-warden.dev/backup-report'] || key in variables.after)
-      && variables.after.all(key, key in ['etcd-warden.dev/member-report', 'etcd-warden.dev/backup-report'] || variables.before[?key] == variables.after[?key])
+      && variables.before.all(key, key in variables.reports || key in variables.after)
+      && variables.after.all(key, key in variables.reports || variables.before[?key] == variables.after[?key])
     message: "a member's token changes the reports in the annotations of its own pod, and nothing else"
     reason: Forbidden
 ---

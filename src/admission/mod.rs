@@ -5,6 +5,7 @@
 
 mod answer;
 mod case;
+mod hibernation;
 mod hint;
 mod manifest;
 mod mutate;

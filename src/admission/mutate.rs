@@ -1,4 +1,5 @@
-//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one.
+//! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. It also
+//! notes the size of a cluster that etcd-druid hibernates.
 
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
 use crate::rules::{CANONICAL_URL, Warning};
@@ -39,6 +40,7 @@ struct List<'t> {
 /// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the stored object.
 pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
     let mut mutation = Mutation { is_update: old.is_some(), ..Mutation::default() };
+    mutation.patch.extend(old.and_then(|old| super::hibernation::note_size(new, old)));
     let old = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
         && url_count(config) <= URLS_MAX

@@ -7,7 +7,7 @@ use super::manifest::{self, Manifests};
 use super::mutate::{Mutation, mutate};
 use super::policy::{Audited, Enforcement, Policy};
 use super::review::{NoReview, Request};
-use super::stored::{find_shared_backup_place, validate_scale};
+use super::stored::{find_other_backups, validate_scale};
 use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, Stage, User};
 use crate::rules::{self, NOT_VALIDATED, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
@@ -205,7 +205,11 @@ fn validate(
     };
     let mutation = if stage == Stage::Mutate { mutation(&mut case) } else { Mutation::default() };
     match verdict(&case, body, policy, about) {
-        Ok(Verdict { violations, more_violations, warnings, .. }) => {
+        Ok(mut verdict) => {
+            if policy.enforcement == Enforcement::Deny {
+                verdict.enforce();
+            }
+            let Verdict { violations, more_violations, warnings, .. } = verdict;
             // Only `/validate`, which decides, returns these warnings, so that each is given once.
             let warnings = if stage == Stage::Validate { warnings } else { Vec::new() };
             Validated { violations, more_violations, warnings, mutation, rejection: None }
@@ -230,13 +234,16 @@ fn verdict(case: &Case<'_>, body: &[u8], policy: &Policy<'_>, about: &About) -> 
     Ok(match case {
         Case::Create(new) => {
             let mut new = view(new);
-            find_shared_backup_place(&mut new, None, policy.stored);
-            validate(&rules::Request::Create(&new))
+            let overlap = find_other_backups(&mut new, None, policy);
+            with_warning(validate(&rules::Request::Create(&new)), overlap)
         }
         Case::Update(Change { old, new }) => {
             let (old, mut new) = (view(old), view(new));
-            find_shared_backup_place(&mut new, Some(&old), policy.stored);
-            with_ratcheted(validate(&rules::Request::Update { old: &old, new: &new }), body)
+            let overlap = find_other_backups(&mut new, Some(&old), policy);
+            with_ratcheted(
+                with_warning(validate(&rules::Request::Update { old: &old, new: &new }), overlap),
+                body,
+            )
         }
         Case::UpdateStatus(Change { old, new }) => {
             validate(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
@@ -247,6 +254,11 @@ fn verdict(case: &Case<'_>, body: &[u8], policy: &Policy<'_>, about: &About) -> 
         }
         Case::Delete(old) => validate(&rules::Request::Delete(&view(old))),
     })
+}
+
+fn with_warning(mut verdict: Verdict, warning: Option<Warning>) -> Verdict {
+    verdict.warnings.extend(warning);
+    verdict
 }
 
 /// Adds warnings about the violations that ratcheting tolerates, if the request changes `spec`.

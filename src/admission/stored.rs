@@ -4,10 +4,11 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::case::Change;
+use super::policy::Policy;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{self, Settings, Verdict, View, Violation};
+use crate::rules::{self, Settings, Verdict, View, Violation, Warning};
 
 /// The field that a Scale changes.
 const REPLICAS: &str = "spec.replicas";
@@ -20,6 +21,11 @@ pub trait Stored: Debug + Send + Sync {
     /// Returns namespace and name of an Etcd that has its backups at a place, apart from the one with this namespace and
     /// name. Returns `None` if this process knows of none.
     fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String>;
+
+    /// Does the same for a place that [overlaps](BackupPlace::overlaps) this one.
+    fn with_backups_near(&self, _place: &BackupPlace, _except: (&str, &str)) -> Option<String> {
+        None
+    }
 }
 
 /// The Etcd to look up.
@@ -44,15 +50,17 @@ pub enum Lookup {
     NotYet(String),
 }
 
-/// Looks for another Etcd whose backups are where the new ones of this Etcd would be.
-pub(super) fn find_shared_backup_place(
+/// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
+/// warning if etcd-druid would confuse them with those of one nearby.
+pub(super) fn find_other_backups(
     new: &mut View<'_>,
     old: Option<&View<'_>>,
-    stored: Option<&dyn Stored>,
-) {
-    let Some(stored) = stored else { return };
-    let Some(place) = new.new_backup_place(old) else { return };
-    new.backup_place_of = stored.with_backups_at(&place, (new.namespace, new.name()));
+    policy: &Policy<'_>,
+) -> Option<Warning> {
+    let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
+    new.backup_place_of = stored.with_backups_at(&place, own);
+    let near = policy.settings.controller_user.is_none().then(|| stored.with_backups_near(&place, own))??;
+    Some(rules::overlapping_prefix(&near))
 }
 
 /// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas` changes. Returns an

@@ -252,6 +252,8 @@ impl Agent {
             seen
         };
         let denied = self.context.volume.denied().map(|denied| denied.to_string());
+        let denied =
+            denied.or_else(|| self.context.volume.record().check_format().err().map(|why| why.to_string()));
         let data = denied.clone().map_or_else(|| self.context.volume.observe(), Data::Unreadable);
         let cluster =
             seen.as_ref().map(|seen| seen.live.clone()).map_err(|unseen| explained(&config, unseen.clone()));

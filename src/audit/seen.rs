@@ -23,7 +23,7 @@ pub struct Seen {
 }
 
 /// Identifies the object of a record. A dry run and a real request have different keys, so that the dry run doesn't
-/// suppress the record of the real request.
+/// suppress the record of the real request. So do the requests of different users.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Key {
     namespace: String,
@@ -32,6 +32,7 @@ pub struct Key {
     generation: Option<i64>,
     hash: String,
     dry_run: bool,
+    user: String,
 }
 
 impl Seen {
@@ -85,6 +86,7 @@ impl Key {
             generation: object.generation,
             hash: object.hash.clone(),
             dry_run: record.dry_run,
+            user: cut(&record.user.name),
         }
     }
 }

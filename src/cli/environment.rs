@@ -8,6 +8,7 @@ use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Command, Error};
 
+use crate::renamed::former_variable;
 use crate::text::escaped;
 
 /// Prefix of every flag's variable.
@@ -48,7 +49,9 @@ fn variables(command: &Command) -> BTreeSet<String> {
 }
 
 fn unknown(names: &BTreeSet<String>, variables: &BTreeSet<String>) -> Vec<Unknown> {
-    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !variables.contains(*name));
+    let is_known =
+        |name: &str| variables.iter().any(|known| known == name || former_variable(known) == Some(name));
+    let ours = names.iter().filter(|name| name.starts_with(PREFIX) && !is_known(name));
     let unknown = ours.filter(|name| !is_service_link(name, names));
     unknown.map(|name| Unknown { name: name.clone(), nearest: nearest(name, variables) }).collect()
 }

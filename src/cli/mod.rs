@@ -194,7 +194,7 @@ fn command() -> clap::Command {
 }
 
 fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
-    let (command, arguments) = (with_empty_unset(command()), with_command(arguments));
+    let (command, arguments) = (with_variables(command()), with_command(arguments));
     let matches = command.clone().try_get_matches_from(&arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     parsed.map_err(|error| environment::with_variable(error, &command, &arguments))
@@ -213,8 +213,11 @@ fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
     arguments
 }
 
-fn with_empty_unset(command: clap::Command) -> clap::Command {
-    command.mut_args(unset_if_empty).mut_subcommands(with_empty_unset)
+fn with_variables(command: clap::Command) -> clap::Command {
+    command
+        .mut_args(crate::renamed::with_former_names)
+        .mut_args(unset_if_empty)
+        .mut_subcommands(with_variables)
 }
 
 /// Ignores the variable of a flag if it is empty: templates leave an empty variable for a value that was not given.

@@ -14,6 +14,7 @@ fn own_types(path: &str) -> Option<Value> {
         "spec.schedulingConstraints.topologySpreadConstraints" => {
             json!([{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}])
         }
+        "spec.schedulingConstraints.tolerations" => json!([{"operator": "Exists"}]),
         _ if path.ends_with(".resources") => json!({"requests": {"cpu": "1"}}),
         _ => return None,
     })

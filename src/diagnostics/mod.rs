@@ -88,7 +88,9 @@ fn is_about_its_key(field: &str, what: &str) -> bool {
 
 /// Returns the message for a required value that is missing or empty.
 fn required(field: &str, place: Location) -> String {
-    let name = field.rsplit('.').next().unwrap_or(field);
+    // A key of a map can have dots.
+    let key = field.strip_suffix(']').and_then(|field| field.rsplit_once('[')).map(|(_, key)| key);
+    let name = key.filter(|key| key.contains('.')).or_else(|| field.rsplit('.').next()).unwrap_or(field);
     let how = if place.missing { "missing" } else { "empty" };
     format!("{}: \"{name}\" is {how}", sentence::REQUIRED_VALUE)
 }

@@ -3,7 +3,9 @@
 use super::checks;
 use super::config::{SecretRef, Tls};
 use super::fields::resource;
+use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, Text};
+use super::schema::Named;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use validator::Validate;
 
@@ -59,13 +61,16 @@ resource! {
         "leaderElection" => leader_election: LeaderElection<'a>?,
         /// Image of the backup process. Without it, the default image of the controller.
         "image" => image: Text<'a>?,
-    }
-    unread {
         /// CPU and memory of the backup process. Without it, requests of 50m and 128Mi.
-        "resources" => resources: ResourceRequirements?,
+        "resources" => resources: Raw? as ResourceRequirements,
         /// Lets the backup process offer profiles of itself.
         "enableProfiling" => enable_profiling: bool?,
+        /// More environment variables of the backup process, as in a pod's spec.
+        "env" => env: Raw as Vec<Named>,
+        /// Mounts of spec.volumes in the container of the backup process, as in a pod's spec.
+        "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
+    unread {}
 }
 
 resource! {
@@ -100,11 +105,10 @@ resource! {
         /// Number of changes since the last full snapshot that start a new full snapshot.
         #[validate(custom(function = "checks::numbers"))]
         "triggerFullSnapshotThreshold" => trigger_full_snapshot_threshold: Int64?,
-    }
-    unread {
         /// CPU and memory of the pod that merges them.
-        "resources" => resources: ResourceRequirements?,
+        "resources" => resources: Raw? as ResourceRequirements,
     }
+    unread {}
 }
 
 resource! {
@@ -114,11 +118,10 @@ resource! {
         /// Algorithm: "gzip", "lzw" or "zlib".
         #[validate(custom(function = "checks::compression_policy"))]
         "policy" => policy: Text<'a> = "gzip",
-    }
-    unread {
         /// Compresses snapshots.
         "enabled" => enabled: bool = true,
     }
+    unread {}
 }
 
 resource! {

@@ -35,6 +35,11 @@ impl StoreType {
     pub fn of(provider: &str) -> Option<Self> {
         PROVIDERS.iter().find(|(_, spellings)| spellings.contains(&provider)).map(|(kind, _)| *kind)
     }
+
+    /// Whether etcd-warden can read and write stores of this type.
+    pub(crate) const fn is_supported(self) -> bool {
+        !matches!(self, Self::Swift | Self::Oss)
+    }
 }
 
 /// The place of an Etcd's backups. If those of two Etcds are equal, it is certainly the same place.
@@ -70,6 +75,25 @@ impl BackupPlace {
             container: store.container.text()?.to_owned(),
             prefix: store.prefix.text()?.trim_matches('/').to_owned(),
         })
+    }
+
+    /// Whether both are in one bucket, and the prefix of one begins with that of the other. etcd-backup-restore then lists
+    /// the snapshots of both.
+    pub fn overlaps(&self, other: &Self) -> bool {
+        let (own, its) = (&self.prefix, &other.prefix);
+        self.bucket() == other.bucket()
+            && self.store != StoreType::Local
+            && own != its
+            && (own.starts_with(its) || its.starts_with(own))
+    }
+
+    /// Returns all but the prefix.
+    pub(crate) fn bucket(&self) -> (StoreType, &str, Option<&(String, String)>, &str) {
+        (self.store, &self.endpoint, self.secret.as_ref(), &self.container)
+    }
+
+    pub(crate) fn prefix(&self) -> &str {
+        &self.prefix
     }
 }
 

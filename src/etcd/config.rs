@@ -1,9 +1,11 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach it, and the existing cluster that it joins.
 
+use super::advertised::AdditionalUrls;
 use super::checks;
 use super::fields::resource;
+use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use super::schema::{LongCount, Port, Schema, with_property};
+use super::schema::{LongCount, Named, Port, Schema, with_property};
 use super::source_member::SourceMember;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::{Deserialize, Serialize};
@@ -15,6 +17,8 @@ pub const PEER_PORT: u16 = 2380;
 pub const CLIENT_PORT: u16 = 2379;
 /// The port of `spec.etcd.wrapperPort` if it is absent.
 pub const READINESS_PORT: u16 = 9095;
+/// The port on which the controller's members serve etcd's metrics over plain HTTP.
+pub(crate) const METRICS_PORT: u16 = 2381;
 
 resource! {
     impl 'a;
@@ -22,7 +26,7 @@ resource! {
     pub struct EtcdConfig<'a>, OwnedEtcdConfig = "an object" {
         /// Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm
         /// NOSPACE).
-        #[validate(custom(function = "checks::quantities"))]
+        #[validate(custom(function = "checks::quota"))]
         "quota" => quota: IntOrText<'a> = "8Gi",
         /// Number of transactions between two snapshots of etcd's log.
         #[validate(custom(function = "checks::numbers"))]
@@ -72,13 +76,18 @@ resource! {
         /// you create the Etcd, and can't change it until the join is complete (condition
         /// BootstrappedWithExistingCluster).
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>?,
-    }
-    unread {
         /// Lets etcd also offer its API as JSON.
         "enableGRPCGateway" => enable_grpc_gateway: bool = false,
         /// CPU and memory of the container with etcd. Without it, requests of 50m and 128Mi.
-        "resources" => resources: ResourceRequirements?,
+        "resources" => resources: Raw? as ResourceRequirements,
+        /// More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
+        "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>?,
+        /// More environment variables of the container with etcd, as in a pod's spec.
+        "env" => env: Raw as Vec<Named>,
+        /// Mounts of spec.volumes in the container with etcd, as in a pod's spec.
+        "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
+    unread {}
 }
 
 resource! {
@@ -120,6 +129,10 @@ resource! {
         /// the members use it too.
         "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>?,
     }
+    read {
+        /// Only in peerUrlTls: whether a peer's certificate needn't have its address.
+        "skipClientSANVerification" => skip_client_san_verification: bool,
+    }
     unread {}
 }
 
@@ -157,6 +170,10 @@ resource! {
         /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of other
         /// namespaces.
         "namespace" => namespace: Text<'a>?,
+    }
+    read {
+        /// Only for a CA: the key of its certificate in the Secret.
+        "dataKey" => data_key: Text<'a>,
     }
     unread {}
 }

@@ -126,6 +126,11 @@ pub trait Decode<'de>: Sized {
     /// The type's name with its article, for messages: "a string".
     const EXPECTED: &'static str;
 
+    /// Reads a value of any JSON type.
+    fn decode<D: Deserializer<'de>>(deserializer: D) -> Result<Field<Self>, D::Error> {
+        deserializer.deserialize_any(FieldVisitor(PhantomData))
+    }
+
     /// Reads a scalar.
     fn scalar(json: Json<'de>) -> Field<Self> {
         Field::Wrong(Wrong::new(Self::EXPECTED, &json))
@@ -146,7 +151,7 @@ pub trait Decode<'de>: Sized {
 
 impl<'de, T: Decode<'de>> Deserialize<'de> for Field<T> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(FieldVisitor(PhantomData))
+        T::decode(deserializer)
     }
 }
 

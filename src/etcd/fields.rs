@@ -1,10 +1,12 @@
 //! Macros that declare the structs of the resource, with the JSON name of every field.
 //!
-//! A declaration generates the struct, its parsing from JSON, the search for values of the wrong type, and the table
-//! that maps Rust field names to JSON names.
+//! A declaration generates the struct, its parsing from JSON, the search for values of the wrong type, its JSON, and
+//! the table that maps Rust field names to JSON names.
 
 use super::field::{Field, Wrong};
+use super::raw::Raw;
 use super::scalar::{Int, IntOrText, StringMap, Text};
+use serde_json::{Value, json};
 use std::fmt;
 
 /// The Kubernetes field path of a value. It is built on the stack, and formatted only when needed.
@@ -39,12 +41,40 @@ pub(crate) type Visit<'v> = dyn FnMut(&Path<'_>, &Wrong) + 'v;
 pub(crate) trait Walk {
     /// Calls `visit` for each value of the wrong type in this value, in the order of declaration.
     fn walk(&self, _path: &Path<'_>, _visit: &mut Visit<'_>) {}
+
+    /// Returns the value as JSON. Values of the wrong type are absent.
+    fn json(&self) -> Value;
 }
 
-impl Walk for Text<'_> {}
-impl Walk for IntOrText<'_> {}
-impl Walk for bool {}
-impl<const BITS: u32> Walk for Int<BITS> {}
+impl Walk for Text<'_> {
+    fn json(&self) -> Value {
+        json!(self)
+    }
+}
+
+impl Walk for IntOrText<'_> {
+    fn json(&self) -> Value {
+        json!(self)
+    }
+}
+
+impl Walk for bool {
+    fn json(&self) -> Value {
+        json!(self)
+    }
+}
+
+impl<const BITS: u32> Walk for Int<BITS> {
+    fn json(&self) -> Value {
+        json!(self)
+    }
+}
+
+impl Walk for Raw {
+    fn json(&self) -> Value {
+        self.value()
+    }
+}
 
 impl<T: Walk> Walk for Field<T> {
     fn walk(&self, path: &Path<'_>, visit: &mut Visit<'_>) {
@@ -54,6 +84,10 @@ impl<T: Walk> Walk for Field<T> {
             Self::Set(value) => value.walk(path, visit),
         }
     }
+
+    fn json(&self) -> Value {
+        self.get().map(T::json).unwrap_or_default()
+    }
 }
 
 impl<T: Walk> Walk for Vec<Field<T>> {
@@ -62,6 +96,10 @@ impl<T: Walk> Walk for Vec<Field<T>> {
             item.walk(&Path::Index(path, index), visit);
         }
     }
+
+    fn json(&self) -> Value {
+        self.iter().map(Walk::json).collect()
+    }
 }
 
 impl Walk for StringMap<'_> {
@@ -69,6 +107,10 @@ impl Walk for StringMap<'_> {
         for (key, value) in &self.0 {
             value.walk(&Path::Entry(path, key), visit);
         }
+    }
+
+    fn json(&self) -> Value {
+        self.0.iter().map(|(key, value)| (key.as_ref(), value.json())).collect()
     }
 }
 
@@ -119,6 +161,11 @@ macro_rules! read {
             fn walk(&self, path: &$crate::etcd::fields::Path<'_>, visit: &mut $crate::etcd::fields::Visit<'_>) {
                 $( self.$field.walk(&$crate::etcd::fields::Path::Field(path, $key), visit); )*
             }
+
+            fn json(&self) -> serde_json::Value {
+                let fields = [ $( ($key, self.$field.json()), )* ];
+                fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
+            }
         }
     };
 }
@@ -136,7 +183,8 @@ pub(crate) use read;
 /// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
-/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so the borrowed struct lacks them.
+/// A list is written as `[Type]`. Rules don't read the fields in `unread`, so the borrowed struct lacks them. Those
+/// in `read` are only in the borrowed struct: a type that contains the owned struct adds them.
 macro_rules! resource {
     (
         impl $de:lifetime;
@@ -149,6 +197,7 @@ macro_rules! resource {
                     $(as $other:ty)? $(= $default:expr)?,
             )*
         }
+        $(read { $($read:tt)* })?
         unread { $($unread:tt)* }
     ) => {
         $crate::etcd::fields::read! {
@@ -160,6 +209,7 @@ macro_rules! resource {
                     $(#[validate $check])?
                     $key => $field: $crate::etcd::fields::borrowed!($type $(<$of>)?),
                 )*
+                $($($read)*)?
             }
         }
 

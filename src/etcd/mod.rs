@@ -4,16 +4,20 @@
 //! all other fields are still read.
 
 mod address;
+mod advertised;
+pub(crate) mod annotations;
 mod backup;
 mod backup_place;
 pub mod checks;
 mod config;
 pub mod crd;
+pub(crate) mod effects;
 mod field;
 pub(crate) mod fields;
 mod json_names;
 mod names;
 mod object;
+pub(crate) mod raw;
 mod release;
 pub(crate) mod scalar;
 pub(crate) mod schema;
@@ -21,10 +25,13 @@ mod source_member;
 mod status;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};
+pub use advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
+pub use annotations::{ANNOTATIONS, Annotation};
 pub use backup::{
     BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
 };
 pub use backup_place::{BackupPlace, StoreType};
+pub(crate) use config::METRICS_PORT;
 pub use config::{AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls};
 pub use config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
 pub use field::{Decode, Field, Json, Wrong};
@@ -36,6 +43,7 @@ pub use names::{
     is_rfc1123_subdomain,
 };
 pub use object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
+pub use raw::Raw;
 pub use release::{Minor, NoRelease, Release};
 pub use scalar::{Int32, Int64, IntOrText, StringMap, Text};
 pub use source_member::{OwnedSourceMember, SourceMember};
@@ -52,6 +60,9 @@ pub const VERSION: &str = "v1alpha1";
 pub const KIND: &str = "Etcd";
 /// Plural of the resource, which is used in request paths and webhook configurations.
 pub const RESOURCE: &str = "etcds";
+
+/// Most members of an Etcd. Each write goes to all of them, and etcd advises 7 at most.
+pub(crate) const REPLICAS_MAX: i64 = 99;
 
 /// Type of the condition that reports the progress of a join.
 pub const BOOTSTRAPPED: &str = "BootstrappedWithExistingCluster";
@@ -85,3 +96,5 @@ pub const RESTORE: &str = "etcd-warden.dev/restore";
 pub const RESTORE_PREFIX: &str = "etcd-warden.dev/restore-prefix";
 /// Finalizer that delays the deletion of a joined Etcd until its members have left the combined cluster.
 pub const LEAVE_FINALIZER: &str = "etcd-warden.dev/leave";
+/// Finalizer that etcd-druid puts on each Etcd that it runs.
+pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";

@@ -1,15 +1,15 @@
-//! The Etcd object: metadata and spec. Fields that no rule reads are declared as `unread`: the CRD describes them, but
-//! their values are skipped here.
+//! The Etcd object: metadata and spec.
 
 use super::backup::Backup;
 use super::checks;
 use super::config::{EtcdConfig, OwnedBootstrap};
 use super::field::Field;
-use super::fields::{Path, Visit, Walk, owned, read, resource};
+use super::fields::{Path, Visit, Walk, read, resource};
+use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use super::schema::Count;
+use super::schema::{Count, Named};
 use super::status::Status;
-use k8s_openapi::api::core::v1::{Affinity, TopologySpreadConstraint};
+use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
 
@@ -50,6 +50,8 @@ read! {
         "generation" => generation: Int64,
         /// When deletion was asked for; its presence is what counts.
         "deletionTimestamp" => deletion_timestamp: Text<'a>,
+        /// Labels.
+        "labels" => labels: StringMap<'a>,
         /// Annotations.
         "annotations" => annotations: StringMap<'a>,
         /// What must be done before the object goes.
@@ -83,33 +85,40 @@ resource! {
         "storageClass" => storage_class: Text<'a>?,
         /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room
         /// for a defragmentation.
-        #[validate(custom(function = "checks::quantities"))]
+        #[validate(custom(function = "checks::storage_capacity"))]
         "storageCapacity" => storage_capacity: IntOrText<'a> = "16Gi",
         /// Name of the volume claim template. Without it, the name of the Etcd. A claim is named
         /// <template>-<pod>. Immutable.
         "volumeClaimTemplate" => volume_claim_template: Text<'a>?,
-    }
-    unread {
         /// Deprecated, has no effect.
-        "selector" => selector: LabelSelector?,
+        "selector" => selector: Raw? as LabelSelector,
         /// Where the pods can run.
         "schedulingConstraints" => scheduling_constraints: SchedulingConstraints,
         /// Priority class of the pods, such as system-cluster-critical.
         "priorityClassName" => priority_class_name: Text<'a>?,
         /// Runs the containers as root. Otherwise they run as user and group 65532.
         "runAsRoot" => run_as_root: bool = false,
+        /// More volumes of the pods, as in a pod's spec.
+        "volumes" => volumes: Raw as Vec<Named>,
+        /// IP addresses of members that run outside of the Etcd's pods, one for each replica.
+        "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }
+    unread {}
 }
 
-owned! {
+resource! {
+    impl 'a;
     /// `spec.schedulingConstraints`.
-    pub struct SchedulingConstraints {
+    pub struct SchedulingConstraints, OwnedSchedulingConstraints = "an object" {
         /// Nodes and pods that the pods prefer or avoid.
-        "affinity" => affinity: Affinity?,
+        "affinity" => affinity: Raw? as Affinity,
         /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname, you don't
         /// lose two members with one node.
-        "topologySpreadConstraints" => topology_spread_constraints: [TopologySpreadConstraint],
+        "topologySpreadConstraints" => topology_spread_constraints: Raw as Vec<TopologySpreadConstraint>,
+        /// Taints of nodes that the pods tolerate.
+        "tolerations" => tolerations: Raw as Vec<Toleration>,
     }
+    unread {}
 }
 
 resource! {
@@ -145,6 +154,13 @@ impl<'a> Etcd<'a> {
     /// Parses an object. Returns an error for invalid JSON only, not for values of the wrong type.
     pub fn read(json: &'a str) -> Result<Field<Self>, serde_json::Error> {
         serde_json::from_str(json)
+    }
+
+    /// Returns an object with its spec alone, and with the CRD's defaults.
+    pub(crate) fn with_defaults(&self) -> serde_json::Value {
+        let mut object = serde_json::Value::from_iter([("spec", self.spec.json())]);
+        super::crd::fill_in(&mut object);
+        object
     }
 
     /// Calls `visit` for each value of the wrong type in metadata and spec.

@@ -108,6 +108,13 @@ impl Release {
         output.lines().find_map(|line| line.strip_prefix("etcd Version:")?.trim().parse().ok())
     }
 
+    /// Returns the release in an image's tag, or `None` if the tag has no version of etcd with three numbers.
+    pub(crate) fn of_image(image: &str) -> Option<Self> {
+        Minor::of_image(image)?;
+        let (_, tag) = image.split('@').next()?.rsplit_once(':')?;
+        tag.trim_start_matches('v').split('_').next()?.parse().ok()
+    }
+
     /// Whether a member of this release may be in a cluster of that version.
     pub fn fits(self, cluster: Self) -> bool {
         cluster.minor.may_become(self.minor)

@@ -3,7 +3,7 @@
 //! This module defines names, types, defaults and descriptions only. [`super::crd`] adds the constraints on values.
 
 use super::scalar::{Int, IntOrText, StringMap, Text};
-use k8s_openapi::api::core::v1::{Affinity, ResourceRequirements, TopologySpreadConstraint};
+use k8s_openapi::api::core::v1::{Affinity, ResourceRequirements, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
@@ -105,6 +105,22 @@ impl Schema for Time {
     }
 }
 
+/// A volume, a mount or an environment variable. Only its name is described: the controller doesn't read it, and the schema
+/// of a volume alone would make the CRD too large for `kubectl apply`.
+pub enum Named {}
+
+impl Schema for Named {
+    type Owned = Value;
+
+    fn schema() -> Value {
+        let name = json!({"type": "string", "description": "Name of the volume or the variable."});
+        json!({
+            "type": "object", "required": ["name"], "properties": {"name": name},
+            "x-kubernetes-preserve-unknown-fields": true,
+        })
+    }
+}
+
 /// The name and the schema of a property.
 pub(crate) type Property = (&'static str, Value);
 
@@ -174,7 +190,7 @@ macro_rules! of_kubernetes {
     };
 }
 
-of_kubernetes!(Affinity, ResourceRequirements, TopologySpreadConstraint, LabelSelector);
+of_kubernetes!(Affinity, ResourceRequirements, TopologySpreadConstraint, LabelSelector, Toleration);
 
 #[cfg(test)]
 mod tests {

@@ -170,6 +170,21 @@ impl Etcds {
         }
     }
 
+    /// Returns the first Etcd, apart from one, whose backups are at a matching place.
+    fn find_by_backups(
+        &self,
+        (namespace, name): (&str, &str),
+        matches: impl Fn(&BackupPlace) -> bool,
+    ) -> Option<String> {
+        let (inner, own) = (self.read(), key(namespace, name));
+        let others = inner
+            .kept
+            .entries
+            .iter()
+            .filter(|(key, entry)| entry.backups.as_ref().is_some_and(&matches) && **key != own);
+        others.map(|(key, _)| key).min().cloned()
+    }
+
     fn describe_full(&self, kept: &Kept) -> String {
         format!(
             "{} Etcds are not kept: there is room for {} of {} MiB together",
@@ -274,14 +289,12 @@ impl Stored for Etcds {
         }
     }
 
-    fn with_backups_at(&self, place: &BackupPlace, (namespace, name): (&str, &str)) -> Option<String> {
-        let (inner, own) = (self.read(), key(namespace, name));
-        let others = inner
-            .kept
-            .entries
-            .iter()
-            .filter(|(key, entry)| entry.backups.as_ref() == Some(place) && **key != own);
-        others.map(|(key, _)| key).min().cloned()
+    fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find_by_backups(except, |other| other == place)
+    }
+
+    fn with_backups_near(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find_by_backups(except, |other| other.overlaps(place))
     }
 }
 

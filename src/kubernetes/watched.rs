@@ -14,9 +14,6 @@ use serde_json::value::RawValue;
 
 use crate::etcd::{self, Metadata, Spec, Status};
 
-/// The prefix of the annotations that rules read.
-const ANNOTATIONS: &str = "etcd-warden.dev/";
-
 /// An object from a watch.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watched {
@@ -89,6 +86,8 @@ fn reduce(object: &Fields<'_>) -> String {
     let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
     let annotations = metadata.get("annotations").map(|raw| own(fields(raw.get())));
     let mut metadata = known(metadata, Metadata::FIELDS);
+    // Rules only check their form, which the API server has done for a stored object.
+    metadata.remove("labels");
     metadata.remove("annotations");
     let annotations = annotations.filter(|own| !own.is_empty()).and_then(|own| raw(&own));
     if let Some(annotations) = &annotations {
@@ -108,7 +107,7 @@ fn raw(fields: &Fields<'_>) -> Option<Box<RawValue>> {
 }
 
 fn own(mut annotations: Fields<'_>) -> Fields<'_> {
-    annotations.retain(|key, _| key.starts_with(ANNOTATIONS));
+    annotations.retain(|key, _| key.starts_with(etcd::annotations::PREFIX));
     annotations
 }
 

@@ -8,24 +8,26 @@ use crate::etcd::is_dns1035_label;
 use crate::manifest::Part;
 use crate::rules::NAME_MAX;
 use crate::text::quoted;
+use std::collections::{HashMap, HashSet};
 
-/// Reports a mistyped required field once: at its place, and as an error. Otherwise there would be an error about the
-/// missing field, and a warning about the unknown one.
+/// Reports a mistyped required field once, at its place. Otherwise there would be an error about the missing field, and
+/// one about the unknown one.
 pub(super) fn merge_mistyped(findings: &mut Vec<Finding>) {
-    let unknown: Vec<Finding> =
-        findings.iter().filter(|finding| finding.rule == UNKNOWN_FIELD).cloned().collect();
-    for mistyped in unknown {
-        let Some(meant) = meant(&mistyped) else { continue };
-        let is_missing = |finding: &&mut Finding| {
-            finding.field.as_deref() == Some(&meant) && finding.place.is_some_and(|place| place.missing)
-        };
-        let Some(missing) = findings.iter_mut().find(is_missing) else { continue };
+    let missing =
+        findings.iter().enumerate().filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
+    let mut missing: HashMap<String, usize> =
+        missing.rev().filter_map(|(at, finding)| Some((finding.field.clone()?, at))).collect();
+    let unknown = findings.iter().filter(|finding| finding.rule == UNKNOWN_FIELD);
+    let pairs = unknown.filter_map(|mistyped| Some((missing.remove(&meant(mistyped)?)?, mistyped.clone())));
+    let mut merged = HashSet::new();
+    for (at, mistyped) in pairs.collect::<Vec<_>>() {
+        let Some(missing) = findings.get_mut(at) else { continue };
         let name = mistyped.field.as_deref().map(|field| quoted(last(field))).unwrap_or_default();
         missing.message = format!("{}: {name} is no field", missing.message);
-        missing.place = mistyped.place;
-        missing.help.clone_from(&mistyped.help);
-        findings.retain(|finding| *finding != mistyped);
+        (missing.place, missing.help) = (mistyped.place, mistyped.help);
+        merged.insert(mistyped.field);
     }
+    findings.retain(|finding| finding.rule != UNKNOWN_FIELD || !merged.contains(&finding.field));
 }
 
 /// Returns the path of the field that was probably meant by an unknown one.
@@ -41,14 +43,13 @@ fn last(field: &str) -> &str {
 
 /// Replaces findings about values with variables, which another tool replaces before the manifest is applied.
 pub(super) fn report_variables(findings: &mut Vec<Finding>, text: &str) {
-    let mut seen = Vec::new();
+    let mut seen = HashSet::new();
     findings.retain_mut(|finding| {
         let Some(place) = finding.place else { return true };
         let Some(variable) = variable(place.span.of(text)) else { return true };
-        if seen.contains(&place.span) {
+        if !seen.insert(place.span) {
             return false;
         }
-        seen.push(place.span);
         *finding = Finding {
             field: finding.field.take(),
             object: finding.object.take(),

@@ -1,36 +1,47 @@
 //! Applies comments that allow a warning: `# etcd-warden: allow(rule-id, …) reason`, after the value or above it.
 
 use super::entries::{find, without_brackets};
-use super::own::{self, ALLOW, ALWAYS};
-use crate::diagnostics::{Finding, Level};
+use super::own::{self, ALLOW, ALWAYS, FOREIGN_ETCD, UNKNOWN_FIELD};
+use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest::{Comment, Span};
 use crate::rules::{Entry, Kind};
 use crate::text::quoted;
+use std::collections::HashSet;
 
 const NAME: &str = "etcd-warden";
 const WORD: &str = "allow";
+/// Errors that a comment can allow, since the cluster may have a newer CRD.
+const ALLOWED_ERRORS: [&str; 2] = [UNKNOWN_FIELD, FOREIGN_ETCD];
 
 /// A comment that allows warnings.
 struct Allow<'c> {
     span: Span,
     ids: Vec<&'c str>,
-    /// Where the line begins that it applies to: its own line or, if that contains only the comment, the next one with
+    /// The number of the line that it applies to: its own line or, if that contains only the comment, the next one with
     /// content.
     line: usize,
 }
 
 /// Removes the warnings that comments allow, and adds findings about comments that have no effect.
-pub(super) fn apply(found: Vec<Finding>, comments: &[Comment], text: &str) -> Vec<Finding> {
+pub(super) fn apply(found: Vec<Finding>, comments: &[Comment], source: &Source) -> Vec<Finding> {
     let (mut allows, mut ineffective) = (Vec::new(), Vec::new());
     for comment in comments.iter().filter(|comment| is_meant(&comment.text)) {
-        match Allow::read(comment, text) {
+        match Allow::read(comment, source) {
             Some(allow) => allows.push(allow),
             None => ineffective.push(malformed(comment)),
         }
     }
     ineffective.extend(allows.iter().flat_map(Allow::ineffective));
-    let allowed = |finding: &Finding| allows.iter().any(|allow| allow.allows(finding, text));
-    found.into_iter().filter(|finding| !allowed(finding)).chain(ineffective).collect()
+    let allowed: HashSet<(usize, &str)> =
+        allows.iter().flat_map(|allow| allow.ids.iter().map(|id| (allow.line, *id))).collect();
+    let is_allowed = |finding: &Finding| {
+        let here = |span: Span| allowed.contains(&(source.position(span.start).line, finding.rule.as_str()));
+        !allowed.is_empty()
+            && (finding.level == Level::Warning || ALLOWED_ERRORS.contains(&finding.rule.as_str()))
+            && finding.place.is_some_and(|place| here(place.span) || place.key.is_some_and(here))
+            && find(&finding.rule).is_ok_and(|entry| !is_error(&entry))
+    };
+    found.into_iter().filter(|finding| !is_allowed(finding)).chain(ineffective).collect()
 }
 
 /// Whether a comment is meant for this program, even if it is malformed. Prose that begins with the program's name is
@@ -51,23 +62,14 @@ fn malformed(comment: &Comment) -> Finding {
 }
 
 impl<'c> Allow<'c> {
-    fn read(comment: &'c Comment, text: &str) -> Option<Self> {
+    fn read(comment: &'c Comment, source: &Source) -> Option<Self> {
         let command = comment.text.trim_start().strip_prefix(NAME)?.strip_prefix(':')?.trim_start();
         let (ids, _reason) = command.strip_prefix(WORD)?.strip_prefix('(')?.split_once(')')?;
         let ids: Vec<&str> = ids.split(',').map(without_brackets).filter(|id| !id.is_empty()).collect();
-        let own = line_start(text, comment.span.start);
-        let is_alone = Span::new(own, comment.span.start).of(text).trim().is_empty();
-        let line = if is_alone { next_content(text, comment.span.end) } else { own };
+        let (text, own) = (source.text(), source.position(comment.span.start).line);
+        let is_alone = Span::new(source.line(own - 1).start, comment.span.start).of(text).trim().is_empty();
+        let line = if is_alone { source.position(next_content(text, comment.span.end)).line } else { own };
         (!ids.is_empty()).then_some(Self { span: comment.span, ids, line })
-    }
-
-    fn allows(&self, finding: &Finding, text: &str) -> bool {
-        let here = |span: Span| line_start(text, span.start) == self.line;
-        let is_here = finding.place.is_some_and(|place| here(place.span) || place.key.is_some_and(here));
-        is_here
-            && finding.level == Level::Warning
-            && self.ids.contains(&finding.rule.as_str())
-            && find(&finding.rule).is_ok_and(|entry| !is_error(&entry))
     }
 
     /// Returns findings about unknown ids, and about ids of errors, which nothing allows.
@@ -89,11 +91,7 @@ impl<'c> Allow<'c> {
 
 /// Whether an id is an error for `lint`. Only the server warns that an object isn't validated; here that is an error.
 fn is_error(entry: &Entry) -> bool {
-    entry.kind == Kind::Rule || ALWAYS.contains(&entry.id)
-}
-
-fn line_start(text: &str, at: usize) -> usize {
-    text.get(..at).and_then(|before| before.rfind('\n')).map_or(0, |line_break| line_break + 1)
+    (entry.kind == Kind::Rule && !ALLOWED_ERRORS.contains(&entry.id)) || ALWAYS.contains(&entry.id)
 }
 
 /// Returns where the next line begins that contains more than a comment.

@@ -86,7 +86,7 @@ mod tests {
             ("Replicas-No-Shrink", Some("replicas-no-shrink")),
             ("shrink", Some("replicas-no-shrink")),
             ("port", Some("ports")),
-            ("quota", Some("large-quota")),
+            ("quota", Some("quota-lowered")),
             ("sintax", Some("syntax")),
             ("unknown-fields", Some("unknown-field")),
             ("xyzzy", None),

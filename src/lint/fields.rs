@@ -1,5 +1,5 @@
-//! Finds fields that the resource doesn't have. The API server drops them before it calls a webhook, so no webhook can
-//! report them.
+//! Finds fields that the resource doesn't have. The API server rejects or drops them before it calls a webhook, so no
+//! webhook can report them.
 
 use super::own::{self, UNKNOWN_FIELD};
 use crate::diagnostics::{Finding, Level};
@@ -32,7 +32,7 @@ const METADATA: [&str; 15] = [
 const ALIKE: f64 = 0.8;
 
 /// Returns the schema of the resource, as the CRD has it.
-pub(super) fn schema() -> &'static Value {
+fn schema() -> &'static Value {
     static SCHEMA: OnceLock<Value> = OnceLock::new();
     // Tests find a table with a wrong path. Here it means only that no field is unknown.
     SCHEMA.get_or_init(|| crd::schema(Strength::Structural, false).unwrap_or_default())
@@ -45,8 +45,6 @@ pub(super) fn unknown(etcd: Part<'_>) -> Vec<Finding> {
     for (name, part) in etcd.fields() {
         match (name, properties.get(name)) {
             ("metadata", _) => metadata(part, &mut found),
-            // The API server drops the whole status of a manifest.
-            ("status", _) => {}
             (_, Some(schema)) => below(part, schema, name, &mut found),
             (_, None) => found.push(finding(part, name, "", &names(properties))),
         }
@@ -60,7 +58,8 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
             below(item, items, &format!("{path}[{index}]"), found);
         }
     }
-    let Some(properties) = properties(schema) else { return };
+    let is_closed = schema.get("x-kubernetes-preserve-unknown-fields").is_none();
+    let Some(properties) = properties(schema).filter(|_| is_closed) else { return };
     for (name, field) in part.fields() {
         match properties.get(name) {
             Some(schema) => below(field, schema, &format!("{path}.{name}"), found),
@@ -70,13 +69,9 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
 }
 
 fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
-    let nearest = nearest(name, known).map(|known| format!("write \"{known}\""));
-    unknown_field(
-        part,
-        name,
-        path,
-        nearest.or_else(|| elsewhere(name).map(|path| format!("there is {path}, if that is meant"))),
-    )
+    let misplaced = || elsewhere(name).map(|path| format!("there is {path}, if that is meant"));
+    let nearest = || nearest(name, known).map(|known| format!("write \"{known}\""));
+    unknown_field(part, name, path, misplaced().or_else(nearest))
 }
 
 /// Returns the path of the field with this name, if the resource has exactly one.
@@ -101,10 +96,10 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
     let location = part.location();
     let span = location.key.unwrap_or(location.span);
     let parent = if path.is_empty() { "an Etcd" } else { path };
-    let message = format!("{} is no field of {parent}: the API server drops it", quoted(name));
+    let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
     let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());
     let field = if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    Finding { field: Some(field), ..own::at(Level::Warning, UNKNOWN_FIELD, span, message, Some(help)) }
+    Finding { field: Some(field), ..own::at(Level::Error, UNKNOWN_FIELD, span, message, Some(help)) }
 }
 
 /// Returns the path of the object that contains a field.
@@ -113,7 +108,7 @@ pub(super) fn parent(field: &str) -> &str {
 }
 
 /// Returns the properties of an object with a known set of fields.
-pub(super) fn properties(schema: &Value) -> Option<&Map<String, Value>> {
+fn properties(schema: &Value) -> Option<&Map<String, Value>> {
     schema.get("properties").and_then(Value::as_object)
 }
 

@@ -1,13 +1,13 @@
 //! Validates an Etcd in a manifest as a cluster would.
 
 use super::backups::Backups;
-use super::{Lint, Validated, advice, types};
+use super::{Lint, Validated, advice, metadata};
 use crate::admission::mutate;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, TYPE_RULE};
 use crate::etcd::{BackupPlace, Etcd, KIND};
 use crate::manifest::Part;
-use crate::rules::{Request, Verdict, View, Warning, validate};
+use crate::rules::{Request, Verdict, View, Warning, overlapping_prefix, validate};
 use serde_json::Value;
 use std::collections::HashMap;
 
@@ -52,9 +52,7 @@ impl Lint {
             .filter(|violation| !namespace.is_empty() || !needs_namespace(violation.rule, &violation.field));
         let known = known.map(|found| finding(Level::Error, found.rule, &found.field, &found.message));
         let mut findings: Vec<Finding> = known.collect();
-        // If violations were left out, these may be among them.
-        let all_are_known = verdict.more_violations == 0;
-        let untyped = all_are_known.then(|| types::wrong(part, &findings)).into_iter().flatten();
+        let untyped = metadata::wrong_types(part).into_iter();
         findings.extend(untyped.map(|(field, message)| finding(Level::Error, TYPE_RULE, &field, &message)));
         advise_quotes(&mut findings, part, validated);
         advice::offer_values(&mut findings, part);
@@ -75,11 +73,16 @@ impl Lint {
         let mut view = View::new(&etcd, namespace);
         let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
         let place = view.new_backup_place(old_view.as_ref());
-        view.backup_place_of = place.and_then(|place| backups.other(&place, &name(&view)));
+        let own = name(&view);
+        view.backup_place_of = place.as_ref().and_then(|place| backups.other(place, &own));
+        let near =
+            place.filter(|_| self.settings.controller_user.is_none()).and_then(|place| backups.near(&place));
         let mut verdict = match old_view {
             None => validate(&Request::Create(&view), &self.settings, ""),
             Some(old) => validate(&Request::Update { old: &old, new: &view }, &self.settings, ""),
         };
+        verdict.enforce();
+        verdict.warnings.extend(near.map(|other| overlapping_prefix(&other)));
         if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
             verdict.warnings.append(&mut verdict.ratcheted);
         }

@@ -12,6 +12,7 @@ mod entries;
 mod fields;
 mod filter;
 mod manifest;
+mod metadata;
 mod moves;
 mod own;
 mod review;
@@ -19,7 +20,6 @@ mod select;
 mod stored;
 #[cfg(test)]
 mod tests;
-mod types;
 
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
@@ -29,10 +29,21 @@ pub use stored::Stored;
 
 use crate::diagnostics::{Finding, Level, Report, Source};
 use crate::manifest as reader;
-use crate::rules::Settings;
+use crate::rules::{ANNOUNCEMENTS, Settings};
 use backups::Backups;
 use select::Subject;
 use std::collections::{BTreeMap, HashSet};
+
+/// Most values in an Etcd. The server reads no review with more.
+const VALUES_MAX: usize = 100_000;
+
+/// The name under which the texts are counted that [`is_bulk`] skips.
+const BULK: &str = "large file without an Etcd";
+
+/// Whether a text is larger than any request to an API server, and names neither the kind nor the group.
+fn is_bulk(text: &str) -> bool {
+    text.len() > 3 * 1024 * 1024 && !text.contains(crate::etcd::KIND) && !text.contains(crate::etcd::GROUP)
+}
 
 /// Validates texts with these settings.
 #[derive(Debug, Default)]
@@ -87,11 +98,15 @@ impl Lint {
 
     /// Validates a text. `stored` contains the objects that its manifests replace.
     pub fn text(&self, source: Source, stored: &Stored) -> Linted {
+        if is_bulk(source.text()) {
+            let counts = Counts { passed_over: [(BULK.to_owned(), 1)].into(), ..Counts::default() };
+            return Linted { report: Report { source, findings: Vec::new() }, counts, unreadable: false };
+        }
         let file = reader::read(source.text());
         let none = Backups::default();
-        let Run { mut findings, mut counts, found_backups, .. } =
+        let Run { mut findings, mut counts, mut found_backups, .. } =
             Run::of(self, &file, &source, stored, &none);
-        if found_backups.are_shared() {
+        if found_backups.compare() {
             Run { findings, counts, .. } = Run::of(self, &file, &source, stored, &found_backups);
         }
         let (report, unreadable) = self.report(source, findings, &file);
@@ -126,7 +141,10 @@ impl Lint {
         findings.extend(file.errors.iter().map(own::syntax));
         findings.retain(|finding| self.filter.lets(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
-        for finding in findings.iter_mut().filter(|_| self.deny_warnings) {
+        for finding in findings
+            .iter_mut()
+            .filter(|finding| self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()))
+        {
             finding.level = Level::Error;
         }
         (Report { source, findings }, !file.errors.is_empty())
@@ -178,7 +196,7 @@ impl<'l> Run<'l> {
         for document in &file.documents {
             run.document(document, source);
         }
-        run.findings.extend(allow::apply(Vec::new(), &file.loose, source.text()));
+        run.findings.extend(allow::apply(Vec::new(), &file.loose, source));
         run
     }
 
@@ -186,20 +204,11 @@ impl<'l> Run<'l> {
         let (text, mut found) = (source.text(), Vec::new());
         for subject in select::subjects(document.root(text)) {
             match subject {
-                Subject::Etcd(part) => {
-                    found.extend(self.etcd(part));
-                    let own = fields::unknown(part).into_iter();
-                    let own = own.chain(own::duplicate_keys(document, part, source));
-                    let own = own.chain(own::replaced_bytes(document, part));
-                    let object = Some(manifest::described(part, self.lint.namespace.as_deref()));
-                    found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
-                    advice::merge_mistyped(&mut found);
-                    advice::report_variables(&mut found, text);
-                    for finding in &mut found {
-                        let field = finding.field.as_deref().filter(|field| !field.is_empty());
-                        finding.pointer = field.map(|field| part.pointer(field).to_string());
-                    }
+                Subject::Etcd(part) if part.size() > VALUES_MAX => {
+                    self.counts.not_validated += 1;
+                    found.push(own::too_large(part, VALUES_MAX));
                 }
+                Subject::Etcd(part) => found.extend(self.all_of_etcd(part, document, source)),
                 Subject::Review(part) => {
                     let validated = review::validated(self.lint, part);
                     found.extend(self.counted(validated, part));
@@ -210,7 +219,29 @@ impl<'l> Run<'l> {
             }
         }
         found.extend(own::replaced_etcd(document, document.root(text), source));
-        self.findings.extend(allow::apply(found, &document.comments, text));
+        self.findings.extend(allow::apply(found, &document.comments, source));
+    }
+
+    /// Returns the findings of the rules about an Etcd, and those about its text.
+    fn all_of_etcd(
+        &mut self,
+        part: reader::Part<'_>,
+        document: &reader::Document,
+        source: &Source,
+    ) -> Vec<Finding> {
+        let mut found = self.etcd(part);
+        let own = fields::unknown(part).into_iter();
+        let own = own.chain(own::duplicate_keys(document, part, source));
+        let own = own.chain(own::replaced_bytes(document, part));
+        let object = Some(manifest::described(part, self.lint.namespace.as_deref()));
+        found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
+        advice::merge_mistyped(&mut found);
+        advice::report_variables(&mut found, source.text());
+        for finding in &mut found {
+            let field = finding.field.as_deref().filter(|field| !field.is_empty());
+            finding.pointer = field.map(|field| part.pointer(field).to_string());
+        }
+        found
     }
 
     fn etcd(&mut self, part: reader::Part<'_>) -> Vec<Finding> {

@@ -44,9 +44,7 @@ fn fit(one: &Key, other: &Key) -> bool {
 
 /// Returns the objects of a file that its other version doesn't have.
 fn only_in(file: &Path, stored: &Stored, other: &Stored) -> Vec<Placed> {
-    let is_missing =
-        |key: &Key| !other.objects.contains_key(key) && !other.objects.keys().any(|known| fit(key, known));
-    let missing = stored.objects.iter().filter(|(key, _)| is_missing(key));
+    let missing = stored.objects.iter().filter(|(key, _)| other.namespaces_that_fit(key).is_empty());
     missing
         .map(|(key, object)| Placed { file: file.to_owned(), key: key.clone(), object: object.clone() })
         .collect()

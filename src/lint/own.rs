@@ -53,7 +53,7 @@ pub(super) const ALLOW: &str = "allow";
 pub(super) const SYNTAX: &str = "syntax";
 const UNREADABLE: &str = "unreadable";
 const LEFT_OUT: &str = "left-out";
-const FOREIGN_ETCD: &str = "foreign-etcd";
+pub(super) const FOREIGN_ETCD: &str = "foreign-etcd";
 const DUPLICATE_KEY: &str = "duplicate-key";
 const TEXT_AFTER_END: &str = "text-after-end";
 const VARIABLE: &str = "variable";
@@ -65,12 +65,16 @@ pub const OWN: &[OwnRule] = &[
     own!("syntax", Level::Error, "A document isn't YAML or JSON that kubectl can read."),
     own!("unreadable", Level::Error, "A file can't be read, or a folder contains no manifests."),
     own!("left-out", Level::Error, "An object breaks rules at more places than are told one by one."),
-    own!("unknown-field", Level::Warning, "A field isn't one of the resource: the API server drops it."),
+    own!(
+        "unknown-field",
+        Level::Error,
+        "A field isn't one of the resource: kubectl rejects it, and other clients lose it."
+    ),
     own!("duplicate-key", Level::Warning, "A key appears twice in one mapping: the later one counts."),
     own!(
         "foreign-etcd",
         Level::Warning,
-        "What looks like an Etcd is of a group, version or kind that isn't validated."
+        "What looks like an Etcd is of a group, version or kind that isn't validated. It is an error unless the group is clearly another one."
     ),
     own!("text-after-end", Level::Warning, "There is text after `...`, which kubectl ignores."),
     own!(
@@ -169,7 +173,32 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
         }
     };
     let place = places.iter().find_map(|name| part.field(name)).unwrap_or(part).location();
-    at(Level::Warning, FOREIGN_ETCD, place.span, message, Some(help))
+    let level = if matches!(why, Foreign::Version(version) if is_of_others(version)) {
+        Level::Warning
+    } else {
+        Level::Error
+    };
+    at(level, FOREIGN_ETCD, place.span, message, Some(help))
+}
+
+/// Whether an `apiVersion` has the group of another operator, and not a mistyped one of ours.
+fn is_of_others(version: &str) -> bool {
+    let group = version.split_once('/').map_or("", |(group, _)| group);
+    let is_alike = || strsim::normalized_damerau_levenshtein(&group.to_lowercase(), GROUP) >= 0.8;
+    group.contains('.') && (group.len() > 2 * GROUP.len() || !is_alike())
+}
+
+/// Reports an Etcd with more values than the server reads.
+pub(super) fn too_large(part: Part<'_>, most: usize) -> Finding {
+    let place = part.field("kind").unwrap_or(part).location();
+    let message = format!("this Etcd has more than {most} values: the server rejects it unread");
+    at(
+        Level::Error,
+        NOT_VALIDATED,
+        place.span,
+        message,
+        Some("look for a list or an alias that is too long".to_owned()),
+    )
 }
 
 /// Explains what is wrong with a field that should be a string.
@@ -273,8 +302,9 @@ fn listed(names: &[String]) -> String {
 /// Reports the keys that an object contains twice.
 pub(super) fn duplicate_keys(document: &Document, part: Part<'_>, source: &Source) -> Vec<Finding> {
     let whole = part.span();
-    let is_in = |span: Span| whole.start <= span.start && span.end <= whole.end;
-    let here = document.duplicates.iter().filter(|duplicate| is_in(duplicate.second));
+    let first = document.duplicates.partition_point(|duplicate| duplicate.second.start < whole.start);
+    let here =
+        document.duplicates.iter().skip(first).take_while(|duplicate| duplicate.second.end <= whole.end);
     here.map(|duplicate| {
         let line = source.position(duplicate.first.start).line;
         let name = quoted(&duplicate.name);

@@ -7,6 +7,7 @@ use crate::etcd::BOOTSTRAPPED;
 use crate::manifest::{self as reader, Part};
 use serde_json::{Value, json};
 use std::collections::HashMap;
+use std::sync::OnceLock;
 
 /// Namespace and name of an object.
 pub(super) type Key = (String, String);
@@ -19,6 +20,8 @@ pub struct Stored {
     pub(super) unclear: HashMap<Key, Vec<String>>,
     /// Whether the objects are former manifests, whose status says nothing about the cluster.
     pub(super) is_from_git: bool,
+    /// The sorted namespaces of the objects with each name, from the first lookup on.
+    namespaces: OnceLock<HashMap<String, Vec<String>>>,
 }
 
 /// Why it isn't clear which object a manifest replaces.
@@ -42,6 +45,7 @@ impl Stored {
             self.objects.entry(key.clone()).or_insert_with(|| object.clone());
         }
         self.unclear.extend(others.unclear.clone());
+        self.namespaces.take();
         self
     }
 
@@ -60,23 +64,30 @@ impl Stored {
         if let Some(files) = self.unclear.get(&key) {
             return Err(Ambiguous::Files(files));
         }
-        if let Some(exact) = self.objects.get(&key) {
-            return Ok(Some(exact));
-        }
-        let (own, name) = key;
-        let alike = self
-            .objects
-            .iter()
-            .filter(|((namespace, stored), _)| *stored == name && (namespace.is_empty() || own.is_empty()));
-        match alike.collect::<Vec<_>>().as_slice() {
+        match self.namespaces_that_fit(&key) {
             [] => Ok(None),
-            [(_, only)] => Ok(Some(only)),
-            several => {
-                let mut namespaces: Vec<&str> =
-                    several.iter().map(|((namespace, _), _)| namespace.as_str()).collect();
-                namespaces.sort_unstable();
-                Err(Ambiguous::Namespaces(namespaces))
+            [only] => Ok(self.objects.get(&(only.clone(), key.1))),
+            several => Err(Ambiguous::Namespaces(several.iter().map(String::as_str).collect())),
+        }
+    }
+
+    /// Returns the namespaces of the objects that a key may mean. Either side can leave out its namespace.
+    pub(super) fn namespaces_that_fit(&self, (own, name): &Key) -> &[String] {
+        let by_name = self.namespaces.get_or_init(|| {
+            let mut by_name: HashMap<String, Vec<String>> = HashMap::new();
+            for (namespace, name) in self.objects.keys() {
+                by_name.entry(name.clone()).or_default().push(namespace.clone());
             }
+            for namespaces in by_name.values_mut() {
+                namespaces.sort_unstable();
+            }
+            by_name
+        });
+        let all = by_name.get(name).map_or(&[][..], Vec::as_slice);
+        match all.binary_search(own).or_else(|_| all.binary_search(&String::new())) {
+            Ok(at) => all.get(at..=at).unwrap_or_default(),
+            Err(_) if own.is_empty() => all,
+            Err(_) => &[],
         }
     }
 }
@@ -86,7 +97,7 @@ impl Lint {
     /// Also returns findings about the text, because an update of an Etcd that can't be read would look like a
     /// creation.
     pub fn stored(&self, source: Source) -> (Stored, Linted) {
-        let file = reader::read(source.text());
+        let file = reader::read(if super::is_bulk(source.text()) { "" } else { source.text() });
         let (mut objects, mut findings) = (HashMap::new(), Vec::new());
         let roots = file.documents.iter().map(|document| document.root(source.text()));
         for subject in roots.flat_map(select::subjects) {

@@ -161,7 +161,8 @@ fn etcd_of_another_group_or_kind_is_reported() {
         ("items:\n- kind: Etcd\n  apiVersion: druid.gardener.cloud/v1alpha1\n", 2),
         ("kind: list\nitems:\n- kind: Etcd\n  apiVersion: druid.gardener.cloud/v1alpha1\n", 3),
     ] {
-        assert_eq!(found(text), [(Level::Warning, "foreign-etcd".to_owned(), line)], "{text}");
+        let level = if text.contains("coreos") { Level::Warning } else { Level::Error };
+        assert_eq!(found(text), [(level, "foreign-etcd".to_owned(), line)], "{text}");
         assert!(linted(text).counts.passed_over.is_empty(), "{text}");
     }
     for text in [
@@ -226,6 +227,7 @@ fn unknown_fields_are_reported_with_a_suggestion() {
             ("spec.etcd.quotaa", "write \"quota\""),
             ("spec.etcd.storageCapacity", "there is spec.storageCapacity, if that is meant"),
             ("spec.etcd.zzz", "remove it, or look for its name with kubectl explain etcd"),
+            ("status.anything", "remove it, or look for its name with kubectl explain etcd"),
             ("metadat", "write \"metadata\""),
         ]
     );
@@ -241,7 +243,7 @@ fn known_fields_are_not_reported() {
 
 #[test]
 fn foreign_secret_is_rejected_if_namespace_is_known() {
-    let tls = "clientUrlTls: {tlsCASecretRef: {name: a, namespace: x}, serverTLSSecretRef: {name: b}, clientTLSSecretRef: {name: c}}";
+    let tls = "peerUrlTls: {tlsCASecretRef: {name: a, namespace: x}, serverTLSSecretRef: {name: b}}";
     let text = etcd("  replicas: 1\n").replace("etcd: {}", &format!("etcd: {{{tls}}}"));
     assert_eq!(found(&text), []);
     let mut lint = Lint::default();

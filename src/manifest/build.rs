@@ -9,8 +9,27 @@ use std::rc::Rc;
 
 /// Maximum number of values that aliases may add to a document. go-yaml begins to reject documents at this number.
 const ALIASED_MAX: usize = 400_000;
-/// Maximum length of the text that aliases may add to a document, in bytes. An API server accepts requests of 3 MiB.
+/// Maximum length of the text that aliases may add to a file, in bytes. An API server accepts requests of 3 MiB.
 const ALIASED_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Maximum number of keys, values and comments in a file, with those that aliases repeat. Each takes up to 200 bytes.
+const VALUES_MAX: usize = 1_000_000;
+/// Maximum length of a key in JSON, in characters. YAML allows 1,024, and an annotation's key has at most 317.
+const JSON_KEY_MAX: usize = 64 * 1024;
+
+/// What the documents of a file have taken so far.
+#[derive(Debug, Default)]
+pub(super) struct Spent {
+    values: usize,
+    /// Length of the text that aliases have repeated, in bytes.
+    repeated: usize,
+}
+
+impl Spent {
+    /// Whether no further document is read.
+    pub(super) const fn is_too_much(&self) -> bool {
+        self.values > VALUES_MAX || self.repeated > ALIASED_BYTES_MAX
+    }
+}
 
 /// What one document's text contains.
 pub(super) struct Built {
@@ -31,14 +50,15 @@ impl Built {
 }
 
 /// Reads the document in a part of a text.
-pub(super) fn build(text: &str, chunk: Span) -> Result<Built, SyntaxError> {
-    let mut builder = Builder::new(text, chunk)?;
+pub(super) fn build(text: &str, chunk: Span, spent: &mut Spent) -> Result<Built, SyntaxError> {
+    let mut builder = Builder::new(text, chunk, spent)?;
     let root = builder.document()?;
     let unread = match &root {
         Some(root) => builder.rest(root)?,
         None => None,
     };
-    let Builder { comments, duplicates, .. } = builder;
+    let Builder { comments, mut duplicates, .. } = builder;
+    duplicates.sort_by_key(|duplicate| duplicate.second);
     let Some(node) = root else { return Ok(Built { document: None, unread, loose: comments }) };
     let root = Child { key: None, alias: None, node };
     Ok(Built { document: Some(Document { root, comments, duplicates }), unread, loose: Vec::new() })
@@ -53,15 +73,14 @@ struct Builder<'t> {
     duplicates: Vec<Duplicate>,
     /// Number of values read so far. Values that an alias repeats don't count.
     written: usize,
-    /// Length of the text that aliases have repeated so far, in bytes.
-    repeated: usize,
+    spent: &'t mut Spent,
 }
 
 /// An event, and its position in the whole text.
 type Step<'t> = (Event<'t>, Span);
 
 impl<'t> Builder<'t> {
-    fn new(text: &'t str, chunk: Span) -> Result<Self, SyntaxError> {
+    fn new(text: &'t str, chunk: Span, spent: &'t mut Spent) -> Result<Self, SyntaxError> {
         let part = chunk.of(text);
         if let Some((at, character)) = part.char_indices().find(|(_, character)| is_forbidden(*character)) {
             let message = format!("control character U+{:04X} can't stand in YAML", u32::from(character));
@@ -70,12 +89,12 @@ impl<'t> Builder<'t> {
         Ok(Self {
             text,
             chunk,
-            parser: Parser::new_from_str_with_options(part, options()),
+            parser: Parser::new_from_str_with_options(part, options(super::is_json(part))),
             anchors: HashMap::new(),
             comments: Vec::new(),
             duplicates: Vec::new(),
             written: 0,
-            repeated: 0,
+            spent,
         })
     }
 
@@ -90,10 +109,20 @@ impl<'t> Builder<'t> {
             let bytes = place.byte_range().unwrap_or_default();
             let span = Span::new(self.chunk.start + bytes.start, self.chunk.start + bytes.end);
             match event {
-                Event::Comment(text, _) => self.comments.push(Comment { span, text: text.into_owned() }),
+                _ if self.spent.values > VALUES_MAX => return Err(self.too_many(span)),
+                Event::Comment(text, _) => {
+                    self.spent.values += 1;
+                    self.comments.push(Comment { span, text: text.into_owned() });
+                }
                 event => return Ok((event, span)),
             }
         }
+    }
+
+    fn too_many(&self, at: Span) -> SyntaxError {
+        let message = format!("the file has more than {VALUES_MAX} keys, values and comments");
+        let help = Some("split it into several files".to_owned());
+        SyntaxError { help, ..SyntaxError::at(self.text, at.start, message) }
     }
 
     fn scan_error(&self, error: &granit_parser::ScanError) -> SyntaxError {
@@ -173,10 +202,12 @@ impl<'t> Builder<'t> {
 
     fn child(&mut self, event: Event<'t>, span: Span, key: Option<Span>) -> Result<Child, SyntaxError> {
         self.written += 1;
+        self.spent.values += 1;
         if let Event::Alias(id) = event {
             let node = self.anchors.get(&id).cloned();
             let node = node.ok_or_else(|| SyntaxError::new(span, "the anchor's value contains itself"))?;
-            self.repeated += node.bytes;
+            self.spent.repeated += node.bytes;
+            self.spent.values += node.size;
             return self.bounded(Child { key, alias: Some(span), node });
         }
         let anchor = event.anchor_id();
@@ -204,9 +235,11 @@ impl<'t> Builder<'t> {
         let (message, help) = if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
             let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
             (format!("aliases repeat more than {ALIASED_MAX} values"), help)
-        } else if self.repeated > ALIASED_BYTES_MAX {
+        } else if self.spent.repeated > ALIASED_BYTES_MAX {
             let help = "no API server accepts such an object: use fewer aliases of long values";
             (format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20), help)
+        } else if self.spent.values > VALUES_MAX {
+            return Err(self.too_many(child.alias.unwrap_or(child.node.span)));
         } else {
             return Ok(());
         };
@@ -235,6 +268,7 @@ impl<'t> Builder<'t> {
             let (event, span) = self.step()?;
             if matches!(event, Event::SequenceEnd) {
                 let covered = covered(style, start, span, items.last(), self.text);
+                items.shrink_to_fit();
                 return Ok(Node::new(covered, Content::List(items), style == StructureStyle::Flow));
             }
             items.push(self.child(event, span, None)?);
@@ -250,7 +284,7 @@ impl<'t> Builder<'t> {
                 self.duplicates.append(&mut mapping.duplicates);
                 return Ok(Node::new(
                     covered,
-                    Content::Object(mapping.fields),
+                    Content::Object(mapping.fields.into_iter().collect()),
                     style == StructureStyle::Flow,
                 ));
             }
@@ -352,7 +386,7 @@ impl Mapping {
         Ok(())
     }
 
-    fn take_over(&mut self, fields: &BTreeMap<String, Child>, alias: Option<Span>, key: Span) {
+    fn take_over(&mut self, fields: &[(String, Child)], alias: Option<Span>, key: Span) {
         for (name, field) in fields {
             if let Some(first) = self.own.get(name) {
                 self.duplicates.push(Duplicate { name: name.clone(), first: *first, second: key });
@@ -379,8 +413,9 @@ fn is_forbidden(character: char) -> bool {
         | '\u{86}'..='\u{9f}' | '\u{fffe}' | '\u{ffff}')
 }
 
-fn options() -> Options {
+fn options(is_json: bool) -> Options {
     granit_parser::options! {
+        simple_key_max_lookahead: if is_json { JSON_KEY_MAX } else { 1024 },
         // Comments at the top of a file can exceed the default, and the buffered text is in memory anyway.
         max_buffered_comment_events: usize::MAX,
         flow_nesting_limit: DEPTH_MAX,

@@ -39,6 +39,11 @@ impl<'d> Part<'d> {
         self.child.node.value()
     }
 
+    /// Returns the number of values in it, including all that aliases repeat.
+    pub(crate) fn size(&self) -> usize {
+        self.child.node.size
+    }
+
     /// Returns the span of the whole value.
     pub fn span(&self) -> Span {
         self.child.node.span
@@ -171,8 +176,8 @@ fn in_brackets<'p>(node: Option<&Node>, inner: &'p str) -> (Cow<'p, str>, &'p st
     if let Some(Content::Object(fields)) = node.map(|node| &node.content) {
         let shown = inner.strip_suffix(']').unwrap_or(inner);
         // Messages contain keys in escaped form.
-        let key = || fields.keys().find(|key| escaped(key) == shown);
-        let key = if fields.contains_key(shown) { None } else { key() };
+        let key = || fields.iter().map(|(key, _)| key).find(|key| escaped(key) == shown);
+        let key = if node.and_then(|node| node.field(shown)).is_some() { None } else { key() };
         return (key.map_or(Cow::Borrowed(shown), |key| Cow::Owned(key.clone())), "");
     }
     let (index, behind) = inner.split_once(']').unwrap_or((inner, ""));

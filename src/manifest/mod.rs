@@ -49,7 +49,7 @@ pub struct Document {
     root: Child,
     /// The document's comments, in order.
     pub comments: Vec<Comment>,
-    /// Keys that occur twice in one mapping.
+    /// Keys that occur twice in one mapping, in the order of their second occurrence.
     pub duplicates: Vec<Duplicate>,
 }
 
@@ -116,9 +116,14 @@ impl Document {
 pub fn read(text: &str) -> File {
     let (chunks, errors) = stream::split(text);
     let mut file = File { errors, ..File::default() };
+    let mut spent = build::Spent::default();
     for chunk in chunks {
+        // The document that went past the limit has the error.
+        if spent.is_too_much() && !file.errors.is_empty() {
+            break;
+        }
         let conflict = || conflict::found(text, chunk.span);
-        match build::build(text, chunk.span) {
+        match build::build(text, chunk.span, &mut spent) {
             // If a conflict marker is alone between two `---`, it is valid YAML: a string.
             Ok(built) if built.is_scalar() && conflict().is_some() => file.errors.extend(conflict()),
             Ok(built) => {

@@ -1,7 +1,6 @@
 //! A value, with the position of everything in it.
 
 use serde_json::{Map, Value};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 /// A part of a text, in bytes.
@@ -50,7 +49,8 @@ pub(super) struct Node {
 pub(super) enum Content {
     Scalar(Value),
     List(Vec<Child>),
-    Object(BTreeMap<String, Child>),
+    /// Sorted by name. A map would take a kilobyte for the smallest object.
+    Object(Vec<(String, Child)>),
 }
 
 /// A value in a collection.
@@ -73,7 +73,7 @@ impl Node {
         let (depth, size) = match &content {
             Content::Scalar(_) => (0, 1),
             Content::List(items) => sum(&mut items.iter()),
-            Content::Object(fields) => sum(&mut fields.values()),
+            Content::Object(fields) => sum(&mut fields.iter().map(|(_, field)| field)),
         };
         let own_level = usize::from(!matches!(content, Content::Scalar(_)));
         let bytes = match &content {
@@ -97,7 +97,10 @@ impl Node {
 
     pub(super) fn field(&self, name: &str) -> Option<&Child> {
         match &self.content {
-            Content::Object(fields) => fields.get(name),
+            Content::Object(fields) => {
+                let at = fields.binary_search_by(|(key, _)| key.as_str().cmp(name)).ok()?;
+                fields.get(at).map(|(_, field)| field)
+            }
             Content::Scalar(_) | Content::List(_) => None,
         }
     }

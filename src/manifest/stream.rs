@@ -9,6 +9,8 @@ use serde::de::IgnoredAny;
 
 /// The beginning of a line that separates documents.
 const SEPARATOR: &str = "---";
+/// Maximum number of documents in a file.
+const DOCUMENTS_MAX: usize = 100_000;
 
 /// The text of one document.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,6 +36,13 @@ pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     if let Some(first) = chunks.get_mut(json).filter(|_| json == 0) {
         first.not_json = not_json;
     }
+    if chunks.len() + errors.len() > DOCUMENTS_MAX {
+        let error = SyntaxError::at(text, 0, format!("the file has more than {DOCUMENTS_MAX} documents"));
+        return (
+            Vec::new(),
+            vec![SyntaxError { help: Some("split it into several files".to_owned()), ..error }],
+        );
+    }
     (chunks, errors)
 }
 
@@ -47,6 +56,7 @@ fn json_values(text: &str) -> (Vec<Chunk>, usize, Option<SyntaxError>) {
     let mut at = 0;
     loop {
         match values.next() {
+            _ if chunks.len() > DOCUMENTS_MAX => return (chunks, text.len(), None),
             None => return (chunks, text.len(), None),
             Some(Ok(_)) => {
                 chunks.push(Chunk::new(at, values.byte_offset()));
@@ -72,17 +82,21 @@ fn json_error(text: &str, error: &serde_json::Error) -> SyntaxError {
 }
 
 fn yaml_documents(text: &str, from: usize, chunks: &mut Vec<Chunk>, errors: &mut Vec<SyntaxError>) {
+    let document =
+        |start, end| Some(Chunk::new(start, end)).filter(|chunk| !chunk.span.of(text).trim().is_empty());
     let (mut start, mut at) = (from, from);
     for line in text.get(from..).unwrap_or_default().split_inclusive('\n') {
         if let Some(rest) = line.strip_prefix(SEPARATOR) {
-            chunks.push(Chunk::new(start, at));
+            chunks.extend(document(start, at));
             start = at + line.len();
             errors.extend(bad_separator(rest, at));
+            if chunks.len() + errors.len() > DOCUMENTS_MAX {
+                return;
+            }
         }
         at += line.len();
     }
-    chunks.push(Chunk::new(start, text.len()));
-    chunks.retain(|chunk| !chunk.span.of(text).trim().is_empty());
+    chunks.extend(document(start, text.len()));
 }
 
 /// Returns an error if a document begins on the line of `---`. YAML allows that, but kubectl doesn't.

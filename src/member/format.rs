@@ -35,9 +35,7 @@ fn supported<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u32, D::Error
     if format <= CURRENT {
         return Ok(format);
     }
-    Err(D::Error::custom(format!(
-        "it has format {format}, and this release of etcd-warden reads up to format {CURRENT}: use a later release"
-    )))
+    Err(D::Error::custom(too_new(format.into())))
 }
 
 /// Writes a value as JSON, with the version of its format.
@@ -54,6 +52,18 @@ pub fn encode_pretty<T: Serialize>(content: &T) -> String {
 /// Reads a value. The error explains what is wrong with the text.
 pub fn decode<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     serde_json::from_str::<Read<T>>(text).map(|read| read.content).map_err(|error| error.to_string())
+}
+
+/// Returns the error for a text that has a later format, and so must not be overwritten.
+pub(crate) fn refuse_later(text: &str) -> Result<(), String> {
+    let later = serde_json::from_str::<Value>(text).ok().and_then(|all| all.get("format")?.as_u64());
+    later.filter(|format| *format > CURRENT.into()).map_or(Ok(()), |format| Err(too_new(format)))
+}
+
+fn too_new(format: u64) -> String {
+    format!(
+        "it has format {format}, and this release of etcd-warden reads up to format {CURRENT}: use a later release"
+    )
 }
 
 /// Reads a field that may have a value which only later releases know. Such a value counts as missing.

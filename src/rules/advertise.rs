@@ -5,11 +5,11 @@ use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
 use super::view::{ADVERTISED, PEER_TLS, View, is_on, items};
-use crate::etcd::AdvertisedUrls;
+use crate::etcd::{AdvertisedUrls, Field, Text};
 use std::collections::HashMap;
 
 /// Maximum number of entries, as in etcd-druid.
-const ENTRIES_MAX: usize = 10;
+pub(super) const ENTRIES_MAX: usize = 10;
 
 /// Checks the number of entries, their member names and their URLs.
 pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -20,7 +20,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
     }
     let mut seen = HashMap::new();
     for (index, entry) in items(list) {
-        check_member_name(view, index, entry, report);
+        check_member_name(view, &format!("{ADVERTISED}[{index}].memberName"), &entry.member_name, report);
         check_duplicate(&mut seen, index, entry, report);
         let owner = entry.member_name.text().unwrap_or_default();
         let detail = "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
@@ -33,14 +33,13 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
 }
 
 /// Checks that an entry names a member that exists at the Etcd's current size.
-fn check_member_name(view: &View<'_>, index: usize, entry: &AdvertisedUrls<'_>, report: &mut Report) {
-    let field = format!("{ADVERTISED}[{index}].memberName");
+pub(super) fn check_member_name(view: &View<'_>, field: &str, name: &Field<Text<'_>>, report: &mut Report) {
     let own = view.member_names();
-    if entry.member_name.is_absent() {
+    if name.is_absent() {
         let example = own.map_or_else(|| "main-0".to_owned(), |own| format!("{own}-0"));
-        report.required(&field, format_args!("write which member the URLs belong to, such as \"{example}\""));
+        report.required(field, format_args!("write which member the URLs belong to, such as \"{example}\""));
     }
-    let (Some(own), Some(name)) = (own, entry.member_name.text()) else { return };
+    let (Some(own), Some(name)) = (own, name.text()) else { return };
     let replicas = view.replicas().unwrap_or(0);
     match own.ordinal(name) {
         None => {

@@ -5,11 +5,12 @@ use super::settings::Settings;
 use super::view::View;
 use crate::backup::moment::Moment;
 use crate::etcd::checks::Duration;
-use crate::etcd::{Field, RESTORE, SharedConfig};
+use crate::etcd::{Field, RESTORE, RESTORE_PREFIX, SharedConfig, StoreType};
 
 /// Path of the annotation [`RESTORE`].
 pub(super) const RESTORE_FIELD: &str = "metadata.annotations[etcd-warden.dev/restore]";
 const PREFIX: &str = "spec.backup.store.prefix";
+const PROVIDER: &str = "spec.backup.store.provider";
 const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
 
 /// The compaction mode, which determines how `autoCompactionRetention` is read.
@@ -44,6 +45,13 @@ fn is_whole(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit()) && text.parse::<i64>().is_ok()
 }
 
+/// Whether etcd's compactor can calculate with a period: it divides by a tenth of it, and counts in 63 bits.
+fn is_usable_period(retention: &str) -> bool {
+    const SECOND: Duration = Duration { nanoseconds: 1_000_000_000 };
+    let period = Duration::read(retention).or_else(|| Duration::read(&format!("{retention}h")));
+    period.is_some_and(|period| period.is_zero() || (SECOND..Duration::TOO_LONG).contains(&period))
+}
+
 /// Whether a retention turns compaction off.
 pub(super) fn turns_off(retention: &str) -> bool {
     let zero = is_whole(retention) && retention.bytes().all(|b| b == b'0');
@@ -65,6 +73,11 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
         (Field::Set(retention), Mode::Periodic) if !mode.accepts(retention) => {
             let detail =
                 "in mode periodic the retention is a duration such as \"30m\", or whole hours such as \"1\"";
+            report.invalid(RETENTION, retention, detail).with("periodic");
+        }
+        (Field::Set(retention), Mode::Periodic) if !is_usable_period(retention) => {
+            let detail =
+                "must be at least 1s and below 1000000h, or etcd can crash; write a duration such as \"30m\"";
             report.invalid(RETENTION, retention, detail).with("periodic");
         }
         (Field::Set(retention), Mode::Revision) if !mode.accepts(retention) => {
@@ -109,6 +122,25 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
             "spec.backup.store",
             format!("write where the backup is that the annotation {RESTORE} asks for"),
         );
+    } else if let Some(store) = view.backup().and_then(|backup| backup.store.get()) {
+        let detail =
+            format!("the annotation {RESTORE} needs a store of aws, azure, gcp or Local; write its provider");
+        match &store.provider {
+            Field::Absent => _ = report.required(PROVIDER, detail),
+            Field::Set(name) if StoreType::of(name).is_some_and(|kind| !kind.is_supported()) => {
+                report.not_supported(PROVIDER, name, detail);
+            }
+            Field::Set(_) | Field::Wrong(_) => {}
+        }
+    }
+}
+
+/// Checks that a new Etcd with the prefix of a backup also says which moment to restore.
+pub(super) fn restore_prefix(view: &View<'_>, report: &mut Report) {
+    if view.annotation(RESTORE_PREFIX).is_some() && view.annotation(RESTORE).is_none() {
+        let detail =
+            format!("with {RESTORE_PREFIX} alone, the cluster begins empty; write \"latest\" or a time");
+        report.required(RESTORE_FIELD, detail);
     }
 }
 
@@ -124,11 +156,18 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
     report.invalid(PREFIX, prefix, detail);
 }
 
-/// Checks that the store has a prefix. Its other fields are checked one by one in `etcd::checks`.
+/// Checks that the store has a prefix and a container. Its other fields are checked one by one in `etcd::checks`.
 pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let store = view.backup().and_then(|backup| backup.store.get());
-    if store.is_some_and(|store| store.prefix.is_absent()) {
+    let Some(store) = view.backup().and_then(|backup| backup.store.get()) else { return };
+    if store.prefix.is_absent() {
         let detail = "write the path of this cluster's backups in the container, or \"\" for its root";
         report.required(PREFIX, detail);
+    }
+    if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
+        report.invalid(PREFIX, prefix, "a path in a store has no \"..\"; remove it");
+    }
+    let kind = store.provider.text().and_then(StoreType::of);
+    if kind.is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
+        report.required("spec.backup.store.container", "write the bucket of the backups");
     }
 }

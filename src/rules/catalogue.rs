@@ -5,8 +5,8 @@ use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
 use super::{
-    advertise, backup, end, freeze, image, immutable, object, ports, secrets, size, source, source_names,
-    source_urls, status,
+    advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, ports,
+    references, resources, scheduling, secrets, size, source, source_names, source_urls, status,
 };
 
 /// One rule.
@@ -133,14 +133,14 @@ pub const RULES: &[Rule] = &[
     on_scale_too(rule!(
         "type",
         Rest,
-        &[Object(object::type_)],
+        &[Object(object::type_), Object(embedded::type_)],
         "Each value must have the JSON type of its field."
     )),
     rule!(
         "required",
         Rest,
-        &[Object(object::required)],
-        "`spec`, `spec.etcd` and `spec.backup` must be set."
+        &[Object(object::required), Object(embedded::required)],
+        "`spec`, `spec.etcd` and `spec.backup` must be set, and so must the fields that Kubernetes requires in its own types."
     ),
     rule!(
         "bootstrap-create-only",
@@ -283,11 +283,20 @@ pub const RULES: &[Rule] = &[
         &[Frozen(freeze::bootstrap_settings_frozen)],
         "Ports, TLS and advertised peer URLs can't change until the join is complete.",
     ),
+    beyond_crd(
+        rule!(
+            "bootstrap-member-renamed",
+            Joining,
+            &[Changed(freeze::bootstrap_member_renamed)],
+            "After the join, a source member's peer URL can't get another name.",
+        ),
+        "the cost of comparing all stored URLs with all new ones is bounded",
+    ),
     on_scale_too(rule!(
         "replicas-range",
         Life,
         &[Object(size::replicas_range)],
-        "`replicas` must be set, and can't be negative.",
+        "`replicas` must be set, from 0 to 99.",
     )),
     on_scale_too(rule!(
         "replicas-no-shrink",
@@ -301,6 +310,15 @@ pub const RULES: &[Rule] = &[
         Life,
         &[Changed(image::image_minor_jump)],
         "etcd's version can only stay in its minor or move to the next one.",
+    ),
+    beyond_crd(
+        rule!(
+            "image-unusable",
+            Life,
+            &[Object(image::image_unusable)],
+            "With etcd-warden's controller, the image must have a release of etcd that members start with.",
+        ),
+        "CEL doesn't know which controller runs",
     ),
     beyond_crd(
         rule!(
@@ -387,8 +405,49 @@ pub const RULES: &[Rule] = &[
         ),
         "CEL sees no namespace, so it can't recognize another one",
     ),
-    rule!("ports", Rest, &[Field, Object(ports::ports)], "Ports must be 1 to 65535, and all different."),
-    rule!("quantities", Rest, &[Field], "Quantities must be valid and above 0."),
+    rule!(
+        "ports",
+        Rest,
+        &[Field, Object(ports::ports)],
+        "Ports must be 1 to 65535, all different, and not that of etcd's metrics."
+    ),
+    rule!("quantities", Rest, &[Field], "Quantities must be valid, and of a size with which etcd runs."),
+    beyond_crd(
+        rule!(
+            "resources",
+            Rest,
+            &[Object(resources::resources)],
+            "Requests and limits must be those of a pod that can start."
+        ),
+        "it checks only the form of each quantity",
+    ),
+    beyond_crd(
+        rule!(
+            "scheduling",
+            Rest,
+            &[Object(scheduling::scheduling)],
+            "Affinity, spread constraints and tolerations must be valid for a pod.",
+        ),
+        "these lists have no bound, which CEL needs",
+    ),
+    beyond_crd(
+        rule!(
+            "references",
+            Rest,
+            &[Object(references::references)],
+            "Names of classes, Secrets, keys, images and the volume must be valid.",
+        ),
+        "most of these texts have no bound, which CEL needs",
+    ),
+    beyond_crd(
+        rule!(
+            "annotations",
+            Rest,
+            &[Object(annotations::annotations)],
+            "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`.",
+        ),
+        "it can't see annotations",
+    ),
     rule!("numbers", Rest, &[Field], "Counts must be above 0."),
     rule!(
         "durations",
@@ -429,7 +488,7 @@ pub const RULES: &[Rule] = &[
         rule!(
             "restore",
             Rest,
-            &[Object(backup::restore)],
+            &[Object(backup::restore), Created(backup::restore_prefix)],
             "The backup that a new cluster begins with must be named, and in the store.",
         ),
         "it can't see annotations",
@@ -440,11 +499,38 @@ pub const RULES: &[Rule] = &[
         &[Object(advertise::advertise_peer_urls)],
         "Advertised peer URLs must be valid, and belong to members of this Etcd.",
     ),
+    beyond_crd(
+        rule!(
+            "advertised-urls",
+            Rest,
+            &[Object(druid_fields::advertised_urls)],
+            "The URLs in `additionalAdvertisedURLs` must be valid, and belong to members of this Etcd.",
+        ),
+        "only etcd-druid acts on the field, and has its own CRD",
+    ),
+    beyond_crd(
+        rule!(
+            "volume-mounts",
+            Rest,
+            &[Object(druid_fields::volume_mounts)],
+            "Further volumes must have valid and different names, and each mount a volume and a path.",
+        ),
+        "only etcd-druid acts on the fields, and has its own CRD",
+    ),
+    beyond_crd(
+        rule!(
+            "external-members",
+            Rest,
+            &[Object(druid_fields::external_members)],
+            "Members outside of pods need etcd-druid, and one IP address each.",
+        ),
+        "only etcd-druid acts on the field, and has its own CRD",
+    ),
     rule!(
         "status-snapshot-write-once",
         OfStatus,
         &[Status(status::status_snapshot_write_once)],
-        "`status.bootstrapWithExistingCluster` can't be changed or removed.",
+        "`status.bootstrapWithExistingCluster` can't be changed, except that etcd-druid prunes the members that have left.",
     ),
     rule!(
         "status-bootstrap-sticky",

@@ -2,7 +2,8 @@
 
 use super::report::Report;
 use super::settings::Settings;
-use super::view::{UrlAt, View};
+use super::view::{UrlAt, View, items};
+use crate::etcd::effects::{Cluster, Effects, effects};
 use crate::etcd::{Address, Status};
 use std::cell::OnceCell;
 use std::collections::HashSet;
@@ -25,6 +26,8 @@ pub struct Change<'a> {
     validate_object: ValidateObject,
     /// The violations of the old object, computed on first use.
     old_report: OnceCell<Report>,
+    /// What it does to the cluster, computed on first use.
+    effects: OnceCell<Effects>,
 }
 
 impl<'a> Change<'a> {
@@ -36,7 +39,15 @@ impl<'a> Change<'a> {
         user: &'a str,
         validate_object: ValidateObject,
     ) -> Self {
-        Self { old, new, settings, user, validate_object, old_report: OnceCell::new() }
+        Self {
+            old,
+            new,
+            settings,
+            user,
+            validate_object,
+            old_report: OnceCell::new(),
+            effects: OnceCell::new(),
+        }
     }
 
     /// Returns the violations of the old object.
@@ -53,6 +64,45 @@ impl<'a> Change<'a> {
     /// another one that reports such changes in the status.
     pub fn takes_members_out(&self) -> bool {
         self.settings.controller_user.is_some() || self.old.status().is_some_and(Status::can_scale_in)
+    }
+
+    /// Whether etcd-druid runs the cluster. Its release isn't known.
+    pub(super) fn is_run_by_druid(&self) -> bool {
+        self.settings.controller_user.is_none() && self.old.is_run_by_druid()
+    }
+
+    /// Whether the cluster has members. A manifest from Git has no status, and then its replicas count.
+    pub(super) fn has_members(&self) -> bool {
+        match self.old.status().and_then(|status| status.members.get()) {
+            Some(members) => !members.is_empty(),
+            None => self.old.replicas().is_some_and(|replicas| replicas > 0),
+        }
+    }
+
+    /// Returns what the change does to the cluster.
+    pub(super) fn effects(&self) -> &Effects {
+        self.effects.get_or_init(|| {
+            if self.old.spec() == self.new.spec() || self.new.is_terminating() {
+                return Effects::default();
+            }
+            let cluster = Cluster {
+                has_members: self.has_members(),
+                sources: self.recorded_sources(),
+                has_controller: self.settings.controller_user.is_some(),
+            };
+            effects(&self.old.etcd.with_defaults(), &self.new.etcd.with_defaults(), &cluster)
+        })
+    }
+
+    /// Returns the source members of a complete join. Without its record, as in Git, the stored spec names them.
+    fn recorded_sources(&self) -> Vec<&'a str> {
+        let Some(status) = self.old.status().filter(|status| status.bootstrapped() && !status.sources_left())
+        else {
+            return Vec::new();
+        };
+        let recorded = status.bootstrap_with_existing_cluster.get().map(|record| &record.members);
+        let members = recorded.or_else(|| Some(&self.old.bootstrap()?.members));
+        members.into_iter().flat_map(items).filter_map(|(_, member)| member.name.text()).collect()
     }
 
     /// Whether the rules about the new object are waived because it is terminating. The rules about changes must then

@@ -5,6 +5,7 @@ use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
+use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Status, Text};
 
 /// The numbers of voters in a combined cluster.
@@ -23,6 +24,8 @@ pub(super) struct Combined {
 enum Others {
     /// Those of the source cluster that this Etcd has joined.
     Joined,
+    /// The same, by a record that nothing keeps up to date, and the spec no longer names them.
+    PerhapsRemoved,
     /// Those of other Etcds that have joined this Etcd's cluster.
     Joiners,
 }
@@ -44,10 +47,14 @@ impl Combined {
         };
         let (sources, are_sources) = match status.other_voters.get() {
             Some(voters) => (voters.len(), joined.is_some() && voters.iter().all(is_source)),
-            None if status.sources_left() => (0, true),
+            None if status.sources_left() || view.annotation(SOURCES_REMOVED) == Some("true") => (0, true),
             None => (recorded.len(), true),
         };
-        let others = if are_sources { Others::Joined } else { Others::Joiners };
+        let others = match (are_sources, status.other_voters.is_absent() && view.bootstrap().is_none()) {
+            (true, true) => Others::PerhapsRemoved,
+            (true, false) => Others::Joined,
+            (false, _) => Others::Joiners,
+        };
         (sources > 0).then(|| Self { sources, targets: replicas(view), others })
     }
 
@@ -70,7 +77,7 @@ impl Combined {
 
     fn why(self) -> String {
         let others = match self.others {
-            Others::Joined => "source",
+            Others::Joined | Others::PerhapsRemoved => "source",
             Others::Joiners => "joined",
         };
         format!(
@@ -87,6 +94,10 @@ impl Combined {
     fn remedy(self, if_joined: &'static str) -> &'static str {
         match self.others {
             Others::Joined => if_joined,
+            Others::PerhapsRemoved => {
+                "If you have removed the source members, annotate the Etcd etcd-warden.dev/sources-removed: \"true\". \
+                 Otherwise remove them first (etcdctl member remove)"
+            }
             Others::Joiners => {
                 "Let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)"
             }
@@ -198,7 +209,8 @@ pub(super) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
 pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let annotation = view.annotation(DELETION_PROTECTION);
     let by_server = settings.deletion_protection && annotation != Some("false");
-    if view.is_terminating() || !(annotation == Some("true") || by_server) {
+    // A value such as "True" may have been stored before there was a rule about it.
+    if view.is_terminating() || !(annotation.is_some_and(|value| value != "false") || by_server) {
         return;
     }
     let by = if by_server { "the server's --deletion-protection" } else { "its annotation" };

@@ -2,12 +2,14 @@
 //! settings whose change would move an address under a member that is joining.
 
 use super::change::{Change, first_missing};
+use super::druid_fields::ADDITIONAL_URLS;
 use super::report::Report;
 use super::size::replicas_changed;
+use super::source_urls::by_address;
 use super::view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, View, is_on};
 use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT, Tls};
 use crate::text::quoted;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 /// Rejects adding an existing cluster after the Etcd was created.
 pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
@@ -148,6 +150,31 @@ pub(super) fn is_edited(change: &Change<'_>) -> bool {
     members_edited(change, old, new).is_some() || endpoints_edited(change).is_some()
 }
 
+/// Rejects another name for a source member that keeps a peer URL: the member would be removed from the cluster.
+pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report) {
+    let leaving: HashSet<&str> = change.effects().leaving_sources.iter().map(String::as_str).collect();
+    if leaving.is_empty() {
+        return;
+    }
+    let stored: HashMap<usize, &str> =
+        change.old.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?))).collect();
+    let (owners, urls) = (by_address(&change.old.peer_urls), change.new.urls_by_member());
+    for (index, member) in &change.new.members {
+        let mut former = urls
+            .get(index)
+            .into_iter()
+            .flatten()
+            .filter_map(|url| stored.get(&owners.get(&url.read.as_ref().ok()?.place())?.place.owner()));
+        if let Some((former, name)) = former.find(|name| leaving.contains(**name)).zip(member.name.text()) {
+            let detail = format!(
+                "has the peer URL of {0}, which would be removed from the cluster. Write {0} again, or remove the whole entry",
+                quoted(former)
+            );
+            report.invalid(format_args!("{BOOTSTRAP}.members[{index}].name"), name, detail);
+        }
+    }
+}
+
 /// Rejects changes of the number of members before the join is complete, except from 0 to the first size.
 pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
@@ -182,6 +209,11 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     };
     if let Some(what) = edited {
         forbid_setting(report, ADVERTISED, &format!("can't change ({what})"));
+    }
+    let [old, new] =
+        [old, new].map(|etcd| etcd.additional_advertised_urls.get().and_then(|all| all.peer_urls.get()));
+    if old != new {
+        forbid_setting(report, &format!("{ADDITIONAL_URLS}.peerURLs"), "can't change");
     }
 }
 

@@ -4,7 +4,7 @@ use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::Minor;
+use crate::etcd::{Minor, Release};
 use crate::text::quoted;
 
 const FIELD: &str = "spec.etcd.image";
@@ -28,6 +28,18 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     };
     let detail = format!("{} can't follow etcd {old}: {why}", quoted(image(change.new).unwrap_or_default()));
     report.forbidden(FIELD, detail);
+}
+
+/// Checks that the agent starts the release in the image's tag.
+pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    let Some(image) = image(view).filter(|_| settings.controller_user.is_some()) else { return };
+    let tls = view.config().and_then(|config| config.peer_url_tls.get());
+    let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.get() == Some(&true));
+    if Release::of_image(image).is_some_and(Release::loses_promotions) {
+        report.invalid(FIELD, image, "releases of 3.5 before 3.5.20 lose promotions, and members don't start with them; write 3.5.26 or newer");
+    } else if skips && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification()) {
+        report.invalid(FIELD, image, "this release can't be given peerUrlTls.skipClientSANVerification; write 3.6 or newer, or remove that field");
+    }
 }
 
 /// Checks that each image begins with one of the prefixes that the administrator allows.

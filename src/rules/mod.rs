@@ -11,9 +11,12 @@ macro_rules! page {
 }
 
 mod advertise;
+mod annotations;
 mod backup;
 mod catalogue;
 mod change;
+mod druid_fields;
+mod embedded;
 mod end;
 mod entry;
 mod fields;
@@ -24,7 +27,10 @@ mod object;
 mod own;
 mod page;
 mod ports;
+mod references;
 mod report;
+mod resources;
+mod scheduling;
 mod secrets;
 mod settings;
 mod size;
@@ -43,8 +49,10 @@ pub(crate) use object::NAME_MAX;
 pub use page::{Block, Page, Section};
 pub use report::{Cause, Report, Violation, Warning, WarningCollector};
 pub use settings::Settings;
+pub(crate) use size::hibernated_size;
 pub use validate::{Request, Verdict, validate};
 pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
+pub(crate) use warnings::{ANNOUNCEMENTS, overlapping_prefix};
 pub use warnings::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, WARNINGS, WarningCheck, WarningRule};
 
 /// Returns the ids of all rules and warnings, for metric labels.

@@ -2,10 +2,11 @@
 
 use super::report::Report;
 use super::settings::Settings;
-use super::view::View;
+use super::view::{View, items};
 use crate::etcd::{
-    Field, LABEL_MAX, StringMap, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
+    Field, LABEL_MAX, StringMap, Wrong, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
 };
+use std::fmt::Display;
 
 /// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived
 /// from it.
@@ -15,13 +16,20 @@ const GENERATED: usize = 5;
 /// Minimum number of members that a prefix must leave room for, however few replicas there are now: ordinals have at
 /// least one digit.
 const ORDINALS_MIN: i64 = 10;
+/// The API server's limit for all annotations of an object, in bytes.
+const ANNOTATIONS_MAX: usize = 256 * 1024;
 
 /// Checks that every value has the JSON type of its field.
 pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
-    view.etcd.wrong_types(&mut |path, wrong| {
-        let detail = format!("write {}; this is {}", wrong.expected, wrong.found);
-        report.type_invalid(path, &wrong.shown, detail);
-    });
+    view.etcd.wrong_types(&mut |path, wrong| report_type(path, wrong, report));
+}
+
+pub(super) fn report_type(path: impl Display, wrong: &Wrong, report: &mut Report) {
+    report.type_invalid(
+        path,
+        &wrong.shown,
+        format_args!("write {}; this is {}", wrong.expected, wrong.found),
+    );
 }
 
 /// Checks that `spec`, `spec.etcd` and `spec.backup` are present.
@@ -47,6 +55,14 @@ pub(super) fn required(view: &View<'_>, _: &Settings, report: &mut Report) {
 
 /// Checks that the name is valid for all objects that are named after the Etcd.
 pub(super) fn name(view: &View<'_>, report: &mut Report) {
+    let namespace = view.etcd.metadata.get().and_then(|metadata| metadata.namespace.text());
+    if let Some(namespace) = namespace.filter(|name| !name.is_empty() && !is_rfc1123_label(name)) {
+        report.invalid(
+            "metadata.namespace",
+            namespace,
+            "no namespace can have this name; write 1 to 63 of a-z, 0-9 and -",
+        );
+    }
     let (name, generate_name) = match &view.etcd.metadata {
         Field::Wrong(_) => return,
         Field::Absent => (&Field::Absent, &Field::Absent),
@@ -107,16 +123,40 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
 
 /// Checks that labels and annotations are valid for pods and Services.
 pub(super) fn labels(view: &View<'_>, _: &Settings, report: &mut Report) {
+    if let Some(metadata) = view.etcd.metadata.get() {
+        check_labels("metadata.labels", &metadata.labels, report);
+        check_annotations("metadata.annotations", &metadata.annotations, report);
+        for (index, name) in items(&metadata.finalizers).filter(|(_, name)| !is_qualified_name(name)) {
+            report.invalid(
+                format_args!("metadata.finalizers[{index}]"),
+                name,
+                "write a name such as \"example.com/held\"",
+            );
+        }
+    }
     let Some(spec) = view.spec() else { return };
     if spec.labels.is_absent() {
         report
             .required("spec.labels", "write the labels of the pods, or \"labels: {}\" for none of your own");
     }
     check_labels("spec.labels", &spec.labels, report);
-    check_keys("spec.annotations", &spec.annotations, false, report);
+    check_annotations("spec.annotations", &spec.annotations, report);
     if let Some(service) = spec.etcd.get().and_then(|etcd| etcd.client_service.get()) {
         check_labels("spec.etcd.clientService.labels", &service.labels, report);
-        check_keys("spec.etcd.clientService.annotations", &service.annotations, false, report);
+        check_annotations("spec.etcd.clientService.annotations", &service.annotations, report);
+    }
+}
+
+fn check_annotations(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
+    check_keys(field, map, false, report);
+    let entries = map.get().into_iter().flat_map(|map| &map.0);
+    let bytes: usize = entries.map(|(key, value)| key.len() + value.text().map_or(0, str::len)).sum();
+    // The controller adds some of its own to those of a spec.
+    let most = if field.starts_with("spec") { ANNOTATIONS_MAX - 16 * 1024 } else { ANNOTATIONS_MAX };
+    if bytes > most {
+        report
+            .forbidden(field, format_args!("has {bytes} bytes, and there is room for {most}; shorten them"))
+            .with(bytes);
     }
 }
 

@@ -3,7 +3,7 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::{BACKUP_PORT, CLIENT_PORT, Field, Int32, PEER_PORT, READINESS_PORT};
+use crate::etcd::{BACKUP_PORT, CLIENT_PORT, Field, Int32, METRICS_PORT, PEER_PORT, READINESS_PORT};
 
 /// A port of the pod: its field, and its number, which is the default if the field is absent.
 struct Port {
@@ -35,6 +35,13 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
         view.backup().and_then(|backup| Port::read("spec.backup.port", BACKUP_PORT, Some(&backup.port))),
     ];
     let ports: Vec<Port> = ports.into_iter().flatten().collect();
+    for port in ports
+        .iter()
+        .filter(|port| port.number == i64::from(METRICS_PORT) && port.field.starts_with("spec.etcd"))
+    {
+        let detail = "etcd's metrics have this port; one pod can't listen on a port twice, write another";
+        report.duplicate_number(port.field, &port.number.to_string(), detail);
+    }
     for (at, port) in ports.iter().enumerate().filter(|(_, port)| port.set) {
         let collides = |(index, other): &(usize, &Port)| {
             other.number == port.number && (*index < at || (*index > at && !other.set))

@@ -4,9 +4,10 @@ use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::{Field, Status};
+use crate::etcd::annotations::HIBERNATED_REPLICAS;
+use crate::etcd::{Field, REPLICAS_MAX, Status};
 
-/// Checks that `replicas` is present and not negative.
+/// Checks that `replicas` is present, and neither negative nor far too large.
 pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(spec) = view.spec() else { return };
     match &spec.replicas {
@@ -19,8 +20,17 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
                 "a number of members can't be negative; write 1, 3 or 5, or 0 to hibernate the cluster";
             report.invalid_number("spec.replicas", replicas.0, detail);
         }
+        Field::Set(replicas) if replicas.0 > REPLICAS_MAX => {
+            let detail = format!("a cluster has at most {REPLICAS_MAX} members; write 1, 3 or 5");
+            report.invalid_number("spec.replicas", replicas.0, detail);
+        }
         Field::Set(_) | Field::Wrong(_) => {}
     }
+}
+
+/// Returns the number of members that a hibernated cluster's annotation has noted, or 0.
+pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
+    view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
 /// Returns the old and the new number if they differ and no rule about the object reports the new one. Those rules are
@@ -31,27 +41,31 @@ pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, Option<i64>)
     (readable && new != Some(old)).then_some((old, new))
 }
 
-/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. When a hibernated
-/// cluster wakes up, checks that it gets at least as many members as its status lists.
+/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
+/// since 0.39, and the CRD of earlier releases rejects the change. When a hibernated cluster wakes up, checks that it gets
+/// at least as many members as it is known to have.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     let frozen = change.old.is_joining() && old != 0;
     if frozen || new == Some(0) {
         return;
     }
-    let known = i64::try_from(change.old.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);
+    let listed = i64::try_from(change.old.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);
+    let noted = hibernated_size(change.old);
+    let (known, by) = if listed > 0 { (listed, "status.members") } else { (noted, HIBERNATED_REPLICAS) };
+    let is_left_to_druid = change.is_run_by_druid() && !change.waives_object_rules();
     match new {
         None => {
             report.forbidden("spec.replicas", format!("can't be taken away: write {old}, as it is stored"));
         }
-        Some(new) if new < old && !change.takes_members_out() => {
+        Some(new) if new < old && !change.takes_members_out() && !is_left_to_druid => {
             report.forbidden("spec.replicas", shrink_detail(old, new));
         }
         Some(new) if old == 0 && new < known => {
             report.forbidden(
                 "spec.replicas",
                 format!(
-                    "can't wake with {new}: the cluster has {known} members (status.members), and fewer may have no \
+                    "can't wake with {new}: the cluster has {known} members ({by}), and fewer may have no \
                      quorum. Write {known}"
                 ),
             );

@@ -6,6 +6,7 @@ use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, UrlAt, View, is_on};
 use crate::etcd::{Address, Place};
 use std::collections::HashMap;
+use std::fmt::Display;
 
 /// Checks that each peer URL has a scheme, a host and a port, and nothing else.
 pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -71,16 +72,21 @@ pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, repor
 }
 
 /// Reports every URL that can't be parsed.
-pub(super) fn syntax(urls: &[UrlAt<'_>], report: &mut Report) {
+pub(super) fn syntax(urls: &[UrlAt<'_, impl Display>], report: &mut Report) {
     for url in urls {
         if let Err(fault) = &url.read {
-            report.invalid(url.place, url.text, fault);
+            report.invalid(&url.place, url.text, fault);
         }
     }
 }
 
 /// Reports every URL whose scheme doesn't match the TLS settings at `field`.
-pub(super) fn scheme(urls: &[UrlAt<'_>], tls: Option<bool>, field: &'static str, report: &mut Report) {
+pub(super) fn scheme(
+    urls: &[UrlAt<'_, impl Display>],
+    tls: Option<bool>,
+    field: &'static str,
+    report: &mut Report,
+) {
     let Some(tls) = tls else { return };
     for url in urls.iter().filter(|url| url.read.as_ref().is_ok_and(|address| address.https != tls)) {
         let detail = if tls {
@@ -88,21 +94,21 @@ pub(super) fn scheme(urls: &[UrlAt<'_>], tls: Option<bool>, field: &'static str,
         } else {
             format!("{field} is not set, so etcd connects without TLS: set {field}")
         };
-        report.invalid(url.place, url.text, detail).with(tls).about(field);
+        report.invalid(&url.place, url.text, detail).with(tls).about(field);
     }
 }
 
 /// Reports every URL that has the same address as an earlier one in the list.
-pub(super) fn unique(urls: &[UrlAt<'_>], report: &mut Report) {
+pub(super) fn unique<P: Display>(urls: &[UrlAt<'_, P>], report: &mut Report) {
     if urls.len() < 2 {
         return;
     }
-    let mut seen: HashMap<Place<'_>, &UrlAt<'_>> = HashMap::with_capacity(urls.len());
+    let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = HashMap::with_capacity(urls.len());
     for url in urls {
         let Ok(address) = &url.read else { continue };
         if let Some(first) = seen.get(&address.place()) {
             let detail = format!("{} already has this address; remove one of the two", first.place);
-            report.duplicate(url.place, url.text, detail).between(first.text, url.text);
+            report.duplicate(&url.place, url.text, detail).between(first.text, url.text);
         } else {
             seen.insert(address.place(), url);
         }
@@ -110,14 +116,14 @@ pub(super) fn unique(urls: &[UrlAt<'_>], report: &mut Report) {
 }
 
 /// Reports every URL whose host other pods can't reach.
-pub(super) fn host(urls: &[UrlAt<'_>], report: &mut Report) {
+pub(super) fn host(urls: &[UrlAt<'_, impl Display>], report: &mut Report) {
     for url in urls {
         if let Some(what) = url.read.as_ref().ok().and_then(Address::unreachable) {
             let detail = format!(
                 "the host is {what}, which other pods can't reach; write a name or an address that every pod can \
                  reach"
             );
-            report.invalid(url.place, url.text, detail);
+            report.invalid(&url.place, url.text, detail);
         }
     }
 }

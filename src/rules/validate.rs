@@ -66,6 +66,15 @@ pub fn validate(request: &Request<'_>, settings: &Settings, user: &str) -> Verdi
     verdict
 }
 
+impl Verdict {
+    /// Removes the warnings about the effects of a change if it is rejected, since it then has none.
+    pub(crate) fn enforce(&mut self) {
+        if !self.violations.is_empty() {
+            self.warnings.retain(|warning| !warnings::is_about_effects(warning.id));
+        }
+    }
+}
+
 impl From<Report> for Verdict {
     fn from(report: Report) -> Self {
         Self { violations: report.violations, more_violations: report.more, ..Self::default() }
@@ -79,7 +88,7 @@ fn create(new: &View<'_>, settings: &Settings) -> Verdict {
             function(new, report);
         }
     });
-    Verdict { warnings: warnings::of_object(new), ..report.into() }
+    Verdict { warnings: warnings::of_object(new, settings), ..report.into() }
 }
 
 /// Runs the rules about an object.
@@ -167,9 +176,9 @@ fn ratcheted(violation: &Violation) -> Warning {
 /// Returns the warnings that the update causes. A warning about the new object is omitted if the old object had the
 /// same one.
 fn new_warnings(change: &Change<'_>) -> Vec<Warning> {
-    let mut warnings = warnings::of_object(change.new);
+    let mut warnings = warnings::of_object(change.new, change.settings);
     if !warnings.is_empty() {
-        let before = warnings::of_object(change.old);
+        let before = warnings::of_object(change.old, change.settings);
         let before: HashSet<&str> = before.iter().map(|warning| warning.text.as_str()).collect();
         warnings.retain(|warning| !before.contains(warning.text.as_str()));
     }

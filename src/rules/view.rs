@@ -1,8 +1,8 @@
 //! An Etcd prepared for the rules: the parsed object, and values that are derived from it once.
 
 use crate::etcd::{
-    Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, Etcd, EtcdConfig, Fault, Field, MemberNames,
-    SourceMember, Spec, Status, Text, Tls, is_rfc1123_label,
+    Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
+    MemberNames, SourceMember, Spec, Status, Text, Tls, is_rfc1123_label,
 };
 use std::collections::HashMap;
 use std::fmt;
@@ -37,9 +37,9 @@ pub struct View<'a> {
 
 /// A URL and its place in the manifest.
 #[derive(Debug)]
-pub struct UrlAt<'a> {
+pub struct UrlAt<'a, P = UrlPlace> {
     /// The place in the manifest.
-    pub place: UrlPlace,
+    pub place: P,
     /// The URL as written.
     pub text: &'a str,
     /// The parsed URL, or what is wrong with it.
@@ -66,7 +66,7 @@ pub enum UrlPlace {
 
 impl UrlPlace {
     /// Returns the index of the member or entry that the URL belongs to.
-    fn owner(self) -> usize {
+    pub(super) fn owner(self) -> usize {
         match self {
             Self::Peer(owner, _) | Self::Advertised(owner, _) => owner,
             Self::Client(_) => 0,
@@ -181,6 +181,11 @@ impl<'a> View<'a> {
     pub fn has_finalizer(&self, finalizer: &str) -> bool {
         let finalizers = self.etcd.metadata.get().map(|metadata| &metadata.finalizers);
         finalizers.is_some_and(|list| items(list).any(|(_, text)| &**text == finalizer))
+    }
+
+    /// Whether etcd-druid has taken charge of the object.
+    pub(crate) fn is_run_by_druid(&self) -> bool {
+        self.has_finalizer(DRUID_FINALIZER)
     }
 
     /// Whether the object is terminating, which means that it has a deletion timestamp.

@@ -10,6 +10,8 @@ mod logs;
 #[cfg(test)]
 mod memory;
 #[cfg(test)]
+mod pairs;
+#[cfg(test)]
 mod printed;
 #[cfg(test)]
 mod queries;

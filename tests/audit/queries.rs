@@ -237,10 +237,7 @@ async fn report_is_one_page_with_escaped_text() {
     assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;") && !page.contains("<script>alert"));
     assert_eq!(page.matches("<details class=\"record\"").count(), 5);
     assert!(page.contains("etcd-warden audit list --decision rejected,warned audit.log"));
-    assert!(
-        page.contains("<code>replicas</code> must be set, and can&#39;t be negative."),
-        "rules are explained"
-    );
+    assert!(page.contains("<code>replicas</code> must be set, from 0 to 99."), "rules are explained");
 }
 
 /// Overwriting a log would destroy it, also under another name of the file.

@@ -46,19 +46,19 @@ const shot = (page, name) => page.screenshot({ path: join(screenshots, `${name}.
 
 test('a filter shows what fits and says how many', async () => {
   const { page, close } = await open(report(200));
-  assert.equal(await page.locator('output').textContent(), '200 of 200 shown');
+  assert.equal(await page.locator('output').textContent(), '200 of 200 entries shown');
   const first = page.locator('.tables section').first().getByRole('button').first();
   const rule = await first.textContent();
   await first.click();
   const fitting = await page.locator(`.record[data-rules="${rule}"]`).count();
   assert.ok(fitting > 0 && fitting < 200, `${fitting} of ${rule}`);
   assert.equal(await shown(page), fitting);
-  assert.equal(await page.locator('output').textContent(), `${fitting} of 200 shown`);
+  assert.equal(await page.locator('output').textContent(), `${fitting} of 200 entries shown`);
   await page.getByLabel('Namespace').selectOption('team-7');
   const both = await page.locator(`.record[data-rules="${rule}"][data-namespace="team-7"]`).count();
   assert.equal(await shown(page), both);
   await page.getByRole('button', { name: 'Show all' }).click();
-  await page.waitForFunction(() => document.querySelector('output').value === '200 of 200 shown');
+  await page.waitForFunction(() => document.querySelector('output').value === '200 of 200 entries shown');
   await page.getByLabel('Text').fill('INVALID VALUE: -42:');
   assert.equal(await shown(page), 1);
   await page.getByLabel('Text').fill('no such text');

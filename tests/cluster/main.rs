@@ -3,6 +3,9 @@
 
 // Clippy recognizes helpers as test code only under this attribute.
 #[cfg(test)]
+#[path = "../support/etcds.rs"]
+mod etcds;
+#[cfg(test)]
 mod harness;
 #[cfg(test)]
 mod scenarios;

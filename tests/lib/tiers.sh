@@ -93,6 +93,7 @@ prepare_beds() { # prepare_beds PART…
 prepare_rollouts() {
   prepare_beds "$@"
   tests/cluster/later-image
+  tests/cluster/earlier-images
 }
 
 tier_artifacts() {

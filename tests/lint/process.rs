@@ -124,8 +124,8 @@ fn unknown_id_is_reported_with_the_nearest_one() {
 fn thousands_of_findings_in_one_line_are_shortened() {
     let labels: Vec<String> = (0..2100).map(|number| format!("\"k{number}\":\"no label\"")).collect();
     let text = format!(
-        "{{\"apiVersion\":\"druid.gardener.cloud/v1alpha1\",\"kind\":\"Etcd\",\"metadata\":{{\"name\":\"a\",\"annotations\":\
-         {{\"note\":\"{}\"}}}},\"spec\":{{\"replicas\":3,\"etcd\":{{}},\"backup\":{{}},\"labels\":{{{}}}}}}}",
+        "{{\"apiVersion\":\"druid.gardener.cloud/v1alpha1\",\"kind\":\"Etcd\",\"metadata\":{{\"name\":\"a\",\"selfLink\":\
+         \"{}\"}},\"spec\":{{\"replicas\":3,\"etcd\":{{}},\"backup\":{{}},\"labels\":{{{}}}}}}}",
         "ä".repeat(500_000),
         labels.join(",")
     );

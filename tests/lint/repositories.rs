@@ -106,9 +106,12 @@ fn every_member_that_leaves_is_named() {
     });
     write(folder.path(), "stored.yaml", format!("{}status: {status}\n", joining(&members, &ENDPOINTS)));
     let renamed = [members[0].clone(), member("old2", "old-2")];
-    for new in [joining(&members[..1], &ENDPOINTS[..1]), joining(&renamed, &ENDPOINTS)] {
+    for (new, said) in [
+        (joining(&members[..1], &ENDPOINTS[..1]), "one by one: old-2"),
+        (joining(&renamed, &ENDPOINTS), "has the peer URL of \"old-2\", which would be removed"),
+    ] {
         let run = lint(folder.path(), &["--old", "stored.yaml", "--with-controller", "-"], &new);
-        assert!(run.out.contains("one by one: old-2") && !run.out.contains("no effect"), "{}", run.out);
+        assert!(run.out.contains(said) && !run.out.contains("no effect"), "{}", run.out);
     }
 }
 

@@ -47,7 +47,7 @@ fn violations() -> Vec<Violation> {
 /// Returns an object that breaks only this rule.
 fn broken(violation: &Violation) -> Value {
     let mut object = joining();
-    object["metadata"]["annotations"] = json!({"note": "größe: # 'no'", "日本": "\"{x: [y", "a b": "😀"});
+    object["metadata"]["annotations"] = json!({"note": "größe: # 'no'", "a.b/c": "日本 \"{x: [y", "z": "😀"});
     let (last, parents) = violation.at.split_last().unwrap();
     let parent = parents.iter().fold(&mut object, |parent, step| match step.parse::<usize>() {
         Ok(index) => &mut parent[index],
@@ -71,8 +71,10 @@ fn field(at: &[&str]) -> String {
 fn check(violation: &Violation, written: &Written) {
     let linted = Lint::default().text(Source::new("x.yaml", written.text.as_str()), &Stored::default());
     let report = &linted.report;
-    let errors: Vec<&Finding> =
-        report.findings.iter().filter(|finding| finding.level == Level::Error).collect();
+    // The anchor of some texts is in a field of its own.
+    let is_error =
+        |finding: &&Finding| finding.level == Level::Error && finding.field.as_deref() != Some("x-shared");
+    let errors: Vec<&Finding> = report.findings.iter().filter(is_error).collect();
     let [error] = errors.as_slice() else { panic!("{violation:?}: {errors:?} in\n{}", written.text) };
     assert_eq!((error.rule.as_str(), error.field.as_deref()), (violation.rule, Some(&*field(&violation.at))));
     let span = error.place.expect("a place").span;

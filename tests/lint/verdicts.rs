@@ -170,7 +170,9 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
         let reference = review_in_cluster(&request, &settings());
         let Some((allowed, rules)) = server(reference.to_string().as_bytes(), &settings()) else { continue };
         let namespace = request["namespace"].as_str();
-        let mut lint = Lint::new(settings(), Filter::default());
+        // The API server rejects an unknown field before it asks the server. `scenarios::linted` compares that.
+        let mut lint =
+            Lint::new(settings(), Filter::new(&[], &[etcd_warden::lint::find("unknown-field").unwrap()]));
         lint.namespace = namespace.map(str::to_owned);
         let old = request["oldObject"].as_object().map(|old| json!(old).to_string()).unwrap_or_default();
         let stored = lint.stored(Source::new("old", old)).0;

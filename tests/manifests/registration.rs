@@ -55,9 +55,10 @@ fn validating_webhook_covers_exactly_the_rules() {
 }
 
 #[test]
-fn mutating_webhook_covers_exactly_objects_with_urls() {
-    let holds_urls = Asked::from([pair("CREATE", "etcds"), pair("UPDATE", "etcds")]);
-    assert_eq!(asked(&webhook("MutatingWebhookConfiguration")), holds_urls);
+fn mutating_webhook_sees_all_that_the_crd_can_reject() {
+    let written: Asked =
+        RULES.iter().flat_map(validated).filter(|(operation, _)| operation != "DELETE").collect();
+    assert_eq!(asked(&webhook("MutatingWebhookConfiguration")), written);
 }
 
 #[test]

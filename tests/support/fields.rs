@@ -11,7 +11,9 @@ use super::generated::check_part;
 
 /// Objects without a section: Kubernetes' own types, which its documentation explains, and references to a Secret.
 fn has_section(name: &str) -> bool {
-    !["selector", "labelSelector", "resources", "schedulingConstraints"].contains(&name)
+    !["selector", "labelSelector", "resources", "affinity", "tolerations", "topologySpreadConstraints"]
+        .contains(&name)
+        && !["env", "volumes", "volumeMounts"].contains(&name)
         && !is_reference(name)
 }
 
@@ -63,22 +65,26 @@ fn row(section: &str, name: &str, schema: &Value, documented: &BTreeSet<String>)
     let below = [path.clone(), format!("{path}[]")].into_iter().find(|path| documented.contains(path));
     let field = below.map_or_else(|| format!("`{name}`"), |below| format!("[`{name}`](#{})", anchor(&below)));
     let description = schema["description"].as_str().unwrap_or_default();
-    let description = escaped(description.split(" Default: ").next().unwrap_or_default());
+    let description = markdown(description.split(" Default: ").next().unwrap_or_default());
     let ignored = why_ignored(&path).map(|why| format!(" **Not supported by the controller:** {why}."));
     let description = description + &ignored.unwrap_or_default();
     let kind = if is_reference(name) { "reference to a Secret".to_owned() } else { type_name(schema) };
-    let default = schema.get("default").map(|default| format!("`{default}`")).unwrap_or_default();
+    let default = schema.get("default").map(|default| format!(" Default: `{default}`.")).unwrap_or_default();
     let rules: Vec<String> = rules(&path)
         .union(&rules(&format!("{path}[]")))
         .map(|rule| format!("[`{rule}`](rules/{rule}.md)"))
         .collect();
-    format!("| {field} | {kind} | {default} | {description} | {} |\n", rules.join(", "))
+    let rules = if rules.is_empty() { String::new() } else { format!("<br>Rules: {}", rules.join(", ")) };
+    format!("| {field}<br>{kind} | {description}{default}{rules} |\n")
 }
 
-/// Returns plain text as Markdown.
-fn escaped(text: &str) -> String {
+/// Returns plain text as Markdown. Values in quotes become code, so that the site doesn't curl their quotes.
+pub(crate) fn markdown(text: &str) -> String {
     let special = |c: char| if "\\*_<|`[".contains(c) { format!("\\{c}") } else { c.to_string() };
-    text.chars().map(special).collect()
+    let part = |(at, part): (usize, &str)| {
+        if at % 2 == 1 { format!("`\"{part}\"`") } else { part.chars().map(special).collect() }
+    };
+    text.split('"').enumerate().map(part).collect()
 }
 
 fn anchor(path: &str) -> String {
@@ -96,10 +102,7 @@ fn fields_are_documented() {
     let documented: BTreeSet<String> = found.iter().map(|section| section.path.clone()).collect();
     let mut text = String::new();
     for Section { path, properties } in &found {
-        let _ = write!(
-            text,
-            "## `{path}`\n\n| field | type | default | meaning | rules |\n|---|---|---|---|---|\n"
-        );
+        let _ = write!(text, "## `{path}`\n\n| field | meaning |\n|---|---|\n");
         for (name, schema) in *properties {
             text.push_str(&row(path, name, schema, &documented));
         }

@@ -16,11 +16,21 @@ impl Stored for Known {
     }
 
     fn with_backups_at(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find(|other| other == place, except)
+    }
+
+    fn with_backups_near(&self, place: &BackupPlace, except: (&str, &str)) -> Option<String> {
+        self.find(|other| other.overlaps(place), except)
+    }
+}
+
+impl Known {
+    fn find(&self, is_wanted: impl Fn(&BackupPlace) -> bool, except: (&str, &str)) -> Option<String> {
         self.0.iter().find_map(|etcd| {
             let text = |field: &str| etcd["metadata"][field].as_str().unwrap_or_default();
             let (namespace, name, json) = (text("namespace"), text("name"), etcd.to_string());
             let Ok(Field::Set(etcd)) = Etcd::read(&json) else { return None };
-            let is_there = BackupPlace::of(&etcd, namespace).as_ref() == Some(place);
+            let is_there = BackupPlace::of(&etcd, namespace).as_ref().is_some_and(&is_wanted);
             (is_there && (namespace, name) != except).then(|| format!("{namespace}/{name}"))
         })
     }

@@ -13,7 +13,7 @@ use crate::etcd::Release;
 use crate::member::MemberId;
 
 /// Port of etcd's metrics and health checks, over plain HTTP.
-pub const METRICS_PORT: u16 = 2381;
+pub const METRICS_PORT: u16 = crate::etcd::METRICS_PORT;
 
 /// How etcd starts.
 #[derive(Clone, Debug, PartialEq, Eq)]

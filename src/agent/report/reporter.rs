@@ -35,6 +35,8 @@ const COMMITTED: Duration = Duration::from_mins(10);
 /// Number of entries that must have been committed by then. Without writes to the cluster, there are no writes of the
 /// report either.
 const COMMITTED_MORE: u64 = 100;
+/// The same time while a voter is missing. A write may then be on no more volumes than a quorum needs, so each entry counts.
+const COMMITTED_WITH_FEWER: Duration = Duration::from_secs(5);
 
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
@@ -149,7 +151,9 @@ fn is_news(written: &Report, report: &Report, since: Duration) -> bool {
         *new = old;
     }
     let (new, old) = (reworded.committed.unwrap_or_default(), written.committed.unwrap_or_default());
-    if since < COMMITTED || new < old.saturating_add(COMMITTED_MORE) {
+    let lacks_voter = report.members.iter().any(|member| member.unhealthy);
+    let (time, more) = if lacks_voter { (COMMITTED_WITH_FEWER, 1) } else { (COMMITTED, COMMITTED_MORE) };
+    if since < time || new < old.saturating_add(more) {
         reworded.committed = written.committed;
     }
     !written.says_the_same_as(&reworded)
@@ -260,6 +264,19 @@ mod tests {
         assert!(!is_news(&at(5), &at(500), COMMITTED / 2));
         assert!(is_news(&at(5), &at(500), COMMITTED));
         assert!(!is_news(&at(5), &at(50), COMMITTED * 9));
+    }
+
+    #[test]
+    fn committed_index_is_written_soon_without_a_voter() {
+        let members =
+            vec![Listed { id: MemberId(7), name: "main-1".to_owned(), learner: false, unhealthy: true }];
+        let at = |index| Report {
+            committed: Some(index),
+            members: members.clone(),
+            ..report(WaitReason::CatchingUp, "")
+        };
+        assert!(is_news(&at(5), &at(6), COMMITTED_WITH_FEWER));
+        assert!(!is_news(&at(5), &at(6), COMMITTED_WITH_FEWER / 2) && !is_news(&at(5), &at(5), COMMITTED));
     }
 
     #[test]

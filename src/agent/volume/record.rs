@@ -2,7 +2,7 @@
 //! mistaken for a new one.
 //!
 //! The record is never the reason to move data: etcd's own log shows which member the data belongs to. If the record is
-//! missing, truncated or from a later release, only the history that it alone had is lost.
+//! missing or truncated, only the history that it alone had is lost. One of a later format is never changed.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::member::format::{decode, encode, known};
+use crate::member::format::{decode, encode, known, refuse_later};
 use crate::member::{ClusterId, Config, MemberId};
 
 /// The history of a volume.
@@ -153,8 +153,15 @@ impl RecordFile {
         }
     }
 
+    /// Fails if a later release has written the record in a format of its own.
+    pub(crate) fn check_format(&self) -> io::Result<()> {
+        let text = fs::read_to_string(&self.path).unwrap_or_default();
+        refuse_later(&text).map_err(|why| io::Error::other(format!("{}: {why}", self.path.display())))
+    }
+
     /// Writes the record. After a power failure, either the old one or the new one is there, and complete.
     pub fn write(&self, record: &Record) -> io::Result<()> {
+        self.check_format()?;
         let new = self.path.with_extension("json.new");
         let mut file = File::create(&new)?;
         file.write_all(encode(record).as_bytes())?;
@@ -175,6 +182,7 @@ impl RecordFile {
 
     /// Deletes the record, if there is one.
     pub fn forget(&self) -> io::Result<()> {
+        self.check_format()?;
         match fs::remove_file(&self.path) {
             Ok(()) => sync_parent(&self.path),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -209,7 +217,7 @@ mod tests {
     #[test]
     fn unreadable_record_is_named_and_can_be_replaced() {
         let written = record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
-        for content in [None, Some(""), Some("{\"etcd\":"), Some("\0\0\0"), Some("{\"format\":2}")] {
+        for content in [None, Some(""), Some("{\"etcd\":"), Some("\0\0\0")] {
             let volume = tempfile::tempdir().unwrap();
             let path = volume.path().join("etcd-warden.json");
             match content {
@@ -222,6 +230,16 @@ mod tests {
             file.write(&written).unwrap();
             assert_eq!(file.read(), RecordState::Record(Box::new(written.clone())), "{content:?}");
         }
+    }
+
+    #[test]
+    fn record_of_a_later_format_is_never_changed() {
+        let volume = tempfile::tempdir().unwrap();
+        let (path, file) = (volume.path().join("etcd-warden.json"), RecordFile::in_volume(volume.path()));
+        fs::write(&path, "{\"format\":2}").unwrap();
+        let written = file.write(&record(MembershipState::Asked { cluster: ClusterId(9) }));
+        assert!(written.unwrap_err().to_string().contains("use a later release") && file.forget().is_err());
+        assert_eq!(fs::read_to_string(path).unwrap(), "{\"format\":2}");
     }
 
     #[test]

@@ -12,6 +12,7 @@
 //! | `filter` | selects records |
 //! | `moment` | parses times as people write them |
 //! | `newest` | keeps the newest records |
+//! | `pairs` | finds the requests that only `/mutate` has seen |
 //! | `window` | sorts records by time, as far as bounded memory allows |
 //! | `tally`, `timeline` | count by name and over time, in bounded memory |
 //! | `summary` | statistics about many records |
@@ -30,6 +31,7 @@ mod log;
 mod merged;
 mod moment;
 mod newest;
+mod pairs;
 mod reflow;
 mod series;
 mod summary;
@@ -45,6 +47,7 @@ pub use log::{Item, Log, LogError};
 pub use merged::Merged;
 pub use moment::moment;
 pub use newest::Newest;
+pub(crate) use pairs::Pairs;
 pub use summary::{Summary, SummaryJson};
 pub use tally::{Row, Tally};
 pub use timeline::{Span, Timeline, UNITS};

@@ -49,6 +49,12 @@ impl Summary {
         if !self.counts.contains(&entry.decision) {
             return false;
         }
+        self.count(entry);
+        true
+    }
+
+    /// Counts a record that was added, whatever its decision is.
+    pub(crate) fn count(&mut self, entry: &Entry) {
         self.records += 1;
         self.dry_runs += u64::from(entry.dry_run);
         let (earliest, latest) = (self.first.as_ref(), self.last.as_ref());
@@ -65,7 +71,6 @@ impl Summary {
         self.users.add(&entry.user.name);
         self.objects.add(&entry.object());
         self.times.add(entry.time.at);
-        true
     }
 
     /// Returns the summary for serialization. `skipped` is the number of lines that weren't records.

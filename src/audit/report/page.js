@@ -34,7 +34,7 @@
       record.element.hidden = !fits;
       count += fits;
     }
-    shown.value = `${count} of ${records.length} shown`;
+    shown.value = `${count} of ${records.length} entries shown`;
   };
 
   // A name in a table is a way to its records, where some of them are on the page.

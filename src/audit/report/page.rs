@@ -173,6 +173,9 @@ fn filter(html: &mut Html, Report { newest, summary, .. }: &Report<'_>) {
         html.markup("<p class=\"note\">The newest ").count(shown).markup(" of ").count(summary.records);
         html.markup(plural(shown, " is", " are")).markup(" on this page; the rest is counted above.</p>\n");
     }
+    if (without_repeats(newest).len() as u64) < summary.records - newest.left_out() {
+        html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
+    }
     html.markup("<form id=\"filter\" role=\"search\" hidden><label>Text <input type=\"search\" name=\"text\" autocomplete=\"off\"></label>");
     html.markup("<label>Rule <select name=\"rule\"><option value=\"\">all</option></select></label>");
     html.markup(

@@ -14,11 +14,23 @@ use super::html::Html;
 /// Maximum length of a manifest when shown, in bytes. A page with a thousand of them still opens at once.
 const MANIFEST_MAX: usize = 16 * 1024;
 
-/// Maximum length of the message in a closed record, in characters.
-const MESSAGE_MAX: usize = 200;
+/// Maximum length of the message in a closed record, in bytes.
+const MESSAGE_MAX: usize = 400;
+
+/// Maximum length of the value in that message, in characters.
+const VALUE_MAX: usize = 48;
 
 /// Maximum length of a previous value when shown, in characters.
 const BEFORE_MAX: usize = 400;
+
+/// Shortens the quoted value of a message, and leaves the explanation after it whole.
+fn with_short_value(message: &str) -> String {
+    let parts = message.split_once(": \"").and_then(|(cause, rest)| Some((cause, rest.split_once("\": ")?)));
+    parts.map_or_else(
+        || message.to_owned(),
+        |(cause, (value, why))| format!("{cause}: \"{}\": {why}", shortened(value, VALUE_MAX)),
+    )
+}
 
 /// Writes one record. `times` is how often the same manifest was sent.
 pub(super) fn record(html: &mut Html, recorded: &Recorded, times: u64) {
@@ -30,8 +42,9 @@ pub(super) fn record(html: &mut Html, recorded: &Recorded, times: u64) {
         html.markup("<span class=\"times\">").count(times).markup(" times</span> ");
     }
     if let Some(violation) = entry.violations.first() {
-        let message = format!("{}: {}", violation.field, violation.message);
-        html.markup("<span class=\"why\">").text(&shortened(&message, MESSAGE_MAX)).markup("</span>");
+        let message = format!("{}: {}", violation.field, with_short_value(&violation.message));
+        html.markup("<span class=\"why\">").text(beginning(&message, MESSAGE_MAX));
+        html.markup(if message.len() > MESSAGE_MAX { "…</span>" } else { "</span>" });
     }
     html.markup("</summary>");
     facts(html, entry);

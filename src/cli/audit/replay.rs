@@ -13,6 +13,7 @@ use crate::audit::query::{Entry, Recorded};
 use crate::cli::Failure;
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
+use crate::renamed::WithFormerKeys;
 
 use super::OUTPUT;
 use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
@@ -245,7 +246,7 @@ impl Printer {
                 table.below(&counts.text())
             }
             Self::Json { out, .. } => {
-                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(counts)?)?;
+                writeln!(out, "],\n\"summary\":{}}}", serde_json::to_string(&WithFormerKeys::of(counts))?)?;
                 out.flush()
             }
         }

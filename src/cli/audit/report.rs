@@ -16,7 +16,7 @@ use crate::rules::RULES;
 
 use super::reader::{Logs, Reader};
 use super::select::Selection;
-use super::summary::{COUNTED, records};
+use super::summary::{records, summarize};
 use super::{OUTPUT, how_many};
 
 /// Maximum size of the records in the page, whatever `--limit` allows: they stay in memory until the page is written.
@@ -52,13 +52,8 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         let html = args.html.display();
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
     }
-    let decisions = args.selection.decisions(&COUNTED);
-    let (mut summary, mut newest) = (Summary::of(&decisions), Newest::new(args.limit, BYTES_MAX));
-    while let Some(recorded) = reader.next_record()? {
-        if summary.add(&recorded.entry) {
-            newest.add(recorded);
-        }
-    }
+    let mut newest = Newest::new(args.limit, BYTES_MAX);
+    let (summary, decisions) = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
     reader.warn_of_nothing();
     let command =

@@ -6,18 +6,17 @@ use std::io::{self, Write};
 use clap::ValueEnum;
 
 use crate::audit::Decision;
-use crate::audit::query::{Span, Summary, Tally, Timeline};
+use crate::audit::query::{Pairs, Recorded, Span, Summary, Tally, Timeline};
 use crate::cli::Failure;
 use crate::cli::output::{terminal_width, written};
 use crate::text::{escaped, shortened};
 
-use super::reader::Logs;
+use super::reader::{Logs, Reader};
 use super::select::Selection;
 use super::{OUTPUT, how_many, printable_yaml};
 
-/// Decisions that are counted by default: the final ones about requests. A violation that `/mutate` found is in the log
-/// a second time if `/validate` rejects it.
-pub(super) const COUNTED: [Decision; 2] = [Decision::Rejected, Decision::Warned];
+/// Decisions that are always counted by default: the final ones about requests.
+const COUNTED: [Decision; 2] = [Decision::Rejected, Decision::Warned];
 
 /// Maximum number of lines in the chart over time.
 const SPANS_MAX: usize = 24;
@@ -57,10 +56,7 @@ enum Output {
 /// Prints the summary.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(args.selection.filter()?, false)?;
-    let mut summary = Summary::of(&args.selection.decisions(&COUNTED));
-    while let Some(recorded) = reader.next_record()? {
-        summary.add(&recorded.entry);
-    }
+    let (summary, _) = summarize(&mut reader, &args.selection, drop)?;
     let object = summary.told(reader.finish());
     reader.check_is_log()?;
     reader.warn_of_nothing();
@@ -71,6 +67,35 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     };
     let mut out = io::stdout().lock();
     written(out.write_all(text.as_bytes()).and_then(|()| out.flush()))
+}
+
+/// Counts the records, and hands on each that is counted. Also returns their decisions. By default, what `/mutate` has
+/// found counts if it never reached `/validate`, so that each rejected request counts once.
+pub(super) fn summarize(
+    reader: &mut Reader,
+    selection: &Selection,
+    mut keep: impl FnMut(Recorded),
+) -> Result<(Summary, Vec<Decision>), Failure> {
+    let mut decisions = selection.decisions(&COUNTED);
+    let (mut summary, mut pairs) = (Summary::of(&decisions), Pairs::default());
+    let is_default = selection.decisions(&[]).is_empty();
+    loop {
+        let next = reader.next_record()?;
+        let is_end = next.is_none();
+        if let Some(recorded) = next {
+            let is_counted = summary.add(&recorded.entry);
+            let recorded = if is_default { pairs.add(recorded) } else { Some(recorded) };
+            recorded.filter(|_| is_counted).into_iter().for_each(&mut keep);
+        }
+        while let Some(alone) = pairs.next_alone(is_end) {
+            summary.count(&alone.entry);
+            keep(alone);
+            decisions = [Decision::Rejected, Decision::Warned, Decision::Found].into();
+        }
+        if is_end {
+            return Ok((summary, decisions));
+        }
+    }
 }
 
 fn json(value: &impl serde::Serialize) -> Result<String, Failure> {

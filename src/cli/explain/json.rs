@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::text::unwrapped;
 use crate::etcd::crd::Enforcement;
+use crate::renamed::WithFormerKeys;
 use crate::rules::{Entry, Kind, Page, Section};
 
 #[derive(Serialize)]
@@ -69,7 +70,7 @@ pub(super) fn one(entry: &Entry) -> Result<String, serde_json::Error> {
     let page = entry.page();
     let text = |title: &str| page.section(title).map(Section::markdown).unwrap_or_default();
     let by = Enforcement::of(entry.id);
-    written(&Explained {
+    written(&WithFormerKeys::of(Explained {
         listed: entry.into(),
         crd: Crd { schema: by.schema, cel: by.cel, structural: by.structural, not_seen: entry.beyond_crd },
         why: text("Why"),
@@ -78,7 +79,7 @@ pub(super) fn one(entry: &Entry) -> Result<String, serde_json::Error> {
         example: example(&page, "Example"),
         fixed: example(&page, "Fix"),
         related: page.section("Related").map(Section::named).unwrap_or_default(),
-    })
+    }))
 }
 
 fn written(value: &impl Serialize) -> Result<String, serde_json::Error> {

@@ -12,7 +12,11 @@ use walkdir::{DirEntry, WalkDir};
 pub(super) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 /// Maximum size of a file. It is many times more than an API server accepts.
-const SIZE_MAX: u64 = 256 * 1024 * 1024;
+const SIZE_MAX: u64 = 64 * 1024 * 1024;
+/// Maximum number of lines in a file. The start of each is kept.
+const LINES_MAX: usize = 4_000_000;
+/// Size from which no other file of that size is read at the same time.
+const LARGE: u64 = 512 * 1024;
 
 /// One text to validate.
 pub(super) struct Input {
@@ -52,6 +56,11 @@ impl Input {
             Origin::File(path) => Some(path),
             Origin::Stdin | Origin::Unreadable(_) => None,
         }
+    }
+
+    /// Whether it may take much memory.
+    pub(super) fn is_large(&self) -> bool {
+        self.path().is_none_or(|path| fs::metadata(path).is_ok_and(|found| found.len() > LARGE))
     }
 
     /// Returns a path that is the same for all names of one file.
@@ -100,10 +109,16 @@ fn bounded(from: impl Read) -> io::Result<Vec<u8>> {
 }
 
 fn text(bytes: Vec<u8>) -> Result<String, String> {
+    let too_large = || format!("is larger than {} MiB: split it into several files", SIZE_MAX >> 20);
     if bytes.len() as u64 > SIZE_MAX {
-        return Err(format!("is larger than {} MiB: no manifest is", SIZE_MAX >> 20));
+        return Err(too_large());
     }
-    manifest::decode(bytes)
+    let text = manifest::decode(bytes)?;
+    if memchr::memchr_iter(b'\n', text.as_bytes()).count() > LINES_MAX {
+        return Err(format!("has more than {LINES_MAX} lines: split it into several files"));
+    }
+    // Decoding can make it longer.
+    if text.len() as u64 > SIZE_MAX { Err(too_large()) } else { Ok(text) }
 }
 
 /// Returns the inputs for paths, in their order, and those of a folder by name. Includes each file once, under its

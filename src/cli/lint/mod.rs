@@ -20,6 +20,7 @@ use clap::ValueEnum;
 use files::Input;
 use std::collections::HashSet;
 use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::thread;
 
 /// The flags of `lint`.
@@ -64,7 +65,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
     allowed_images: Vec<String>,
 
-    /// Expect a controller that takes members out of their clusters, so that the number of replicas can shrink
+    /// Checks for etcd-warden's controller, and announces restarts [default: checks for etcd-druid]
     #[arg(long, help_heading = RULES)]
     with_controller: bool,
 
@@ -81,7 +82,7 @@ const OUTPUT: &str = "Output";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Denied {
-    /// All warnings
+    /// All warnings, except restart and scale-in, which only announce a change
     Warnings,
 }
 
@@ -195,14 +196,21 @@ fn validate(lint: &Lint, inputs: &[Input], patches: &HashSet<PathBuf>, before: B
 }
 
 fn one(lint: &Lint, input: &Input, is_patch: bool, before: &Before) -> (Linted, Option<Linted>) {
-    match input.read() {
+    static LARGE: Mutex<()> = Mutex::new(());
+    let _alone = input.is_large().then(|| LARGE.lock());
+    let (mut linted, former) = match input.read() {
         Ok(text) if is_patch => (lint.patch(Source::new(&input.name, text)), None),
         Ok(text) if input.path().is_some_and(|path| helm::is_template(path, &text)) => {
             (lint.template(Source::new(&input.name, text)), None)
         }
         Ok(text) => before.validate(lint, input, text),
         Err(why) => (lint.unreadable(&input.name, &why), None),
+    };
+    // Only findings need the text.
+    if linted.report.findings.is_empty() {
+        linted.report.source = Source::new(&input.name, "");
     }
+    (linted, former)
 }
 
 /// Returns the exit status: 2 if something can't be read, else 1 if there are errors, else 0.

@@ -6,6 +6,7 @@ use crate::cli::output::print_as_is;
 use crate::diagnostics::text::{self, Style};
 use crate::diagnostics::{Level, Report, github, json, sarif};
 use crate::lint::{Counts, Linted, entries};
+use crate::renamed::WithFormerKeys;
 use crate::rules::{Entry, Kind};
 use crate::text::escaped;
 use serde::Serialize;
@@ -45,7 +46,7 @@ struct Compared {
 #[derive(Serialize)]
 struct Document<'l> {
     version: u32,
-    summary: Summary,
+    summary: WithFormerKeys<Summary>,
     findings: Vec<json::Entry<'l>>,
 }
 
@@ -95,7 +96,11 @@ fn document(found: &Found) -> Document<'_> {
     let entries = found.all().flat_map(|Linted { report, .. }| {
         report.findings.iter().map(|finding| json::Entry::new(&report.source, finding))
     });
-    Document { version: JSON_VERSION, summary: summary(found), findings: entries.collect() }
+    Document {
+        version: JSON_VERSION,
+        summary: WithFormerKeys::of(summary(found)),
+        findings: entries.collect(),
+    }
 }
 
 fn log(found: &Found) -> serde_json::Value {

@@ -40,10 +40,9 @@ pub(super) fn related_etcds(around: &Around<'_>, etcd: &Etcd, own: &BTreeSet<Clu
 
 impl Around<'_> {
     fn reporting<'s>(&'s self, ids: &'s BTreeSet<String>, uid: &'s str) -> impl Iterator<Item = Named> + 's {
-        let reports = self
-            .pods
-            .iter()
-            .filter_map(|pod| Some((pod, pod.metadata.annotations.as_ref()?.get(MEMBER_REPORT)?)));
+        let reports = self.pods.iter().filter_map(|pod| {
+            Some((pod, crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT)?))
+        });
         // Most reports are of other clusters, and needn't be read.
         let named = reports.filter(|(_, text)| ids.iter().any(|id| text.contains(id)));
         let read = named.filter_map(|(pod, text)| Some((pod, Report::read(text).ok()?)));

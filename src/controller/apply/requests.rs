@@ -26,6 +26,13 @@ use crate::member::format::encode;
 use crate::member::{
     BOOTSTRAP_PERMIT, ClusterId, ClusterRecord, EVICTION_REQUEST, REMOVAL_REQUEST, TASK_REQUEST,
 };
+use crate::renamed::former_annotation;
+
+/// Returns the patch that removes annotations, also under their former names.
+fn revoked(names: &[&'static str]) -> Vec<(&'static str, Value)> {
+    let former = names.iter().filter_map(|name| former_annotation(name));
+    names.iter().copied().chain(former).map(|name| (name, Value::Null)).collect()
+}
 
 impl Reconciler {
     /// Writes the status first, since it records an attempt to bootstrap before a permit of it is granted; then takes the steps.
@@ -72,9 +79,13 @@ impl Reconciler {
             Step::GrantBootstrap(pod, permit) => {
                 self.annotate(etcd, pod, &[(BOOTSTRAP_PERMIT, encode(permit).into())]).await
             }
-            Step::RevokeBootstrap(pod) => self.annotate(etcd, pod, &[(BOOTSTRAP_PERMIT, Value::Null)]).await,
+            Step::RevokeBootstrap(pod) => self.annotate(etcd, pod, &revoked(&[BOOTSTRAP_PERMIT])).await,
             Step::RequestRemoval(pod, request) => {
-                self.annotate(etcd, pod, &[(REMOVAL_REQUEST, encode(request).into())]).await
+                let former =
+                    former_annotation(REMOVAL_REQUEST).map(|name| (name, json!(request).to_string().into()));
+                let both: Vec<_> =
+                    former.into_iter().chain([(REMOVAL_REQUEST, encode(request).into())]).collect();
+                self.annotate(etcd, pod, &both).await
             }
             Step::RequestEviction(pod, request) => {
                 self.annotate(etcd, pod, &[(EVICTION_REQUEST, encode(request).into())]).await
@@ -88,8 +99,7 @@ impl Reconciler {
                 target.call(api.create(&PostParams::default(), &full_snapshot(etcd, name))).await.map(drop)
             }
             Step::RevokeRequests(pod) => {
-                let requests = [REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST];
-                self.annotate(etcd, pod, &requests.map(|request| (request, Value::Null))).await
+                self.annotate(etcd, pod, &revoked(&[REMOVAL_REQUEST, EVICTION_REQUEST, TASK_REQUEST])).await
             }
             Step::RecordCluster(cluster) => self.record_cluster(etcd, *cluster).await,
             Step::ClearQuorumLossPermission => self.clear_quorum_loss_permission(etcd).await,

@@ -55,7 +55,8 @@ type ByEtcd = HashMap<(String, String), BTreeMap<String, SeenStarts>>;
 impl LastReports {
     fn note(&self, pod: &Pod) -> Option<()> {
         let metadata = &pod.metadata;
-        let report = Report::read(metadata.annotations.as_ref()?.get(MEMBER_REPORT)?).ok()?;
+        let report =
+            Report::read(crate::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?).ok()?;
         let etcd = metadata.labels.as_ref()?.get(PART_OF)?.clone();
         let key = (metadata.namespace.clone()?, etcd);
         self.all().entry(key).or_default().insert(metadata.name.clone()?, report.seen()?);

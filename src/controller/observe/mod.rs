@@ -214,7 +214,12 @@ fn frozen(facts: &Facts<'_>, has_members: bool) -> Result<Option<Frozen>, String
     let name = Config::name(&facts.etcd.name);
     let set = facts.stateful_set().map(|set| &set.object);
     let config = facts.object(Kind::ConfigMap, &name).filter(|_| has_members);
-    config.map(|config| Frozen::of(&config.object, set)).transpose().map_err(|fault| {
+    let read = |config: &LiveObject| {
+        let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
+        crate::member::format::refuse_later(starts.unwrap_or_default())?;
+        Frozen::of(&config.object, set)
+    };
+    config.map(read).transpose().map_err(|fault| {
         format!(
             "ConfigMap {name} can't be read ({fault}), and it says how the members are registered: no object is changed. If \
              a later release wrote it, use that one"

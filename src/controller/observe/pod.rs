@@ -13,6 +13,7 @@ use crate::member::{
     Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role, SNAPSHOT_REQUEST,
     SnapshotRequest, TASK_REQUEST, TaskRequest, TaskResult, Volume, WaitReason,
 };
+use crate::renamed;
 
 /// Label with the revision of a StatefulSet that a pod is of.
 pub(in crate::controller) const REVISION: &str = "controller-revision-hash";
@@ -83,6 +84,21 @@ pub enum ReportState {
     Current(Box<Report>),
 }
 
+impl ReportState {
+    /// An agent that reports under the former name can't read a permit. Its pod is replaced instead of getting one.
+    fn of_agent(mut self, is_former: bool) -> Self {
+        if let Self::Current(report) = &mut self
+            && let Some(waiting) = &mut report.waiting
+            && is_former
+            && waiting.why == WaitReason::AwaitingBootstrap
+        {
+            waiting.why = WaitReason::Configuration;
+            "its agent is of an earlier release".clone_into(&mut waiting.message);
+        }
+        self
+    }
+}
+
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
     pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
@@ -95,7 +111,9 @@ impl Pod {
         let name = metadata.name.clone()?;
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
         let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
-        let annotation = |key: &str| metadata.annotations.as_ref()?.get(key).map(String::as_str);
+        let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
+        let has_former_agent =
+            metadata.annotations.as_ref().is_some_and(|all| !all.contains_key(MEMBER_REPORT));
         let label = |key: &str| metadata.labels.as_ref()?.get(key).cloned();
         let started = container(pod).and_then(running_since);
         Some(Self {
@@ -124,7 +142,8 @@ impl Pod {
                 .and_then(|text| decode(text).ok())
                 .map(|request: SnapshotRequest| request.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
-            report_state: report_state(annotation(MEMBER_REPORT), started, etcd, ordinal),
+            report_state: report_state(annotation(MEMBER_REPORT), started, etcd, ordinal)
+                .of_agent(has_former_agent),
             backup: annotation(BACKUP_REPORT)
                 .filter(|text| text.len() <= Report::BYTES_MAX)
                 .and_then(|text| decode(text).ok()),

@@ -5,6 +5,7 @@ use super::health::{unhealthy, unhealthy_except};
 use super::step::{Step, VersionedRef};
 use crate::controller::observe::membership::{is_own, listed};
 use crate::controller::observe::{Observed, Pod};
+use crate::etcd::effects::leaving_sources;
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// What comes next while members have to leave a cluster that goes on.
@@ -111,19 +112,20 @@ fn retired_sources(observed: &Observed<'_>) -> Vec<Helpless> {
     let (status, spec) = (&observed.etcd.status, &observed.etcd.spec);
     let joined = status.bootstrap_with_existing_cluster.as_ref().filter(|_| observed.sources() > 0);
     let members = joined.map_or(&[][..], |snapshot| &snapshot.members);
-    let is_kept = |name: &str| {
-        spec.source().is_some_and(|source| source.members.iter().any(|member| member.name == name))
-    };
+    let kept =
+        spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());
+    let leaving = leaving_sources(members.iter().map(|member| member.name.as_str()), kept);
     let listed = listed(observed).unwrap_or_default();
-    let retired = members.iter().filter(|member| !is_kept(&member.name)).filter_map(|source| {
-        let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
-        let request = EvictionRequest {
-            member: entry.id,
-            name: source.name.clone(),
-            peer_urls: source.peer_urls.clone(),
-        };
-        Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
-    });
+    let retired =
+        members.iter().filter(|member| leaving.contains(&member.name.as_str())).filter_map(|source| {
+            let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
+            let request = EvictionRequest {
+                member: entry.id,
+                name: source.name.clone(),
+                peer_urls: source.peer_urls.clone(),
+            };
+            Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
+        });
     retired.collect()
 }
 

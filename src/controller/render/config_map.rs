@@ -78,6 +78,9 @@ fn endpoints(spec: &OwnedSpec, render_inputs: &RenderInputs) -> Endpoints {
     };
     if let Some(frozen) = &render_inputs.frozen {
         let registered = &frozen.config;
+        if endpoints.peer_scheme != registered.endpoints.peer_scheme {
+            endpoints.skip_client_san_verification = registered.endpoints.skip_client_san_verification;
+        }
         endpoints.peer_scheme = registered.endpoints.peer_scheme;
         endpoints.peer_port = registered.endpoints.peer_port;
         for member in (0..registered.replicas).map(|ordinal| registered.member(ordinal)) {
@@ -111,8 +114,8 @@ fn settings(spec: &OwnedSpec) -> Result<EtcdSettings, RenderError> {
 
 fn bytes(field: &'static str, value: &IntOrText<'_>) -> Result<u64, RenderError> {
     let text = value.as_text();
-    let bytes = Quantity::read(&text).and_then(Quantity::whole).and_then(|whole| u64::try_from(whole).ok());
-    bytes.filter(|bytes| *bytes > 0).ok_or_else(|| RenderError::Size { field, value: text.into_owned() })
+    let bytes = Quantity::read(&text).and_then(Quantity::rounded_up);
+    bytes.ok_or_else(|| RenderError::Size { field, value: text.into_owned() })
 }
 
 /// Returns the source cluster with all its members: those that the spec lists, and those of other Etcds that are

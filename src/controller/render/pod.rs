@@ -7,14 +7,11 @@ use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::names::CONTAINER;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
 use crate::controller::render::{Render, RenderError, backup, with};
-use crate::etcd::OwnedBootstrap;
+use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
 /// images.
 const USER: i64 = 65532;
-
-/// Port on which etcd serves its metrics over plain HTTP.
-const METRICS_PORT: u16 = 2381;
 
 /// Time for a member to hand over leadership, write a last snapshot to disk and close its connections.
 const GRACE_SECONDS: i64 = 60;
@@ -44,6 +41,7 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
             "topologySpreadConstraints",
             Some(json!(constraints.topology_spread_constraints)).filter(|list| *list != json!([])),
         ),
+        ("tolerations", Some(json!(constraints.tolerations)).filter(|list| *list != json!([]))),
     ];
     Ok(optional.into_iter().fold(spec, |spec, (name, value)| with(spec, name, value)))
 }

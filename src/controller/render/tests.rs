@@ -178,7 +178,7 @@ fn other(value: &Value, path: &str) -> Value {
         Value::String(_) => "other".into(),
         Value::Bool(value) => (!value).into(),
         Value::Number(_) => 4.into(),
-        Value::Array(_) if path.ends_with("topologySpreadConstraints") => json!([]),
+        Value::Array(_) if path.starts_with("spec.schedulingConstraints") => json!([]),
         Value::Array(_) => json!(["other"]),
         Value::Object(_) if path.ends_with("labels") || path.ends_with("annotations") => {
             json!({"key": "other"})

@@ -7,12 +7,14 @@ use jiff::{SignedDuration, Timestamp};
 use super::phase::in_progress;
 use super::unsupported::{unsupported_fields, unsupported_sizes};
 use super::{MESSAGE_MAX, time, up_to_date};
+use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
 use crate::controller::observe::{Join, Observed, Pod, clusters};
 use crate::controller::plan::{
     BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, TaskPlan, current_revision,
     incomplete_bootstrap,
 };
+use crate::controller::problem::ProblemCode;
 use crate::controller::render::Destination;
 use crate::etcd::checks::{Duration, Schedule};
 use crate::etcd::{BOOTSTRAPPED, OwnedBackup, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
@@ -338,7 +340,16 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
             format!("{} gets its new CPU and memory", pod.name)
         }
         RolloutPlan::Done if !plan.is_set_current || !is_known => {
-            "the last change is being carried out".to_owned()
+            let code = ProblemCode::Sync(Kind::StatefulSet);
+            let failure = observed
+                .failures
+                .iter()
+                .chain(&plan.problems)
+                .find(|problem| problem.code == code || problem.code == ProblemCode::Render);
+            failure.map_or_else(
+                || "the last change is being carried out".to_owned(),
+                |failure| format!("the last change can't be carried out: {}", failure.message),
+            )
         }
         RolloutPlan::Done if current > wanted => format!("there are {current} pods, of which {wanted} stay"),
         // A pod that is missing, for whatever reason, is as bad as one that is outdated.

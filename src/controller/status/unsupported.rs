@@ -1,42 +1,16 @@
 //! Fields of a spec that the controller doesn't act on, and why: none is silently ignored.
 
-use std::sync::LazyLock;
-
-use serde_json::Value;
-
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::plan::{GrowthPlan, unusable_requests};
-use crate::controller::render::{Destination, RenderInputs};
+use crate::controller::render::RenderInputs;
 use crate::etcd::checks::Quantity;
-use crate::etcd::crd::{Strength, schema};
-use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT};
+use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT, effects};
 use crate::member::Scheme;
-
-/// A field that this controller doesn't act on, and what that means.
-const NOT_ACTED_ON: &[(&str, &str)] = &[
-    ("spec.backup.compression.policy", "backups are compressed with gzip"),
-    ("spec.backup.compression.enabled", "backups are always compressed"),
-    ("spec.backup.deltaSnapshotMemoryLimit", "a part of the log has 8Mi"),
-    ("spec.backup.enableProfiling", "the backup process has no port"),
-    ("spec.backup.etcdSnapshotTimeout", "only the snapshot before a hibernation or an update has this limit"),
-    ("spec.backup.image", "the backup process runs in the image of etcd-warden"),
-    ("spec.backup.leaderElection", "the members agree by what is in the store"),
-    ("spec.backup.port", "the backup process has no port"),
-    ("spec.backup.snapshotCompaction", "full snapshots are taken by their schedule alone"),
-    ("spec.backup.tls", "the backup process has no port"),
-    ("spec.etcd.heartbeatDuration", "members report changes, not that they live"),
-    ("spec.etcd.authSecretRef", "no credentials are read"),
-    (
-        "spec.etcd.peerUrlTls.clientTLSSecretRef",
-        "members connect to each other with their serving certificate",
-    ),
-    ("spec.selector", "pods are selected by labels of the controller's own"),
-];
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`; `None` if it acts on it.
 pub fn why_ignored(path: &str) -> Option<&'static str> {
-    NOT_ACTED_ON.iter().find(|(field, _)| covers(field, path)).map(|(_, why)| *why)
+    effects::why_ignored(path)
 }
 
 /// Namespaces of references to Secrets: a pod mounts those of its own namespace, which is all that admission lets pass.
@@ -49,57 +23,18 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
     path.ends_with(OWN_NAMESPACE) || why_ignored(path).is_some()
 }
 
-fn covers(field: &str, path: &str) -> bool {
-    path.strip_prefix(field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-}
-
 /// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason. The CRD's defaults don't
 /// count: nobody asked for them.
 pub(super) fn unsupported_fields(etcd: &Etcd, render_inputs: &RenderInputs) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
-    let asked = NOT_ACTED_ON.iter().filter(|(field, _)| is_asked_for(&spec, field));
-    let mut found: Vec<(&str, String)> = Vec::new();
-    for (field, why) in asked {
-        // Of a field and one within it, the inner one explains more.
-        if !found.iter().any(|(known, _)| known.starts_with(&format!("{field}."))) {
-            found.push((field, format!("{field}: {why}")));
-        }
-    }
-    let fields = found.into_iter().map(|(_, text)| text);
+    let fields = effects::ignored_fields(&spec).into_iter().map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
-    let provider = match Destination::of(etcd) {
-        Destination::Unsupported(provider) => {
-            Some(format!("spec.backup.store.provider: no backups are taken to {provider}"))
-        }
-        Destination::None | Destination::Store(..) => None,
-    };
     fields
         .chain(unknown)
-        .chain(provider)
         .chain(unusable_requests(etcd, &render_inputs.departed))
         .chain(references(etcd))
         .chain(frozen(etcd, render_inputs))
         .collect()
-}
-
-/// Whether a field has another value than the CRD's default.
-fn is_asked_for(spec: &Value, field: &str) -> bool {
-    static SCHEMA: LazyLock<Value> =
-        LazyLock::new(|| schema(Strength::Structural, false).unwrap_or_default());
-    let steps = || field.split('.');
-    let value = steps().try_fold(spec, |value, step| value.get(step));
-    let schema = steps().try_fold(&*SCHEMA, |schema, step| schema.get("properties")?.get(step));
-    value.is_some_and(|value| !is_default(value, schema.unwrap_or(&Value::Null)))
-}
-
-fn is_default(value: &Value, schema: &Value) -> bool {
-    match value {
-        Value::Null => true,
-        Value::Object(fields) if schema.get("properties").is_some() => fields.iter().all(|(name, value)| {
-            is_default(value, schema.pointer(&format!("/properties/{name}")).unwrap_or(&Value::Null))
-        }),
-        value => schema.get("default") == Some(value),
-    }
 }
 
 fn references(etcd: &Etcd) -> Vec<String> {
@@ -189,9 +124,10 @@ fn urls(entries: &[OwnedAdvertisedUrls], member: &str) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
+    use crate::etcd::crd::{Strength, schema};
 
     fn said(spec: &Value) -> Vec<String> {
         let metadata = json!({"name": "main", "namespace": "shop"});

@@ -4,6 +4,7 @@ mod bootstrap;
 mod chance;
 mod deletion;
 mod departure;
+mod effects;
 mod ops_task;
 mod rollout;
 mod status;

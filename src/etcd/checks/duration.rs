@@ -26,7 +26,7 @@ pub struct Duration {
 impl Duration {
     /// More than a century. Go's durations end at 2,562,047 hours, and Go programs can't parse an Etcd with a longer
     /// one.
-    const TOO_LONG: Self = Self { nanoseconds: 1_000_000 * 3_600_000_000_000 };
+    pub(crate) const TOO_LONG: Self = Self { nanoseconds: 1_000_000 * 3_600_000_000_000 };
 
     /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs, blanks and a bare `0`
     /// aren't allowed.

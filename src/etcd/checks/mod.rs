@@ -15,6 +15,7 @@ pub(super) use enums::{
     traffic_distribution,
 };
 pub use quantity::{Quantity, quantities};
+pub(super) use quantity::{quota, storage_capacity};
 pub(super) use schedule::schedule_pattern;
 pub use schedule::{Schedule, schedules};
 pub(super) use store::{PROVIDERS, container, endpoint_override, provider};

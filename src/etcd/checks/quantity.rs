@@ -40,8 +40,18 @@ impl Quantity {
         Self { billionths: count * (1 << 30) * 1_000_000_000 }
     }
 
+    /// Returns a number of mebibytes.
+    pub(crate) const fn mebibytes(count: i128) -> Self {
+        Self::units(count << 20)
+    }
+
+    /// Returns a number of bytes or CPUs.
+    pub(crate) const fn units(count: i128) -> Self {
+        Self { billionths: count * 1_000_000_000 }
+    }
+
     /// The first quantity that Kubernetes can't represent: it has 63 bits.
-    const TOO_MANY: Self = Self { billionths: (1 << 63) * 1_000_000_000 };
+    pub(crate) const TOO_MANY: Self = Self { billionths: (1 << 63) * 1_000_000_000 };
 
     /// Parses a quantity: sign, digits with an optional fraction, and a suffix or a decimal exponent.
     pub fn read(text: &str) -> Option<Self> {
@@ -56,6 +66,12 @@ impl Quantity {
     /// Returns the quantity as a whole number, or `None` if it has a fraction.
     pub fn whole(self) -> Option<i128> {
         (self.billionths % 1_000_000_000 == 0).then_some(self.billionths / 1_000_000_000)
+    }
+
+    /// Returns a number of bytes as Kubernetes counts it: `1.1Gi` has a fraction. Returns `None` below one byte.
+    pub(crate) fn rounded_up(self) -> Option<u64> {
+        let billionths = u128::try_from(self.billionths).ok().filter(|_| self >= Self::units(1))?;
+        u64::try_from(billionths.div_ceil(1_000_000_000)).ok()
     }
 
     /// Whether the quantity is above 0.
@@ -132,6 +148,31 @@ pub fn quantities(quantity: &Field<IntOrText<'_>>) -> Checked {
         }
         Some(_) => Ok(()),
     }
+}
+
+/// Checks that a field is the size of a volume or a database.
+pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> Checked {
+    quantities(size)?;
+    if read(size).is_some_and(|size| size < Quantity::units(1_000_000)) {
+        let detail = "is less than a megabyte, too little for etcd; write more, with a unit, such as \"8Gi\" or \"512Mi\"";
+        return Err(invalid("quantities", detail));
+    }
+    Ok(())
+}
+
+/// Checks that a field is a quota with which etcd starts.
+pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> Checked {
+    storage_capacity(size)?;
+    if read(size).is_some_and(|size| size > Quantity::gibibytes(16 << 10)) {
+        let detail =
+            "is above \"16Ti\", and etcd maps its whole quota into memory; write a size such as \"8Gi\"";
+        return Err(invalid("quantities", detail));
+    }
+    Ok(())
+}
+
+fn read(size: &Field<IntOrText<'_>>) -> Option<Quantity> {
+    Quantity::read(&size.get()?.as_text())
 }
 
 #[cfg(test)]

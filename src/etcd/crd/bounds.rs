@@ -155,6 +155,10 @@ pub const BOUNDS: &[Bound] = &[
     rule("spec.etcd.additionalAdvertisePeerURLs[].urls", "advertise-peer-urls", NotEmpty),
     always("spec.etcd.additionalAdvertisePeerURLs[].urls", Set),
     most("spec.etcd.additionalAdvertisePeerURLs[].urls[]", "advertise-peer-urls", URL),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members", Entries(10)),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].name", NAME),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls", Entries(5)),
+    always("spec.etcd.additionalAdvertisedURLs.peerURLs.members[].urls[]", URL),
     rule(
         "spec.etcd.bootstrapWithExistingCluster",
         "bootstrap-members",

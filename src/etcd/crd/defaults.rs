@@ -5,10 +5,18 @@ use crate::etcd::schema::Schema;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 
+static SPEC: LazyLock<Value> = LazyLock::new(Spec::schema);
+
+/// Returns the types and defaults of a field such as `spec.etcd.resources`.
+pub(crate) fn spec_schema(path: &str) -> &'static Value {
+    path.split('.').skip(1).fold(&SPEC, |schema, name| {
+        schema.get("properties").and_then(|all| all.get(name)).unwrap_or(&Value::Null)
+    })
+}
+
 /// Sets the defaults of an object, as the API server does before it calls webhooks. A default replaces an absent value
 /// or `null`, but only if the parent object exists.
 pub fn fill_in(object: &mut Value) {
-    static SPEC: LazyLock<Value> = LazyLock::new(Spec::schema);
     if let Some(spec) = object.get_mut("spec") {
         fill_in_fields(spec, &SPEC);
     }

@@ -4,11 +4,10 @@ use super::super::change::Change;
 use super::super::freeze::is_edited;
 use super::super::report::WarningCollector;
 use super::super::source_urls::by_address;
-use super::super::view::{BOOTSTRAP, View, items};
+use super::super::view::{BOOTSTRAP, View};
 use super::{REPLICAS, STORE, store};
-use crate::etcd::{Address, Bootstrap, Field, SourceMember, Status};
+use crate::etcd::{Address, Bootstrap};
 use crate::text::quoted;
-use std::collections::HashSet;
 
 /// Returns the numbers of source members and own members. Returns `None` if the Etcd names no existing cluster, or if
 /// one of the numbers is 0.
@@ -81,52 +80,35 @@ pub(super) fn endpoint_without_port(view: &View<'_>, warnings: &mut WarningColle
     }
 }
 
-/// Returns the source members that a change makes a controller remove: the join has recorded them, and the spec no longer
-/// lists their names. What else changes makes no difference.
-fn leaving_sources<'a>(change: &Change<'a>) -> Vec<&'a str> {
-    let status = change.old.status().filter(|status| status.bootstrapped() && !status.sources_left());
-    let is_readable = change.new.config().is_some_and(|config| {
-        let bootstrap = &config.bootstrap_with_existing_cluster;
-        bootstrap.is_absent() || bootstrap.get().is_some_and(|bootstrap| !bootstrap.members.is_wrong())
-    });
-    let Some(status) = status.filter(|_| is_readable && change.takes_members_out()) else {
-        return Vec::new();
-    };
-    let names = |members: &'a Field<Vec<Field<SourceMember<'a>>>>| -> Vec<&'a str> {
-        items(members).filter_map(|(_, member)| member.name.text()).collect()
-    };
-    let listed = |view: &View<'a>| view.bootstrap().map(|bootstrap| names(&bootstrap.members));
-    let recorded = status.bootstrap_with_existing_cluster.get().map(|record| names(&record.members));
-    let recorded: Option<HashSet<&str>> = recorded.map(HashSet::from_iter);
-    let staying: HashSet<&str> = listed(change.new).into_iter().flatten().collect();
-    let leaves =
-        |name: &&str| !staying.contains(name) && recorded.as_ref().is_none_or(|all| all.contains(name));
-    listed(change.old).into_iter().flatten().filter(leaves).collect()
+/// Whether source members leave the cluster, at least under the newest etcd-druid.
+fn sources_leave(change: &Change<'_>) -> bool {
+    (change.takes_members_out() || change.is_run_by_druid()) && !change.effects().leaving_sources.is_empty()
 }
 
 pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollector) {
     let is_readable =
         |bootstrap: &Bootstrap<'_>| !bootstrap.members.is_wrong() && !bootstrap.client_endpoints.is_wrong();
     let is_edit = || change.new.bootstrap().is_some_and(is_readable) && is_edited(change);
-    if change.old.is_complete() && is_edit() && leaving_sources(change).is_empty() {
+    if change.old.is_complete() && is_edit() && !sources_leave(change) {
         warnings.at(BOOTSTRAP, "the join is complete: an edit of bootstrapWithExistingCluster has no effect");
     }
 }
 
 pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector) {
-    if !change.old.is_complete() || change.old.status().is_some_and(Status::sources_left) {
-        return;
-    }
-    let removed =
-        change.new.config().is_some_and(|config| config.bootstrap_with_existing_cluster.is_absent());
-    let leaving = leaving_sources(change);
-    if !leaving.is_empty() {
+    let leaving = change.effects().leaving_sources.join(", ");
+    if !sources_leave(change) {
+        if !leaving.is_empty() && change.new.bootstrap().is_none() {
+            warnings
+                .at(BOOTSTRAP, "the source's members stay in the cluster: no controller here removes them");
+        }
+    } else if change.takes_members_out() {
         warnings.at(BOOTSTRAP, format_args!(
-            "members of the source leave the cluster one by one: {}. Clients that use their endpoints need those of this \
-             Etcd now",
-            leaving.join(", ")
+            "members of the source leave the cluster one by one: {leaving}. Clients that use their endpoints need those of \
+             this Etcd now"
         ));
-    } else if change.old.bootstrap().is_some() && removed && !change.takes_members_out() {
-        warnings.at(BOOTSTRAP, "the source's members stay in the cluster: no controller here removes them");
+    } else {
+        warnings.at(BOOTSTRAP, format_args!(
+            "etcd-druid 0.39 and later remove these members from the cluster: {leaving}. Under earlier releases they stay voters"
+        ));
     }
 }

@@ -1,4 +1,4 @@
-//! Warnings about an Etcd's size, version, backups and deletion.
+//! Warnings about an Etcd's size, version, restore and deletion.
 
 use super::super::change::Change;
 use super::super::end::{combined, leaves_first, left_behind, quorum_lost_by_deletion};
@@ -6,7 +6,7 @@ use super::super::image::image;
 use super::super::report::WarningCollector;
 use super::super::settings::Settings;
 use super::super::view::{View, items};
-use super::{NAME, REPLICAS, STORE, store};
+use super::{NAME, REPLICAS};
 use crate::etcd::Minor;
 use crate::etcd::{ALLOW_QUORUM_LOSS, RESTORE};
 use crate::rules::backup::RESTORE_FIELD;
@@ -92,28 +92,6 @@ pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollect
             format_args!(
                 "the annotation {RESTORE} has no effect on a running cluster. Remove it from your manifest: a later Etcd would \
                  go back to that moment. To go back now: etcd-warden restore {name} -n {namespace}"
-            ),
-        );
-    }
-}
-
-pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let (Some(old), Some(new)) = (store(change.old), store(change.new)) else { return };
-    let moved: Vec<&str> = [
-        ("provider", &old.provider, &new.provider),
-        ("container", &old.container, &new.container),
-        ("prefix", &old.prefix, &new.prefix),
-    ]
-    .into_iter()
-    .filter(|(_, old, new)| old.text() != new.text() && !new.is_wrong())
-    .map(|(name, ..)| name)
-    .collect();
-    if !moved.is_empty() {
-        warnings.at(
-            STORE,
-            format_args!(
-                "spec.backup.store moves ({} changed): an empty backup history begins",
-                moved.join(", ")
             ),
         );
     }

@@ -1,8 +1,13 @@
 //! The table of warnings, which are about valid but unwise values.
 
+mod druid;
+mod effects;
 mod joining;
 mod life;
 mod object;
+mod values;
+
+pub(crate) use druid::overlapping_prefix;
 
 use super::catalogue::Group;
 use super::change::Change;
@@ -47,7 +52,7 @@ pub enum WarningCheck {
     Changed(fn(&Change<'_>, &mut WarningCollector)),
     /// The object that is deleted: on DELETE.
     Deleted(fn(&View<'_>, &Settings, &mut WarningCollector)),
-    /// Nothing here: mutation gives the warning, or it summarizes others.
+    /// Nothing here: mutation gives the warning, it is about several Etcds, or it summarizes others.
     Elsewhere,
 }
 
@@ -73,6 +78,9 @@ pub const CANONICAL_URL: &str = "canonical-url";
 pub const MORE_WARNINGS: &str = "more-warnings";
 /// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
 pub const NOT_VALIDATED: &str = "not-judged";
+
+/// Ids of the warnings that only announce what an ordinary change is meant to do.
+pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
 
 /// Every warning, in the order in which they are given.
 pub const WARNINGS: &[WarningRule] = &[
@@ -151,9 +159,34 @@ pub const WARNINGS: &[WarningRule] = &[
         "An Etcd is deleted during its join, before its members have reported.",
     ),
     warning!(
+        "scale-in",
+        Life,
+        Changed(effects::scale_in),
+        "Members leave the cluster or stop, because `replicas` shrinks."
+    ),
+    warning!(
+        "restart",
+        Life,
+        Changed(effects::restart),
+        "etcd-warden's controller restarts or resizes the members."
+    ),
+    warning!(
+        "quota-lowered",
+        Life,
+        Changed(effects::quota_lowered),
+        "The quota of a running cluster is lowered."
+    ),
+    warning!(
+        "change-ignored",
+        Life,
+        Changed(effects::change_ignored),
+        "etcd-warden's controller can't carry out a change in a running cluster.",
+    ),
+    warning!("backups-stop", Life, Changed(effects::backups_stop), "No more backups are taken."),
+    warning!(
         "store-moved",
         Life,
-        Changed(life::store_moved),
+        Changed(effects::store_moved),
         "The backup store changes, so a new backup history begins.",
     ),
     warning!(
@@ -168,7 +201,7 @@ pub const WARNINGS: &[WarningRule] = &[
         "quota-above-storage",
         Rest,
         Object(object::quota_above_storage),
-        "`quota` is larger than `storageCapacity`.",
+        "`quota` isn't smaller than `storageCapacity`.",
     ),
     warning!(
         "backup-part-off",
@@ -189,6 +222,55 @@ pub const WARNINGS: &[WarningRule] = &[
         "`autoCompactionRetention` is 0, which switches compaction off.",
     ),
     warning!(
+        "unlikely-value",
+        Rest,
+        Object(values::unlikely_value),
+        "A size, a number or a port is valid, but probably a slip."
+    ),
+    warning!("schedule-never", Rest, Object(values::schedule_never), "The time of a schedule never comes."),
+    warning!(
+        "store-without-provider",
+        Rest,
+        Object(values::store_without_provider),
+        "The store has no provider, so no backups are taken.",
+    ),
+    warning!(
+        "field-ignored",
+        Rest,
+        Object(effects::field_ignored),
+        "etcd-warden's controller doesn't act on a field."
+    ),
+    warning!(
+        "druid-probe-tls",
+        Rest,
+        Object(druid::probe_tls),
+        "Under etcd-druid, `clientUrlTls` is set without `backup.tls`.",
+    ),
+    warning!(
+        "druid-image",
+        Rest,
+        Object(druid::plain_image),
+        "Under etcd-druid, the image is one of plain etcd."
+    ),
+    warning!(
+        "druid-restore",
+        Rest,
+        Object(druid::restore),
+        "Under etcd-druid, an Etcd asks to be restored from a backup."
+    ),
+    warning!(
+        "druid-prefix",
+        Rest,
+        Elsewhere,
+        "Under etcd-druid, the prefix of a store begins with that of another."
+    ),
+    warning!(
+        "druid-hibernation",
+        Rest,
+        Changed(druid::hibernation),
+        "Under etcd-druid, the size of a hibernated cluster isn't on record.",
+    ),
+    warning!(
         "not-judged",
         Rest,
         Elsewhere,
@@ -198,8 +280,8 @@ pub const WARNINGS: &[WarningRule] = &[
 ];
 
 /// Returns the warnings about an object.
-pub(super) fn of_object(view: &View<'_>) -> Vec<Warning> {
-    collect_warnings(|check, warnings| {
+pub(super) fn of_object(view: &View<'_>, settings: &Settings) -> Vec<Warning> {
+    collect_warnings(settings, |check, warnings| {
         if let Object(function) = check {
             function(view, warnings);
         }
@@ -208,7 +290,7 @@ pub(super) fn of_object(view: &View<'_>) -> Vec<Warning> {
 
 /// Returns the warnings about a change.
 pub(super) fn of_change(change: &Change<'_>) -> Vec<Warning> {
-    collect_warnings(|check, warnings| {
+    collect_warnings(change.settings, |check, warnings| {
         if let Changed(function) = check {
             function(change, warnings);
         }
@@ -217,16 +299,29 @@ pub(super) fn of_change(change: &Change<'_>) -> Vec<Warning> {
 
 /// Returns the warnings about a deletion.
 pub(super) fn of_deletion(view: &View<'_>, settings: &Settings) -> Vec<Warning> {
-    collect_warnings(|check, warnings| {
+    collect_warnings(settings, |check, warnings| {
         if let Deleted(function) = check {
             function(view, settings, warnings);
         }
     })
 }
 
-fn collect_warnings(mut run_check: impl FnMut(WarningCheck, &mut WarningCollector)) -> Vec<Warning> {
+/// Whether a warning says what happens if a change is stored.
+pub(super) fn is_about_effects(id: &str) -> bool {
+    WARNINGS.iter().any(|rule| rule.id == id && matches!(rule.check, Changed(_)))
+}
+
+/// Whether a warning is true of the controller that runs the clusters. Without etcd-warden's, that is etcd-druid.
+fn applies(id: &str, settings: &Settings) -> bool {
+    if settings.controller_user.is_some() { !id.starts_with("druid-") } else { id != "field-ignored" }
+}
+
+fn collect_warnings(
+    settings: &Settings,
+    mut run_check: impl FnMut(WarningCheck, &mut WarningCollector),
+) -> Vec<Warning> {
     let mut collector = WarningCollector::default();
-    for rule in WARNINGS {
+    for rule in WARNINGS.iter().filter(|rule| applies(rule.id, settings)) {
         collector.begin(rule.id);
         run_check(rule.check, &mut collector);
     }

@@ -32,8 +32,12 @@ fn quantity(field: Option<&Field<IntOrText<'_>>>, default: Quantity) -> Option<Q
     }
 }
 
-fn quota(view: &View<'_>) -> Option<Quantity> {
+pub(super) fn quota(view: &View<'_>) -> Option<Quantity> {
     quantity(view.config().map(|config| &config.quota), Quantity::gibibytes(8))
+}
+
+pub(super) fn capacity(view: &View<'_>) -> Option<Quantity> {
+    quantity(view.spec().map(|spec| &spec.storage_capacity), Quantity::gibibytes(16))
 }
 
 fn shown(field: Option<&Field<IntOrText<'_>>>, default: &str) -> String {
@@ -51,15 +55,14 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
 
 pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
     let capacity_field = view.spec().map(|spec| &spec.storage_capacity);
-    let (Some(quota), Some(capacity)) = (quota(view), quantity(capacity_field, Quantity::gibibytes(16)))
-    else {
+    let (Some(quota), Some(capacity)) = (quota(view), capacity(view)) else {
         return;
     };
-    if quota > capacity {
+    if quota >= capacity {
         warnings.at(
             QUOTA,
             format_args!(
-                "spec.etcd.quota ({}) is larger than spec.storageCapacity ({}): the disk is full first",
+                "spec.etcd.quota ({}) isn't below spec.storageCapacity ({}): the disk is full first; write at most half of it",
                 shown(view.config().map(|config| &config.quota), "8Gi"),
                 shown(capacity_field, "16Gi")
             ),
@@ -85,14 +88,17 @@ pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) 
     }
 }
 
+/// Returns the schedules that are set, with their fields.
+pub(super) fn schedules<'a>(view: &View<'a>) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
+    let all = [
+        ("spec.etcd.defragmentationSchedule", view.config().map(|config| &config.defragmentation_schedule)),
+        ("spec.backup.fullSnapshotSchedule", view.backup().map(|backup| &backup.full_snapshot_schedule)),
+    ];
+    all.into_iter().filter_map(|(field, value)| Some((field, value?.text()?)))
+}
+
 pub(super) fn weekday_7(view: &View<'_>, warnings: &mut WarningCollector) {
-    let defragmentation = view.config().map(|config| &config.defragmentation_schedule);
-    let snapshot = view.backup().map(|backup| &backup.full_snapshot_schedule);
-    for (field, value) in [
-        ("spec.etcd.defragmentationSchedule", defragmentation),
-        ("spec.backup.fullSnapshotSchedule", snapshot),
-    ] {
-        let Some(text) = value.and_then(|value| value.text()) else { continue };
+    for (field, text) in schedules(view) {
         if Schedule::read(text).is_some_and(|schedule| schedule.weekday_7) {
             warnings.at(field, format_args!(
                 "{field} {}: etcd-backup-restore doesn't know weekday 7 and rejects the schedule; write *, or 1 to 6",

@@ -86,6 +86,13 @@ impl Installed {
         self.bed.kubectl(&["apply", "--kustomize", &manifests(folder)]).ok();
     }
 
+    /// Applies the resource definitions, and waits until the API server serves them.
+    #[track_caller]
+    pub fn apply_definition(&self) {
+        self.apply("crd");
+        eventually(ROLLOUT, "the API server serves Etcds", || self.bed.kubectl(&["get", "etcds"]).attempt());
+    }
+
     /// Waits until both servers are ready and validate Etcds.
     #[track_caller]
     pub fn validates(&self) {

@@ -104,7 +104,11 @@ impl<'a> Warden<'a> {
     }
 
     fn mutation(&self) -> Value {
-        self.configuration("Mutating", "mutate", "Ignore", &json!([rule(&["CREATE", "UPDATE"], &["etcds"])]))
+        let rules = json!([
+            rule(&["CREATE", "UPDATE"], &["etcds"]),
+            rule(&["UPDATE"], &["etcds/status", "etcds/scale"])
+        ]);
+        self.configuration("Mutating", "mutate", "Ignore", &rules)
     }
 
     fn configuration(&self, kind: &str, hook: &str, failure_policy: &str, rules: &Value) -> Value {

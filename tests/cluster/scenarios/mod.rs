@@ -1,5 +1,6 @@
 //! The scenarios, one file for each subject.
 
+mod accepted;
 mod admission;
 mod argo_cd;
 mod authorities;
@@ -23,10 +24,12 @@ mod interrupted;
 mod joining;
 mod kubectl;
 mod leaving;
+mod linted;
 mod manifests;
 mod namespaces;
 mod outage;
 mod quick_start;
+mod recorded;
 mod releases;
 mod removal;
 mod sizes;

@@ -1,9 +1,12 @@
-//! Upgrades to a later release, and goes back.
+//! Upgrades from earlier releases, and to a later one and back.
 
 use std::path::Path;
 use std::time::Duration;
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Writer, eventually, spec};
+use serde_json::json;
+
+use crate::harness::installed::with_image;
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, Writer, eventually, spec};
 
 const SOON: Duration = Duration::from_mins(3);
 
@@ -43,6 +46,57 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     }
     writer.until_more_than(20);
     writer.nothing_is_lost_by(&etcds[1], 0);
+}
+
+/// Runs clusters with the image and the manifests of a commit, and upgrades as the manual says while a client writes.
+fn upgrade_from(commit: &str) {
+    let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("target");
+    let image = target.join(format!("image/{commit}.tar"));
+    assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());
+    let manifests = format!("{}/earlier/{commit}/manifests", target.display());
+    let installed = Installed::on(with_image(&Options::default()), &format!("{manifests}/standalone"));
+    installed.bed.load(&image);
+    installed.bed.kubectl(&["apply", "--kustomize", &format!("{manifests}/crd")]).ok();
+    installed.apply_again();
+    installed.validates();
+    let shop = installed.namespace();
+    let etcds = [("alone", 1), ("main", 3)]
+        .map(|(name, size)| (Etcd::create(&shop, name, &spec(size, IMAGE_3_6)), size));
+    let before = etcds.each_ref().map(|(etcd, size)| {
+        shop.kubectl(&["wait", "etcd", &etcd.name, "--for=condition=AllMembersReady", "--timeout=180s"]).ok();
+        has_agents_of(etcd, *size, &format!("etcd-warden:{commit}")).unwrap();
+        etcd.etcdctl(0, &["put", "kept", "yes"]).ok();
+        etcd.members(0)
+    });
+    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    writer.until_more_than(20);
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    for ((etcd, size), members) in etcds.iter().zip(before) {
+        eventually(2 * SOON, &format!("{} has this release's agents", etcd.name), || {
+            has_agents_of(etcd, *size, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
+        });
+        etcd.until_ready();
+        assert_eq!((etcd.members(0), etcd.get(0, "kept").as_str()), (members, "yes"));
+    }
+    let (alone, main) = (&etcds[0].0, &etcds[1].0);
+    alone.change(&json!({"replicas": 2}));
+    alone.until_ready();
+    let (written, _) = writer.nothing_is_lost_by(main, 0);
+    println!("{commit}: {written} acknowledged writes, none lost");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_d6dac4c_keeps_every_write() {
+    upgrade_from("d6dac4c");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_85aef08_keeps_every_write() {
+    upgrade_from("85aef08");
 }
 
 /// Runs the controller and the admission server of a release, and gives its agents to the members.

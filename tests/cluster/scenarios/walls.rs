@@ -169,12 +169,17 @@ struct Tally {
     passed: Vec<String>,
 }
 
+/// Whether the CRD is to decide a fixture like the webhook. etcd-druid has its own CRD.
+fn is_for_the_definition(case: &Case) -> bool {
+    !case.only_warns() && case.folder != "next-to-druid"
+}
+
 /// Checks the full definition without a webhook.
 fn the_definition_rejects_what_it_says(bed: &Bed) {
     let wall = Wall::new(bed, Some(Strength::Full));
     let mut tallies: BTreeMap<String, Tally> = BTreeMap::new();
     let mut validated = 0;
-    for case in Case::all().iter().filter(|case| case.operation != "DELETE" && !case.only_warns()) {
+    for case in Case::all().iter().filter(|case| case.operation != "DELETE" && is_for_the_definition(case)) {
         let Some(answer) = wall.validate(case) else { continue };
         validated += 1;
         if case.accepted {
@@ -198,7 +203,7 @@ fn the_definition_rejects_what_it_says(bed: &Bed) {
 /// Checks that the structural definition alone enforces the rules about changes, and no others.
 fn the_structural_definition_holds_what_is_final(bed: &Bed) {
     let wall = Wall::new(bed, Some(Strength::Structural));
-    for case in Case::all().iter().filter(|case| case.operation == "UPDATE" && !case.only_warns()) {
+    for case in Case::all().iter().filter(|case| case.operation == "UPDATE" && is_for_the_definition(case)) {
         let Some(answer) = wall.validate(case) else { continue };
         let by_cel = !answer.is_ok() && names_a_rule(answer.message());
         if case.accepted {

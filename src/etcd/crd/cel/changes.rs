@@ -131,12 +131,21 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
         format!("{} == {}", port_of("self"), port_of("oldSelf"))
     };
     let presence = |name: &str| format!("has(self.spec.etcd.{name}) == has(oldSelf.spec.etcd.{name})");
+    let same = |path: &str| {
+        let (new, old) = (has("self", path), has("oldSelf", path));
+        format!("{new} == {old} && (!{new} || self.{path} == oldSelf.{path})")
+    };
     [
         (".spec.etcd.serverPort", "the port can't change", port("serverPort", PEER_PORT)),
         (".spec.etcd.clientPort", "the port can't change", port("clientPort", CLIENT_PORT)),
         (".spec.etcd.peerUrlTls", "TLS can't be switched on or off", presence("peerUrlTls")),
         (".spec.etcd.clientUrlTls", "TLS can't be switched on or off", presence("clientUrlTls")),
         (".spec.etcd.additionalAdvertisePeerURLs", "the URLs can't change", same_advertised()),
+        (
+            ".spec.etcd.additionalAdvertisedURLs.peerURLs",
+            "the URLs can't change",
+            same("spec.etcd.additionalAdvertisedURLs.peerURLs"),
+        ),
     ]
     .into_iter()
     .map(|(field, what, same)| {

@@ -3,17 +3,19 @@
 use super::fragments::{has, matches, quoted};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{PROVIDERS, schedule_pattern};
-use crate::etcd::{BACKUP_PORT, CLIENT_PORT, PEER_PORT, READINESS_PORT};
+use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, REPLICAS_MAX};
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
     all.extend(ports());
     all.extend(QUANTITIES.iter().map(|path| quantity(path)));
+    all.extend(sizes());
+    all.push(replicas());
     all.extend(NUMBERS.iter().map(|path| number(path)));
     all.extend(DURATIONS.iter().map(|path| duration(path, false)));
     all.extend(DURATIONS_OR_OFF.iter().map(|path| duration(path, true)));
     all.extend(SCHEDULES.iter().map(|path| schedule(path)));
-    all.extend([auto_compaction_required(), auto_compaction(), backup_periods()]);
+    all.extend([auto_compaction_required(), auto_compaction(), auto_compaction_range(), backup_periods()]);
     all.extend(backup_store());
     all
 }
@@ -63,7 +65,14 @@ fn ports() -> Vec<Validation> {
             literal("a port is 1 to 65535; write one, or remove the field for the default"),
         )
     };
+    let free = |path| {
+        let message = format!("etcd's metrics have port {METRICS_PORT}; write another");
+        Validation::new("ports", path, format!("self != {METRICS_PORT}"), literal(&message))
+    };
     vec![
+        free("spec.etcd.serverPort"),
+        free("spec.etcd.clientPort"),
+        free("spec.etcd.wrapperPort"),
         range("spec.etcd.serverPort"),
         range("spec.etcd.clientPort"),
         range("spec.etcd.wrapperPort"),
@@ -115,6 +124,37 @@ fn quantity(path: &'static str) -> Validation {
              default",
         ),
     )
+}
+
+/// Checks the bounds of the database and its volume. Another rule reports what is no quantity above 0.
+fn sizes() -> Vec<Validation> {
+    let outside = |path, by_number: &str, by_quantity: &str, message| {
+        let expression = format!(
+            "type(self) == int ? !({by_number}) : (string(self).matches('[eE][+-]?[0-9]{{3}}') || \
+             !isQuantity(string(self)) || !({by_quantity}))"
+        );
+        Validation::new("quantities", path, expression, literal(message))
+    };
+    let small = |path| {
+        outside(
+            path,
+            "int(self) > 0 && int(self) < 1000000",
+            "quantity(string(self)).isGreaterThan(quantity('0')) && quantity(string(self)).isLessThan(quantity('1M'))",
+            "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi",
+        )
+    };
+    let large = outside(
+        "spec.etcd.quota",
+        &format!("int(self) > {}", 16_u64 << 40),
+        "quantity(string(self)).isGreaterThan(quantity('16Ti'))",
+        "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi",
+    );
+    vec![small("spec.storageCapacity"), small("spec.etcd.quota"), large]
+}
+
+fn replicas() -> Validation {
+    let message = format!("a cluster has at most {REPLICAS_MAX} members: write 1, 3 or 5");
+    Validation::new("replicas-range", "spec.replicas", format!("self <= {REPLICAS_MAX}"), literal(&message))
 }
 
 const NUMBERS: [&str; 4] = [
@@ -228,6 +268,19 @@ fn auto_compaction() -> Validation {
     .at(".autoCompactionRetention")
 }
 
+/// Checks a period that is longer than a century, or shorter than a second but not 0.
+fn auto_compaction_range() -> Validation {
+    const RETENTION: &str = "self.autoCompactionRetention";
+    let outside = [TOO_LONG, "^0*[1-9][0-9]{6,}$", r"^0*[1-9][0-9]{0,2}(ns|us|µs|ms)$"];
+    Validation::new(
+        "auto-compaction",
+        "spec.sharedConfig",
+        format!("!has({RETENTION}) || {BY_REVISION} || !{}", matches(RETENTION, &outside.join("|"))),
+        literal("must be at least 1s and below 1000000h in mode periodic: write a duration such as \"30m\""),
+    )
+    .at(".autoCompactionRetention")
+}
+
 /// Compares the periods only if both are durations that CEL can represent.
 fn backup_periods() -> Validation {
     let (delta, garbage) = ("self.deltaSnapshotPeriod", "self.garbageCollectionPeriod");
@@ -260,6 +313,20 @@ fn backup_periods() -> Validation {
 fn backup_store() -> Vec<Validation> {
     let providers: Vec<String> = PROVIDERS.iter().map(|provider| literal(provider)).collect();
     vec![
+        Validation::new(
+            "backup-store",
+            "spec.backup.store",
+            "!has(self.provider) || self.provider in ['Local', 'local'] || has(self.container)",
+            literal("write the bucket of the backups"),
+        )
+        .at(".container")
+        .because(Reason::Required),
+        Validation::new(
+            "backup-store",
+            "spec.backup.store.prefix",
+            format!("!self.matches({})", literal(r"(^|/)\.\.(/|$)")),
+            literal("a path in a store has no \"..\": remove it"),
+        ),
         Validation::new(
             "backup-store",
             "spec.backup.store.provider",

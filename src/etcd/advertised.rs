@@ -1,0 +1,40 @@
+//! `spec.etcd.additionalAdvertisedURLs`, which replaces `additionalAdvertisePeerURLs` in etcd-druid 0.39.
+
+use super::fields::resource;
+use super::scalar::Text;
+
+resource! {
+    impl 'a;
+    /// `spec.etcd.additionalAdvertisedURLs`.
+    pub struct AdditionalUrls<'a>, OwnedAdditionalUrls = "an object" {
+        /// More URLs for clients. With https if clientUrlTls is set, otherwise with http.
+        "clientURLs" => client_urls: UrlsOfMembers<'a>?,
+        /// More URLs for peers. With https if peerUrlTls is set, otherwise with http.
+        "peerURLs" => peer_urls: UrlsOfMembers<'a>?,
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// The URLs of one kind.
+    pub struct UrlsOfMembers<'a>, OwnedUrlsOfMembers = "an object" {
+        /// Whether the listed members advertise only these URLs, and not their name in the cluster's DNS.
+        "overrideDefaultURL" => override_default_url: bool?,
+        /// The members with more URLs: 1 to 10.
+        "members" => members: [MemberUrls<'a>],
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// The URLs of one member.
+    pub struct MemberUrls<'a>, OwnedMemberUrls = "an object" {
+        /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
+        "name" => name: Text<'a>,
+        /// Its URLs, such as "https://10.0.0.7:2380": 1 to 5.
+        "urls" => urls: [Text<'a>],
+    }
+    unread {}
+}

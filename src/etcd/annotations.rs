@@ -1,0 +1,111 @@
+//! The table of the annotations of an Etcd. Admission checks names and values by it, and the reference is generated from it.
+
+use jiff::Timestamp;
+
+use super::{ALLOW_QUORUM_LOSS, DEFRAGMENT, DELETION_PROTECTION, LEAD, RESTART, RESTORE, RESTORE_PREFIX};
+
+/// Beginning of the name of each annotation of this program.
+pub(crate) const PREFIX: &str = "etcd-warden.dev/";
+/// Annotation with the number of members of a cluster that etcd-druid has hibernated. Its status forgets them.
+pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replicas";
+/// Annotation that, with the value `"true"`, says that the members of the source cluster were removed by hand.
+pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
+
+/// An annotation of an Etcd.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Annotation {
+    /// Its name.
+    pub name: &'static str,
+    /// Its valid values, in words that follow "write".
+    pub values: &'static str,
+    /// What it does, in Markdown.
+    pub effect: &'static str,
+    /// Whether only etcd-warden's controller acts on it. Otherwise the admission server does.
+    pub needs_controller: bool,
+    /// Whether a value is valid.
+    pub(crate) accepts: fn(&str) -> bool,
+}
+
+const SWITCH: &str = "\"true\" or \"false\"";
+const TIME: &str = "a time such as \"2026-12-20T18:00:00Z\"";
+
+fn is_switch(value: &str) -> bool {
+    matches!(value, "true" | "false")
+}
+
+fn is_time(value: &str) -> bool {
+    value.parse::<Timestamp>().is_ok()
+}
+
+/// All annotations that an Etcd can have.
+pub const ANNOTATIONS: &[Annotation] = &[
+    Annotation {
+        name: DELETION_PROTECTION,
+        values: SWITCH,
+        effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. `\"false\"` allows it, also with \
+                 `--deletion-protection`.",
+        needs_controller: false,
+        accepts: is_switch,
+    },
+    Annotation {
+        name: ALLOW_QUORUM_LOSS,
+        values: SWITCH,
+        effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rules.md#hibernate-or-delete-a-joined-etcd), and remove \
+                 its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum.",
+        needs_controller: false,
+        accepts: is_switch,
+    },
+    Annotation {
+        name: SOURCES_REMOVED,
+        values: SWITCH,
+        effect: "`\"true\"` ends a migration under etcd-druid 0.38, after you have removed all members of the source cluster by \
+                 hand. The Etcd then counts as alone in its cluster. etcd-warden's controller sees that by itself.",
+        needs_controller: false,
+        accepts: is_switch,
+    },
+    Annotation {
+        name: HIBERNATED_REPLICAS,
+        values: "the number of members, such as \"3\"",
+        effect: "`/mutate` writes it when you hibernate a cluster of etcd-druid. The cluster [can't \
+                 wake](rules/replicas-no-shrink.md) with fewer members.",
+        needs_controller: false,
+        accepts: |value| value.parse::<u32>().is_ok(),
+    },
+    Annotation {
+        name: RESTORE,
+        values: "\"latest\", a time, or a revision or an index with its cluster",
+        effect: "A new cluster is [restored from this moment of its backup](recover.md#recover-the-cluster).",
+        needs_controller: true,
+        // The rule `restore` checks it.
+        accepts: |_| true,
+    },
+    Annotation {
+        name: RESTORE_PREFIX,
+        values: "a path in the store's container, without \"..\"",
+        effect: "With `etcd-warden.dev/restore`: the prefix of the backup, if it is that of another Etcd.",
+        needs_controller: true,
+        accepts: |value| value.split('/').all(|part| part != ".."),
+    },
+    Annotation {
+        name: RESTART,
+        values: TIME,
+        effect: "Restarts the members that are older than this time, one at a time. `etcd-warden restart` writes it.",
+        needs_controller: true,
+        accepts: is_time,
+    },
+    Annotation {
+        name: DEFRAGMENT,
+        values: TIME,
+        effect: "Defragments all members within an hour after this time. `etcd-warden defragment` writes it.",
+        needs_controller: true,
+        accepts: is_time,
+    },
+    Annotation {
+        name: LEAD,
+        values: "a member and a time, such as \"main-0 2026-12-20T18:00:00Z\"",
+        effect: "Makes this member the leader within an hour after this time. `etcd-warden lead` writes it.",
+        needs_controller: true,
+        accepts: |value| value.split_once(' ').is_some_and(|(_, time)| is_time(time)),
+    },
+];

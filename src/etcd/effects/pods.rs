@@ -1,0 +1,123 @@
+//! The fields that the members' pods depend on.
+
+use serde_json::{Map, Value, json};
+
+use super::{Cluster, place, quantity};
+use crate::etcd::backup_place::StoreType;
+use crate::etcd::checks::{Duration, Quantity};
+use crate::etcd::raw::at;
+use crate::etcd::{CLIENT_PORT, PEER_PORT, READINESS_PORT};
+
+/// A field, and a function that returns the same for all its values that give the same pods.
+type Row = (&'static str, fn(&Value) -> Value);
+
+const RESOURCES: &str = "spec.etcd.resources";
+const BACKUP_RESOURCES: &str = "spec.backup.resources";
+const PEER_TLS: Row = ("spec.etcd.peerUrlTls", |tls| secrets(tls, "/skipClientSANVerification"));
+
+const OF_MEMBERS: &[Row] = &[
+    ("spec.labels", labels),
+    ("spec.annotations", |annotations| or(annotations, json!({}))),
+    ("spec.priorityClassName", Value::clone),
+    ("spec.runAsRoot", Value::clone),
+    ("spec.schedulingConstraints.affinity", Value::clone),
+    ("spec.schedulingConstraints.tolerations", |list| or(list, json!([]))),
+    ("spec.schedulingConstraints.topologySpreadConstraints", |list| or(list, json!([]))),
+    ("spec.sharedConfig.autoCompactionMode", |mode| or(mode, "periodic")),
+    ("spec.sharedConfig.autoCompactionRetention", |retention| or(retention, "30m")),
+    ("spec.etcd.image", Value::clone),
+    ("spec.etcd.quota", |quota| json!(quantity(quota).and_then(Quantity::rounded_up))),
+    ("spec.etcd.snapshotCount", Value::clone),
+    ("spec.etcd.metrics", Value::clone),
+    ("spec.etcd.enableGRPCGateway", Value::clone),
+    ("spec.etcd.backendBboltFreelistType", Value::clone),
+    ("spec.etcd.clientPort", |port| or(port, CLIENT_PORT)),
+    ("spec.etcd.wrapperPort", |port| or(port, READINESS_PORT)),
+    ("spec.etcd.clientUrlTls", |tls| secrets(tls, "/clientTLSSecretRef/name")),
+    (RESOURCES, |resources| sizes(resources, false)),
+];
+
+const OF_BACKUPS: &[Row] = &[
+    ("spec.backup.deltaSnapshotPeriod", Value::clone),
+    ("spec.backup.fullSnapshotSchedule", Value::clone),
+    ("spec.backup.garbageCollectionPolicy", Value::clone),
+    ("spec.backup.deltaSnapshotRetentionPeriod", |period| or(period, "48h")),
+    ("spec.backup.garbageCollectionPeriod", |period| {
+        period.as_str().and_then(Duration::read).is_some_and(Duration::is_zero).into()
+    }),
+    (BACKUP_RESOURCES, |resources| sizes(resources, false)),
+];
+
+/// Returns the fields for which pods restart, and those for which they are only resized.
+pub(super) fn changes(
+    old: &Value,
+    new: &Value,
+    cluster: &Cluster<'_>,
+) -> (Vec<&'static str>, Vec<&'static str>) {
+    let differs = |(field, read): &Row| read(at(old, field)) != read(at(new, field));
+    let is_in_both = |field| !at(old, field).is_null() && !at(new, field).is_null();
+    let stores = [old, new].map(|object| place(object, cluster).map(|(kind, _)| store(kind, object)));
+    let has_backups = stores.iter().all(Option::is_some);
+    let keeps_a_number =
+        [old, new].map(|object| at(object, "spec.backup.garbageCollectionPolicy") == "LimitBased");
+    let sometimes: [(Row, bool); 3] = [
+        (("spec.etcd.serverPort", |port| or(port, PEER_PORT)), !cluster.has_members),
+        (PEER_TLS, !cluster.has_members || is_in_both(PEER_TLS.0)),
+        (("spec.backup.maxBackupsLimitBasedGC", Value::clone), has_backups && keeps_a_number == [true; 2]),
+    ];
+    let rows = OF_MEMBERS.iter().chain(OF_BACKUPS.iter().filter(|_| has_backups));
+    let rows = rows.chain(sometimes.iter().filter(|(_, counts)| *counts).map(|(row, _)| row));
+    let mut restart: Vec<&str> = rows.filter(|row| differs(row)).map(|(field, _)| *field).collect();
+    restart.extend((stores[0] != stores[1]).then_some("spec.backup.store"));
+    let resizable = [RESOURCES].into_iter().chain(has_backups.then_some(BACKUP_RESOURCES));
+    let resize =
+        resizable.filter(|field| restart.is_empty() && differs(&(field, |all| sizes(all, true)))).collect();
+    (restart, resize)
+}
+
+fn or(value: &Value, default: impl Into<Value>) -> Value {
+    if value.is_null() { default.into() } else { value.clone() }
+}
+
+/// Returns the labels without those that the controller sets itself.
+fn labels(labels: &Value) -> Value {
+    let is_own = |key: &str| {
+        matches!(
+            key.strip_prefix("app.kubernetes.io/"),
+            Some("managed-by" | "part-of" | "component" | "name")
+        )
+    };
+    let all = labels.as_object().into_iter().flatten();
+    all.filter(|(key, _)| !is_own(key)).map(|(key, value)| (key, value.clone())).collect()
+}
+
+/// Returns the Secrets of a TLS block, and one further value of it.
+fn secrets(tls: &Value, further: &str) -> Value {
+    let (ca, server) = (&tls["tlsCASecretRef"], &tls["serverTLSSecretRef"]);
+    let further = tls.pointer(further).unwrap_or(&Value::Bool(false));
+    json!([ca["name"], or(&ca["dataKey"], "ca.crt"), server["name"], further])
+}
+
+/// Returns what the backup container is told of its store.
+fn store(kind: StoreType, object: &Value) -> (StoreType, Value) {
+    let store = at(object, "spec.backup.store");
+    let prefix = store["prefix"].as_str().unwrap_or_default();
+    let prefix = if kind == StoreType::Local { prefix.trim_matches('/') } else { prefix };
+    (kind, json!([store["container"], prefix, store["endpointOverride"], at(store, "secretRef.name")]))
+}
+
+/// Returns the requests and limits that can change in a running pod, or all others.
+fn sizes(resources: &Value, resizable: bool) -> Value {
+    let resources = or(resources, json!({"requests": {"cpu": "50m", "memory": "128Mi"}}));
+    let mut found = Map::new();
+    for kind in ["requests", "limits"] {
+        let all = at(&resources, kind).as_object().into_iter().flatten();
+        for (name, size) in all.filter(|(name, _)| matches!(name.as_str(), "cpu" | "memory") == resizable) {
+            found.insert(
+                format!("{kind}.{name}"),
+                size.as_str().map_or_else(|| size.to_string(), str::to_owned).into(),
+            );
+        }
+    }
+    found.into()
+}

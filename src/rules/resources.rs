@@ -1,0 +1,115 @@
+//! The rule about requests and limits: the API server must accept the pod, and its processes must fit.
+
+use serde_json::Value;
+
+use super::embedded;
+use super::report::Report;
+use super::settings::Settings;
+use super::view::View;
+use crate::etcd::checks::Quantity;
+use crate::etcd::effects::quantity;
+use crate::etcd::is_qualified_name;
+use crate::etcd::raw::{at, items_of};
+
+/// The resources of which a container can be limited to more than it requests.
+const USUAL: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+const HUGE_PAGES: &str = "hugepages-";
+/// Below this limit of memory or disk, the container is killed before etcd has started.
+const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
+
+/// One request or limit.
+pub(super) struct Size<'v> {
+    pub(super) field: String,
+    pub(super) is_limit: bool,
+    pub(super) name: &'v str,
+    pub(super) text: String,
+    pub(super) amount: Option<Quantity>,
+}
+
+/// Returns the requests and limits in `resources`, without those of the wrong type.
+pub(super) fn sizes<'v>(path: &str, resources: &'v Value) -> impl Iterator<Item = Size<'v>> {
+    ["requests", "limits"].into_iter().flat_map(move |kind| {
+        let all = resources[kind].as_object().into_iter().flatten();
+        all.filter(|(_, value)| value.is_string() || value.is_i64()).map(move |(name, value)| Size {
+            field: format!("{path}.{kind}[{name}]"),
+            is_limit: kind == "limits",
+            name,
+            text: value.as_str().map_or_else(|| value.to_string(), str::to_owned),
+            amount: quantity(value),
+        })
+    })
+}
+
+/// Checks the `resources` of each container.
+pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for (path, raw) in embedded::resources(view) {
+        let resources = raw.value();
+        for size in sizes(path, &resources) {
+            if let Some(fault) = name_fault(size.name, &resources).or_else(|| amount_fault(&size, &resources))
+            {
+                report.invalid(&size.field, &size.text, &fault).with(&fault);
+            }
+        }
+        if !items_of(at(&resources, "claims")).is_empty() {
+            report.forbidden(
+                format_args!("{path}.claims"),
+                "the pods have no resourceClaims; remove the field",
+            );
+        }
+    }
+}
+
+fn name_fault(name: &str, resources: &Value) -> Option<String> {
+    let has = |name: &str| {
+        ["requests", "limits"]
+            .iter()
+            .any(|kind| at(resources, kind).get(name).is_some_and(|size| !size.is_null()))
+    };
+    let is_extended = name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
+    let fault = match name.strip_prefix(HUGE_PAGES) {
+        _ if USUAL.contains(&name) || is_extended => return None,
+        Some(size) if page_size(size).is_some() && (has("cpu") || has("memory")) => return None,
+        Some(size) if page_size(size).is_some() => {
+            "huge pages need a request or a limit of cpu or memory; add one"
+        }
+        _ => {
+            "a container has no such resource; write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME"
+        }
+    };
+    Some(fault.to_owned())
+}
+
+fn page_size(text: &str) -> Option<i128> {
+    Quantity::read(text)?.whole().filter(|bytes| *bytes > 0)
+}
+
+fn amount_fault(size: &Size<'_>, resources: &Value) -> Option<String> {
+    let Some(amount) = size.amount.filter(|amount| (Quantity::units(0)..Quantity::TOO_MANY).contains(amount))
+    else {
+        return Some(
+            "not a quantity of 0 or more: write a number with a unit, such as \"512Mi\" or \"100m\""
+                .to_owned(),
+        );
+    };
+    let (name, written) = (size.name, at(resources, "limits").get(size.name).unwrap_or(&Value::Null));
+    let limit = quantity(written);
+    if USUAL.contains(&name) {
+        let is_tiny = size.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN;
+        return match limit {
+            _ if is_tiny => Some(
+                "is less than 16Mi, too little to start; write more, such as \"512Mi\" (m is a thousandth)"
+                    .to_owned(),
+            ),
+            Some(limit) if amount > limit => {
+                Some(format!("is above the limit of {written}; write a lower request or a higher limit"))
+            }
+            _ => None,
+        };
+    }
+    let unit = name.strip_prefix(HUGE_PAGES).and_then(page_size).unwrap_or(1);
+    if amount.whole().is_none_or(|whole| whole % unit != 0) {
+        Some(format!("{name} can't be divided; write a multiple of {unit}"))
+    } else {
+        (limit != Some(amount)).then(|| format!("{name} needs a limit that equals its request; write one"))
+    }
+}

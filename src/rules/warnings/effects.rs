@@ -1,0 +1,107 @@
+//! Warnings that announce what a change does to the cluster, by [`crate::etcd::effects`].
+
+use super::super::change::Change;
+use super::super::report::WarningCollector;
+use super::super::view::View;
+use super::{QUOTA, REPLICAS, STORE};
+use crate::etcd::effects::{Backups, ignored_fields};
+
+/// Most names that a warning lists. It has room for 256 characters.
+const LISTED_MAX: usize = 4;
+
+fn listed(names: &[impl AsRef<str>]) -> String {
+    let shown: Vec<&str> = names.iter().take(LISTED_MAX).map(AsRef::as_ref).collect();
+    match names.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
+
+pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let effects = change.effects();
+    let is_alone = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
+    if let Some(first) = effects.restart.first() {
+        let what = if is_alone {
+            "the only member restarts, and doesn't answer meanwhile"
+        } else {
+            "the members restart one at a time"
+        };
+        let is_client_side =
+            |field: &&str| ["spec.etcd.clientPort", "spec.etcd.clientUrlTls"].contains(field);
+        let clients = if effects.restart.iter().any(is_client_side) {
+            ". Clients need the new port or TLS settings"
+        } else {
+            ""
+        };
+        warnings.at(first, format_args!("{what} ({} changed){clients}", listed(&effects.restart)));
+    } else if let Some(first) = effects.resize.first() {
+        warnings.at(first, format_args!(
+            "the members get other CPU or memory one at a time, and restart if Kubernetes can't resize their pods ({} changed)",
+            listed(&effects.resize)
+        ));
+    }
+}
+
+pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let hibernates = change.new.replicas() == Some(0) && change.old.replicas() > Some(0);
+    if hibernates && change.settings.controller_user.is_some() {
+        warnings
+            .at(REPLICAS, "all members stop and keep their data: the cluster doesn't answer until it wakes");
+    }
+    let (ordinals, Some(own)) = (&change.effects().leaving_members, change.new.member_names()) else {
+        return;
+    };
+    if ordinals.is_empty() || !(change.takes_members_out() || change.is_run_by_druid()) {
+        return;
+    }
+    let (first, last) = (ordinals.start, ordinals.end - 1);
+    match last - first {
+        0 => warnings.at(REPLICAS, format_args!("the member {own}-{first} leaves the cluster")),
+        1 => warnings.at(
+            REPLICAS,
+            format_args!("the members {own}-{first} and {own}-{last} leave the cluster one by one"),
+        ),
+        _ => warnings.at(
+            REPLICAS,
+            format_args!("the members {own}-{first} to {own}-{last} leave the cluster one by one"),
+        ),
+    }
+}
+
+pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
+    for (field, why) in ignored_fields(&view.etcd.with_defaults()) {
+        warnings.at(field, format_args!("the controller ignores {field}: {why}"));
+    }
+}
+
+pub(super) fn change_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
+    for (field, why) in &change.effects().ineffective {
+        warnings.at(field, format_args!("the change of {field} has no effect: {why}"));
+    }
+}
+
+pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if let Backups::Move(fields) = &change.effects().backups {
+        let fields = fields.join(", ");
+        warnings.at(
+            STORE,
+            format_args!("spec.backup.store moves ({fields} changed): an empty backup history begins"),
+        );
+    }
+}
+
+pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if change.effects().backups == Backups::Stop {
+        warnings.at(STORE, "backups stop: nothing that is written from now on can be recovered");
+    }
+}
+
+pub(super) fn quota_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let quotas = super::object::quota(change.old).zip(super::object::quota(change.new));
+    if change.has_members() && quotas.is_some_and(|(old, new)| new < old) {
+        warnings.at(
+            QUOTA,
+            "spec.etcd.quota is lowered: if the database is larger than that, etcd rejects all writes; compare it with the size first",
+        );
+    }
+}
