@@ -71,7 +71,8 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
 fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
     let misplaced = || elsewhere(name).map(|path| format!("there is {path}, if that is meant"));
     let nearest = || nearest(name, known).map(|known| format!("write \"{known}\""));
-    unknown_field(part, name, path, misplaced().or_else(nearest))
+    let is_miscased = known.iter().any(|known| known.eq_ignore_ascii_case(name));
+    unknown_field(part, name, path, misplaced().filter(|_| !is_miscased).or_else(nearest))
 }
 
 /// Returns the path of the field with this name, if the resource has exactly one.

@@ -73,7 +73,7 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,fuzz} tests/lib/* tests/{alerts,browser}/run \
-    manifests/{release,image/build,chart/package}
+    tests/cluster/earlier-images manifests/{release,image/build,chart/package}
   actionlint .github/workflows/*.yml
 }
 

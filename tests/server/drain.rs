@@ -81,7 +81,7 @@ async fn a_request_in_flight_is_answered_after_accepting_has_ended() {
     let validate = Arc::new(Gated(Arc::clone(&gate)));
     let server = start(|config| config.validate = validate);
     let (https, ca) = (server.addresses.https, server.ca.clone());
-    let long = review_of(1, "held", &"x".repeat(300 * 1024));
+    let long = review_of(1, "held", &"x".repeat(200 * 1024));
     let held = tokio::spawn(async move { post(https, &ca, "/validate?timeout=30s", &long).await });
     until("it is in flight", async || {
         server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await == 1
@@ -177,7 +177,7 @@ async fn request_beyond_the_grace_period_is_aborted() {
         config.limits.first_request = Duration::from_millis(500);
     });
     let mut client = connect(server.addresses.https, &server.ca).await;
-    let long = review_of(1, "held", &"x".repeat(300 * 1024));
+    let long = review_of(1, "held", &"x".repeat(200 * 1024));
     let held = tokio::spawn(async move { client.post("/validate?timeout=30s", &long).await });
     until("it is in flight", async || {
         server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await == 1

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::net::TcpListener;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use etcd_warden::agent::etcd::tls::Mounted;
@@ -188,6 +188,16 @@ impl Trial {
     }
 }
 
+/// A process that ends with the test.
+struct Server(Child);
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
 /// Starts etcd with the file that the agent would write, and puts a key.
 fn write_to_etcd(config: &Config, minor: &str) -> Result<(), String> {
     let (directory, programs) = (tempfile::tempdir().unwrap(), etcd(minor));
@@ -209,8 +219,8 @@ fn write_to_etcd(config: &Config, minor: &str) -> Result<(), String> {
     fs::write(&file, settings.file().map_err(|error| error.to_string())?.to_string()).unwrap();
     let mut command = Command::new(programs.join("etcd"));
     command.arg("--config-file").arg(file).stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap());
-    let mut server = command.spawn().unwrap();
-    let mut put = Command::new(programs.join("etcdctl"));
+    let mut server = Server(command.spawn().unwrap());
+    let mut put = Command::new(etcd("3.6").join("etcdctl"));
     put.arg(format!("--endpoints=http://{address}:{}", config.endpoints.client_port))
         .args(["put", "key", "value"]);
     let deadline = Instant::now() + Duration::from_mins(1);
@@ -218,7 +228,7 @@ fn write_to_etcd(config: &Config, minor: &str) -> Result<(), String> {
         let has_port = std::net::TcpStream::connect((address.as_str(), config.endpoints.client_port)).is_ok();
         let written = has_port.then(|| Output::of(&mut put, "").attempt());
         match written {
-            _ if server.try_wait().unwrap().is_some() => {
+            _ if server.0.try_wait().unwrap().is_some() => {
                 break Err(fs::read_to_string(&log).unwrap().lines().last().unwrap_or_default().to_owned());
             }
             Some(Ok(_)) => break Ok(()),
@@ -227,8 +237,6 @@ fn write_to_etcd(config: &Config, minor: &str) -> Result<(), String> {
             _ => std::thread::sleep(Duration::from_millis(50)),
         }
     };
-    let _ = server.kill();
-    server.wait().unwrap();
     result.map_err(|why| format!("etcd {minor}: {why}"))
 }
 
