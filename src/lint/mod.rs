@@ -37,6 +37,8 @@ use std::collections::{BTreeMap, HashSet};
 /// Most values in an Etcd. The server reads no review with more.
 const VALUES_MAX: usize = 100_000;
 
+/// Number of findings in a text after which its further objects aren't validated.
+const FINDINGS_MAX: usize = 50_000;
 /// The name under which the texts are counted that [`is_bulk`] skips.
 const BULK: &str = "large file without an Etcd";
 
@@ -160,6 +162,8 @@ struct Run<'l> {
     found_backups: Backups,
     findings: Vec<Finding>,
     counts: Counts,
+    /// Whether it has reported that there are too many findings.
+    is_full: bool,
 }
 
 /// The findings in one object, and the number of violations that were left out.
@@ -192,7 +196,7 @@ impl<'l> Run<'l> {
         backups: &'l Backups,
     ) -> Self {
         let (found_backups, findings, counts) = (Backups::default(), Vec::new(), Counts::default());
-        let mut run = Self { lint, stored, backups, found_backups, findings, counts };
+        let mut run = Self { lint, stored, backups, found_backups, findings, counts, is_full: false };
         for document in &file.documents {
             run.document(document, source);
         }
@@ -204,6 +208,14 @@ impl<'l> Run<'l> {
         let (text, mut found) = (source.text(), Vec::new());
         for subject in select::subjects(document.root(text)) {
             match subject {
+                Subject::Etcd(part) | Subject::Review(part)
+                    if self.findings.len() + found.len() > FINDINGS_MAX =>
+                {
+                    self.counts.not_validated += 1;
+                    if !std::mem::replace(&mut self.is_full, true) {
+                        found.push(own::too_many_findings(part, FINDINGS_MAX));
+                    }
+                }
                 Subject::Etcd(part) if part.size() > VALUES_MAX => {
                     self.counts.not_validated += 1;
                     found.push(own::too_large(part, VALUES_MAX));

@@ -201,6 +201,14 @@ pub(super) fn too_large(part: Part<'_>, most: usize) -> Finding {
     )
 }
 
+/// Reports the first object that isn't validated because its file has too many findings.
+pub(super) fn too_many_findings(part: Part<'_>, most: usize) -> Finding {
+    let message =
+        format!("the file has more than {most} findings, so this object and later ones aren't validated");
+    let help = Some("fix those above, or split the file".to_owned());
+    at(Level::Error, NOT_VALIDATED, part.field("kind").unwrap_or(part).location().span, message, help)
+}
+
 /// Explains what is wrong with a field that should be a string.
 fn no_text(part: Part<'_>, field: &str, object: &str) -> String {
     let found = part.field(field).map(|found| found.value());

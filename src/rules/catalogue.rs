@@ -292,11 +292,14 @@ pub const RULES: &[Rule] = &[
         ),
         "the cost of comparing all stored URLs with all new ones is bounded",
     ),
-    on_scale_too(rule!(
-        "replicas-range",
-        Life,
-        &[Object(size::replicas_range)],
-        "`replicas` must be set, from 0 to 99.",
+    on_scale_too(beyond_crd(
+        rule!(
+            "replicas-range",
+            Life,
+            &[Object(size::replicas_range)],
+            "`replicas` must be set, from 0 to 99.",
+        ),
+        "it has no upper bound",
     )),
     on_scale_too(rule!(
         "replicas-no-shrink",
@@ -411,7 +414,10 @@ pub const RULES: &[Rule] = &[
         &[Field, Object(ports::ports)],
         "Ports must be 1 to 65535, all different, and not that of etcd's metrics."
     ),
-    rule!("quantities", Rest, &[Field], "Quantities must be valid, and of a size with which etcd runs."),
+    beyond_crd(
+        rule!("quantities", Rest, &[Field], "Quantities must be valid, and of a size with which etcd runs."),
+        "it checks the size only of a number without a unit",
+    ),
     beyond_crd(
         rule!(
             "resources",

@@ -1,5 +1,8 @@
 //! Tests that a file past a limit gets a message that names it, and that large files within them are read.
 
+use etcd_warden::diagnostics::Source;
+use etcd_warden::lint::{Lint, Stored};
+
 use super::program::{etcd, folder, lint, write};
 
 #[test]
@@ -28,4 +31,13 @@ fn large_data_and_long_json_keys_are_no_error() {
         (run.status, run.out.as_str()),
         (0, "nothing wrong: 1 Etcd in 3 files; 2 other objects skipped\n")
     );
+}
+
+#[test]
+fn objects_after_too_many_findings_are_not_validated() {
+    let repeated = format!("{}{}---\n", etcd("main", "3"), "kind: Etcd\n".repeat(50_001));
+    let text = format!("{repeated}{}", etcd("other", "3"));
+    let linted = Lint::default().text(Source::new("a.yaml", text), &Stored::default());
+    let last = linted.report.findings.last().unwrap();
+    assert_eq!((last.rule.as_str(), linted.counts.not_validated), ("not-judged", 1));
 }

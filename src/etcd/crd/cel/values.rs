@@ -3,14 +3,13 @@
 use super::fragments::{has, matches, quoted};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{PROVIDERS, schedule_pattern};
-use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, REPLICAS_MAX};
+use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT};
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
     all.extend(ports());
     all.extend(QUANTITIES.iter().map(|path| quantity(path)));
     all.extend(sizes());
-    all.push(replicas());
     all.extend(NUMBERS.iter().map(|path| number(path)));
     all.extend(DURATIONS.iter().map(|path| duration(path, false)));
     all.extend(DURATIONS_OR_OFF.iter().map(|path| duration(path, true)));
@@ -126,35 +125,20 @@ fn quantity(path: &'static str) -> Validation {
     )
 }
 
-/// Checks the bounds of the database and its volume. Another rule reports what is no quantity above 0.
+/// Checks the bounds of the database and its volume, if they are numbers. For texts, which have no maximum length, that
+/// would exceed the API server's cost limit. Another rule reports what isn't above 0.
 fn sizes() -> Vec<Validation> {
-    let outside = |path, by_number: &str, by_quantity: &str, message| {
-        let expression = format!(
-            "type(self) == int ? !({by_number}) : (string(self).matches('[eE][+-]?[0-9]{{3}}') || \
-             !isQuantity(string(self)) || !({by_quantity}))"
-        );
-        Validation::new("quantities", path, expression, literal(message))
+    let outside = |path, is_outside: &str, message| {
+        Validation::new("quantities", path, format!("type(self) != int || !({is_outside})"), literal(message))
     };
     let small = |path| {
-        outside(
-            path,
-            "int(self) > 0 && int(self) < 1000000",
-            "quantity(string(self)).isGreaterThan(quantity('0')) && quantity(string(self)).isLessThan(quantity('1M'))",
-            "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi",
-        )
+        let message =
+            "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi";
+        outside(path, "int(self) > 0 && int(self) < 1000000", message)
     };
-    let large = outside(
-        "spec.etcd.quota",
-        &format!("int(self) > {}", 16_u64 << 40),
-        "quantity(string(self)).isGreaterThan(quantity('16Ti'))",
-        "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi",
-    );
+    let message = "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
+    let large = outside("spec.etcd.quota", &format!("int(self) > {}", 16_u64 << 40), message);
     vec![small("spec.storageCapacity"), small("spec.etcd.quota"), large]
-}
-
-fn replicas() -> Validation {
-    let message = format!("a cluster has at most {REPLICAS_MAX} members: write 1, 3 or 5");
-    Validation::new("replicas-range", "spec.replicas", format!("self <= {REPLICAS_MAX}"), literal(&message))
 }
 
 const NUMBERS: [&str; 4] = [
