@@ -117,8 +117,9 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
 /// Whether both layers can be compared on a fixture. That excludes values of a wrong type, which no definition of the
 /// resource has ever accepted, and everything that the API server reads differently.
 fn comparable(case: &Case) -> bool {
-    let odd =
-        ["odd", TYPE_RULE].contains(&case.folder.as_str()) || case.only_warns() || case.is_terminating();
+    let odd = ["odd", "next-to-druid", TYPE_RULE].contains(&case.folder.as_str())
+        || case.only_warns()
+        || case.is_terminating();
     !odd && case.subresource.is_empty() && case.operation != "DELETE"
 }
 
@@ -133,6 +134,12 @@ fn both_walls_decide_alike_at_random() {
     let (mut rejected, mut taken) = (0, 0);
     for round in 0..if is_long() { 4000 } else { 300 } {
         let mut case = (*dice.pick(&accepted).unwrap()).clone();
+        // The rules leave some changes to etcd-druid's own CRD, which isn't the one under test.
+        for object in [&mut case.old, &mut case.object] {
+            if let Some(Value::Array(finalizers)) = object.pointer_mut("/metadata/finalizers") {
+                finalizers.retain(|name| name != "druid.gardener.cloud/etcd-druid");
+            }
+        }
         for _ in 0..dice.below(3) {
             pool.change("spec", &mut case.old["spec"], &mut dice);
         }
