@@ -1,6 +1,6 @@
 //! The request of an AdmissionReview, once it is known to be about an Etcd.
 
-use super::review::Request;
+use super::review::{Boxed, Request};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
 use crate::text::quoted;
 
@@ -8,7 +8,7 @@ use crate::text::quoted;
 #[derive(Debug)]
 pub(super) enum Case<'a> {
     /// CREATE.
-    Create(Etcd<'a>),
+    Create(Boxed<'a>),
     /// UPDATE.
     Update(Change<'a>),
     /// UPDATE of `etcds/status`.
@@ -16,16 +16,16 @@ pub(super) enum Case<'a> {
     /// UPDATE of `etcds/scale`. Both objects are converted to Etcds of which only `spec.replicas` is known.
     UpdateScale(Change<'a>),
     /// DELETE.
-    Delete(Etcd<'a>),
+    Delete(Boxed<'a>),
 }
 
 /// The old and the new object of an update.
 #[derive(Debug)]
 pub(super) struct Change<'a> {
     /// The stored object.
-    pub(super) old: Etcd<'a>,
+    pub(super) old: Boxed<'a>,
     /// The new object.
-    pub(super) new: Etcd<'a>,
+    pub(super) new: Boxed<'a>,
 }
 
 /// Operation and resource of a request, each from a closed set of values.
@@ -82,7 +82,7 @@ impl<'a> Case<'a> {
             ("UPDATE", "etcds/status") => Ok(Self::UpdateStatus(change(request, ETCD)?)),
             ("UPDATE", "etcds/scale") => {
                 let Change { old, new } = change(request, SCALE)?;
-                Ok(Self::UpdateScale(Change { old: scale(old), new: scale(new) }))
+                Ok(Self::UpdateScale(Change { old: scale(*old).into(), new: scale(*new).into() }))
             }
             _ => Err(explain_wrong_rules(&request, target)),
         }
@@ -108,11 +108,11 @@ fn change(request: Request<'_>, kind: Kind) -> Result<Change<'_>, String> {
 
 fn object<'a>(
     requested: &Field<super::review::GroupVersionKind<'a>>,
-    value: Field<Etcd<'a>>,
+    value: Field<Boxed<'a>>,
     expected: Kind,
     field: &str,
     operation: &str,
-) -> Result<Etcd<'a>, String> {
+) -> Result<Boxed<'a>, String> {
     let Kind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get() {
         let same = (requested.group.text(), requested.version.text(), requested.kind.text())

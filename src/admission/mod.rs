@@ -21,4 +21,5 @@ pub use outcome::{Facts, Outcome, review, timed_out};
 pub use policy::{Audited, Enforcement, Policy};
 pub use replay::{Missing, Replayed, decided, replay};
 pub use review::NoReview;
+pub(crate) use review::VALUES_MAX;
 pub use stored::{Asked, Lookup, Stored};

@@ -4,8 +4,8 @@
 //! the uid of an unusual body. The contract is defined in `k8s.io/apiserver`, `pkg/admission/plugin/webhook/request`.
 
 use super::shape::shape;
-use crate::etcd::fields::read;
-use crate::etcd::{Etcd, Field, StringMap, Text};
+use crate::etcd::fields::{Walk, read};
+use crate::etcd::{Decode, Etcd, Field, StringMap, Text};
 
 /// `apiVersion` of accepted reviews and of responses.
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
@@ -16,7 +16,7 @@ pub(super) const KIND: &str = "AdmissionReview";
 pub(super) const DEPTH_MAX: usize = 128;
 /// Maximum number of values in a body. Each takes up to 340 bytes during validation, so 7 MiB of zeros would take 1.2
 /// GB. An Etcd with its labels, managed fields and status has a few thousand.
-pub(super) const VALUES_MAX: usize = 100_000;
+pub(crate) const VALUES_MAX: usize = 100_000;
 /// Maximum length of a uid that the response repeats, in bytes. The API server's own have 36.
 const UID_MAX: usize = 256;
 
@@ -87,9 +87,30 @@ read! {
         "namespace" => namespace: Text<'a>,
         "operation" => operation: Text<'a>,
         "userInfo" => user_info: UserInfo<'a>,
-        "object" => object: Etcd<'a>,
-        "oldObject" => old_object: Etcd<'a>,
+        "object" => object: Boxed<'a>,
+        "oldObject" => old_object: Boxed<'a>,
         "dryRun" => dry_run: bool,
+    }
+}
+
+/// An object of a request. A parsed Etcd has kilobytes, which every function on its way would otherwise copy.
+pub(super) type Boxed<'a> = Box<Etcd<'a>>;
+
+impl<'de> Decode<'de> for Boxed<'de> {
+    const EXPECTED: &'static str = Etcd::EXPECTED;
+
+    fn object<A: serde::de::MapAccess<'de>>(object: A) -> Result<Field<Self>, A::Error> {
+        Ok(match Etcd::object(object)? {
+            Field::Absent => Field::Absent,
+            Field::Wrong(wrong) => Field::Wrong(wrong),
+            Field::Set(value) => Field::Set(Self::new(value)),
+        })
+    }
+}
+
+impl Walk for Boxed<'_> {
+    fn json(&self) -> serde_json::Value {
+        (**self).json()
     }
 }
 

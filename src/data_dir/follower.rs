@@ -51,7 +51,7 @@ pub struct Follower {
     unconfirmed: VecDeque<(u64, u64)>,
 }
 
-/// A position in a WAL, by which that WAL is told from one that has taken its place.
+/// A position in a WAL, which distinguishes that WAL from one that has replaced it.
 #[derive(Clone, Debug)]
 pub(crate) struct Bookmark(Place);
 

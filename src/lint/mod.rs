@@ -27,15 +27,13 @@ pub(crate) use moves::Moves;
 pub use own::{OWN, OwnRule};
 pub use stored::Stored;
 
+use crate::admission::VALUES_MAX;
 use crate::diagnostics::{Finding, Level, Report, Source};
 use crate::manifest as reader;
 use crate::rules::{ANNOUNCEMENTS, Settings};
 use backups::Backups;
 use select::Subject;
 use std::collections::{BTreeMap, HashSet};
-
-/// Most values in an Etcd. The server reads no review with more.
-const VALUES_MAX: usize = 100_000;
 
 /// Number of findings in a text after which its further objects aren't validated.
 const FINDINGS_MAX: usize = 50_000;

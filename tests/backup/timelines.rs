@@ -284,7 +284,7 @@ fn hash_is_stored_after_its_entries() {
     assert!(objects(&store).iter().any(has_entry));
 }
 
-/// Lets the first member go on alone, while its backup stands still and another one uploads what the others accept.
+/// Lets the first member go on alone, while its backup is paused and another one uploads what the others accept.
 /// Returns the stopped backup, the other one's parts in their order, and the last revision of the others.
 fn force_one_member(cluster: &mut Cluster, text: &str) -> (Backup, Vec<PathBuf>, i64) {
     let store = PathBuf::from(text);

@@ -90,13 +90,14 @@ impl Link {
     /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster` its own WAL
     /// goes on, while other members may have uploaded more of the former one.
     pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
+        if self.shipper.settings.period.is_none() {
+            return Ok(false);
+        }
         let catalog = Catalog::read(self.store()).await?;
         let mut parts = catalog.find(directory).map(|found| found.timeline.parts.clone()).unwrap_or_default();
         drop(catalog);
         parts.sort_by_key(|part| (part.last, part.until));
-        let Some(last) = parts.last().filter(|_| self.shipper.settings.period.is_some()) else {
-            return Ok(false);
-        };
+        let Some(last) = parts.last() else { return Ok(false) };
         let look = self.observer.fresh().await;
         if look.confirmed().is_ok_and(|index| index < last.last) {
             return Ok(true);

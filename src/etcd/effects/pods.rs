@@ -98,7 +98,7 @@ fn secrets(tls: &Value, further: &str) -> Value {
     json!([ca["name"], or(&ca["dataKey"], "ca.crt"), server["name"], further])
 }
 
-/// Returns what the backup container is told of its store.
+/// Returns the settings of the store that the backup container gets.
 fn store(kind: StoreType, object: &Value) -> (StoreType, Value) {
     let store = at(object, "spec.backup.store");
     let prefix = store["prefix"].as_str().unwrap_or_default();
