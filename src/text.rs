@@ -1,5 +1,6 @@
 //! Escapes and shortens untrusted text for messages, and hashes text.
 
+use std::error::Error;
 use std::fmt::Write as _;
 
 use aws_lc_rs::digest::{SHA256, digest};
@@ -63,6 +64,21 @@ pub(crate) fn is_unsafe(character: char) -> bool {
         || matches!(character,
             '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
             | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}')
+}
+
+/// Returns an error with all its causes, each once.
+pub fn causes(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        let message = error.to_string();
+        if !text.ends_with(&message) {
+            // Writing to a string can't fail.
+            let _ = write!(text, ": {message}");
+        }
+        cause = error.source();
+    }
+    text
 }
 
 /// Returns the SHA-256 hash of bytes, in hexadecimal.

@@ -4,7 +4,6 @@
 //! another one, whose directory is that id plus the timeline's number.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use jiff::Timestamp;
 
@@ -14,47 +13,7 @@ use super::object::{Full, Part};
 use super::snapshot::Check;
 use super::timeline::{Period, Runs, Timeline};
 use crate::member::ClusterId;
-
-/// Highest number of a timeline. The ids of two clusters are practically never this close.
-pub(crate) const TIMELINES_MAX: u64 = 0xffff;
-
-/// Names a timeline.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TimelineId {
-    /// The cluster.
-    pub(crate) cluster: ClusterId,
-    /// Its number, from 1.
-    pub(crate) number: u64,
-}
-
-impl TimelineId {
-    /// Returns the timeline of a cluster that has this directory, if there is one.
-    pub(super) fn of(cluster: ClusterId, directory: ClusterId) -> Option<Self> {
-        let offset = directory.0.wrapping_sub(cluster.0);
-        (offset <= TIMELINES_MAX).then_some(Self { cluster, number: offset.max(1) })
-    }
-
-    /// Returns the id in the names of its objects.
-    pub(crate) const fn directory(self) -> ClusterId {
-        if self.number == 1 { self.cluster } else { self.selector() }
-    }
-
-    /// Returns the id that stands for this timeline alone in a [`super::moment::Moment`].
-    pub(crate) const fn selector(self) -> ClusterId {
-        ClusterId(self.cluster.0.wrapping_add(self.number))
-    }
-
-    /// Returns the flags that select it.
-    pub(crate) fn flags(self) -> String {
-        format!("--cluster {} --timeline {}", self.cluster, self.number)
-    }
-}
-
-impl fmt::Display for TimelineId {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}, timeline {}", self.cluster, self.number)
-    }
-}
+pub(crate) use crate::moment::TimelineId;
 
 /// The objects of a timeline.
 #[derive(Clone, Debug)]

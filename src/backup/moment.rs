@@ -1,75 +1,7 @@
-//! A moment to recover, as text: `latest`, a time, a revision, or the request before which it is.
-//!
-//! The text must mean the same later. So a request and a revision are always those of a certain cluster, since a recovered
-//! cluster counts its own.
+//! Finds the backups that have a moment.
 
-use std::fmt;
-use std::str::FromStr;
-
-use super::history::{TIMELINES_MAX, TimelineId};
 use super::timeline::{Target, Timeline};
-use crate::member::ClusterId;
-use crate::time::parse_date_and_time;
-
-/// A moment in the history of a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Moment {
-    /// The moment.
-    pub target: Target,
-    /// The cluster. If `None`, the newest one whose backups contain the moment.
-    pub cluster: Option<ClusterId>,
-}
-
-/// Text that names no moment.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "write latest, a time such as 2026-11-29T14:05:00Z, \"revision NUMBER of CLUSTER\", or \"before INDEX of CLUSTER\" with the \
-     index of a request: etcd-warden backup log shows cluster and index"
-)]
-pub struct NoMoment;
-
-impl FromStr for Moment {
-    type Err = NoMoment;
-
-    fn from_str(text: &str) -> Result<Self, NoMoment> {
-        let (moment, cluster) = match text.split_once(" of ") {
-            Some((moment, cluster)) => (moment, Some(parse_cluster(cluster).ok_or(NoMoment)?)),
-            None => (text, None),
-        };
-        let moment = moment.trim();
-        let target = if moment == "latest" {
-            Target::Latest
-        } else if let Some(index) = moment.strip_prefix("before ") {
-            Target::Before(index.trim().parse().map_err(|_| NoMoment)?)
-        } else if let Some(revision) = moment.strip_prefix("revision ") {
-            Target::Revision(revision.trim().parse().map_err(|_| NoMoment)?)
-        } else {
-            Target::Time(parse_date_and_time(moment).ok_or(NoMoment)?)
-        };
-        let is_lasting = cluster.is_some() || !matches!(target, Target::Before(_) | Target::Revision(_));
-        is_lasting.then_some(Self { target, cluster }).ok_or(NoMoment)
-    }
-}
-
-/// Parses `CLUSTER`, or `CLUSTER, timeline NUMBER` as the commands print it.
-fn parse_cluster(text: &str) -> Option<ClusterId> {
-    let Some((cluster, number)) = text.split_once(" timeline ") else { return text.trim().parse().ok() };
-    let cluster = cluster.trim().trim_end_matches(',').parse().ok()?;
-    let number = number.trim().parse().ok().filter(|number| (1..=TIMELINES_MAX).contains(number))?;
-    Some(TimelineId { cluster, number }.selector())
-}
-
-impl fmt::Display for Moment {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.target {
-            Target::Latest => formatter.write_str("latest")?,
-            Target::Time(time) => write!(formatter, "{time}")?,
-            Target::Before(index) => write!(formatter, "before {index}")?,
-            Target::Revision(revision) => write!(formatter, "revision {revision}")?,
-        }
-        self.cluster.map_or(Ok(()), |cluster| write!(formatter, " of {cluster}"))
-    }
-}
+pub use crate::moment::{Moment, NoMoment};
 
 impl Moment {
     /// Returns the backups of its cluster, given those of all clusters in the order of their newest backup.
@@ -100,6 +32,8 @@ mod tests {
     use super::*;
     use crate::backup::object::{Full, Object};
     use crate::backup::timeline::timelines;
+    use crate::member::ClusterId;
+    use crate::moment::TimelineId;
 
     #[test]
     fn moments_are_read_and_written() {

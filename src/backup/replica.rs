@@ -25,10 +25,10 @@ use super::tools::{Etcd, Member, Tools, ToolsError, reserve_port};
 use crate::data_dir::{database, wal};
 use crate::etcd::Release;
 use crate::etcd_client::endpoint::KeyHash;
-use crate::kubernetes::causes;
 use crate::member::{ClusterId, MemberId};
 use crate::pb::etcdserverpb::AlarmMember;
 use crate::pb::walpb::{Append, Entry};
+use crate::text::causes;
 use crate::text::tail;
 
 /// raft's number for a message with entries.

@@ -8,6 +8,7 @@ use super::history::History;
 use super::object::{Full, Note, Object, Part};
 use super::plan::{Refusal, choose_fulls};
 use crate::member::ClusterId;
+pub use crate::moment::Target;
 
 /// The backups of one cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,19 +33,6 @@ pub struct Chain {
     pub full: Full,
     /// The log, in its order.
     pub parts: Vec<Part>,
-}
-
-/// The moment to recover.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    /// The newest one.
-    Latest,
-    /// A time.
-    Time(Timestamp),
-    /// Before the entry with this index.
-    Before(u64),
-    /// After the change with this revision, and before the next one.
-    Revision(i64),
 }
 
 /// An unbroken period in which every moment can be recovered.

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use tonic::{Code, Status};
 
-use crate::kubernetes::causes;
 use crate::member::WaitReason;
+use crate::text::causes;
 
 use crate::text::tail;
 

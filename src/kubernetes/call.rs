@@ -2,11 +2,13 @@
 
 use std::borrow::Cow;
 use std::error::Error;
-use std::fmt::{self, Write as _};
+use std::fmt;
 use std::time::Duration;
 
 use kube::core::Status;
 use tokio::time::timeout;
+
+use crate::text::causes;
 
 /// How long a request may take: longer than a healthy API server needs. The API server itself gives up after 60 s.
 const CALL: Duration = Duration::from_secs(10);
@@ -171,21 +173,6 @@ impl fmt::Display for CallError {
 }
 
 impl Error for CallError {}
-
-/// Returns an error with all its causes, each once.
-pub fn causes(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let message = error.to_string();
-        if !text.ends_with(&message) {
-            // Writing to a string can't fail.
-            let _ = write!(text, ": {message}");
-        }
-        cause = error.source();
-    }
-    text
-}
 
 #[cfg(test)]
 mod tests {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kube::{Client, Config};
 
-use super::call::causes;
+use super::causes;
 use super::proxy::FORMS;
 use super::{kubeconfig, oidc};
 

@@ -11,7 +11,7 @@ use kube::config::{Cluster, Context, ExecAuthCluster, Kubeconfig, KubeconfigErro
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 
-use super::call::causes;
+use super::causes;
 use super::client::ConnectError;
 use super::proxy::{Environment, FORMS, InvalidProxy};
 

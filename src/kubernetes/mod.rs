@@ -20,8 +20,9 @@ mod proxy;
 mod watch;
 mod watched;
 
+pub use crate::text::causes;
 pub use backoff::Backoff;
-pub use call::{CallError, Target, causes};
+pub use call::{CallError, Target};
 pub use client::{Cluster, ConnectError, is_in_cluster};
 pub use etcds::{Etcds, Health, Metrics};
 pub use watch::watch;

@@ -3,9 +3,9 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::backup::moment::Moment;
 use crate::etcd::checks::Duration;
 use crate::etcd::{Field, RESTORE, RESTORE_PREFIX, SharedConfig, StoreType};
+use crate::moment::Moment;
 
 /// Path of the annotation [`RESTORE`].
 pub(super) const RESTORE_FIELD: &str = "metadata.annotations[etcd-warden.dev/restore]";

@@ -23,7 +23,7 @@ use self::providers::{azure, google, s3};
 pub use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
 use super::object::{OWN, Object};
-use crate::kubernetes::causes;
+use crate::text::causes;
 use crate::text::{escaped, sha256};
 
 /// How long a store may be silent. No request has a total timeout, since a large snapshot can take hours.

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 
 use super::{SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
-use crate::kubernetes::causes;
+use crate::text::causes;
 
 /// Size of an upload's parts, in bytes. S3 accepts 10,000 of them, which is enough for 80 GB.
 pub(super) const CHUNK: usize = 8 * 1024 * 1024;

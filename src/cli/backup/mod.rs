@@ -24,13 +24,13 @@ use super::which::ClusterAccess;
 use super::{Failure, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
-use crate::backup::history::{TIMELINES_MAX, TimelineId};
 use crate::backup::moment::Moment;
 use crate::backup::replay::Progress;
 use crate::backup::store::{Credentials, Location, NoLocation, Store, StoreError};
 use crate::backup::timeline::Target;
 use crate::controller::Etcd;
 use crate::member::ClusterId;
+use crate::moment::{TIMELINES_MAX, TimelineId};
 
 /// Help heading of the flags about the store.
 const STORE: &str = "Store";

@@ -6,7 +6,6 @@
 
 use serde_json::{Value, json};
 
-use crate::backup::moment::Moment;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::names::{apart, template};
 use crate::controller::render::pod::{container_security, environment, resources};
@@ -16,6 +15,7 @@ use crate::controller::render::{Render, with};
 use crate::etcd::checks::Duration;
 use crate::etcd::{OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, Scheme, TlsFiles};
+use crate::moment::Moment;
 
 /// Name of the container, the same as etcd-druid's.
 const CONTAINER: &str = "backup-restore";

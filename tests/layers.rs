@@ -1,0 +1,63 @@
+//! Tests that the modules depend on each other as the table in `src/lib.rs` says, and so in no cycle.
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+    use std::fs;
+    use std::path::Path;
+
+    use walkdir::WalkDir;
+
+    /// Returns the rows of the table: each module, with those that it depends on.
+    fn documented() -> Vec<(&'static str, BTreeSet<&'static str>)> {
+        let names = |cell: &'static str| cell.split('`').skip(1).step_by(2);
+        let rows = include_str!("../src/lib.rs").lines().filter_map(|line| line.strip_prefix("//! |"));
+        let row = |row: &'static str| {
+            let cells: Vec<&str> = row.split('|').collect();
+            Some((names(cells[0]).next()?, names(cells[2]).collect()))
+        };
+        rows.filter_map(row).collect()
+    }
+
+    /// Returns the modules that each module names, apart from comments and tests.
+    fn used() -> BTreeMap<String, BTreeSet<String>> {
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+        let mut used: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for file in WalkDir::new(&source).into_iter().map(Result::unwrap) {
+            let path = file.path().strip_prefix(&source).unwrap().to_str().unwrap();
+            let Some(path) = path.strip_suffix(".rs") else { continue };
+            let module = path.split('/').next().unwrap();
+            if ["lib", "main"].contains(&module) || path.split('/').any(|part| part == "tests") {
+                continue;
+            }
+            let text = fs::read_to_string(file.path()).unwrap();
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
+            let named = lines.flat_map(|line| line.split("crate::").skip(1)).map(|rest| {
+                rest.chars().take_while(|c| c.is_ascii_lowercase() || *c == '_').collect::<String>()
+            });
+            let others = named.filter(|other| other != module && other != "text");
+            used.entry(module.to_owned()).or_default().extend(others);
+        }
+        used
+    }
+
+    #[test]
+    fn modules_depend_on_those_that_the_table_names() {
+        let (rows, used) = (documented(), used());
+        assert_eq!(rows.len(), used.len(), "{:?}", used.keys());
+        for (module, named) in rows.iter().filter(|(module, _)| *module != "cli") {
+            let found: BTreeSet<&str> = used[*module].iter().map(String::as_str).collect();
+            assert_eq!(&found, named, "{module}");
+        }
+    }
+
+    #[test]
+    fn modules_depend_only_on_those_above_them() {
+        let mut above = BTreeSet::new();
+        for (module, named) in documented() {
+            assert!(named.is_subset(&above), "{module} depends on {:?}", named.difference(&above));
+            above.insert(module);
+        }
+    }
+}
