@@ -111,6 +111,13 @@ impl Server {
         ticks as f64 / TICKS
     }
 
+    /// Returns the most memory that the process has had resident, in kB.
+    fn memory(&self) -> f64 {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
+        let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
+        line.split_whitespace().nth(1).unwrap().parse().unwrap()
+    }
+
     /// Sends reviews, and returns the microseconds of CPU time that each one costs the server.
     async fn cost(&self, ca: &Path, review: &Arc<str>, allowed: bool) -> f64 {
         let before = self.cpu();
@@ -221,14 +228,16 @@ async fn main() {
     let medians: Vec<(f64, f64)> =
         costs.into_iter().map(|(accepted, rejected)| (median(accepted), median(rejected))).collect();
     let (peer_accepted, peer_rejected) = medians[servers.len() - 1];
-    println!("{:<26}{:>22}{:>22}", "CPU time of a review", "accepted", "rejected");
+    let peer_memory = servers[servers.len() - 1].memory();
+    println!("{:<26}{:>22}{:>22}{:>22}", "CPU time of a review", "accepted", "rejected", "peak memory");
     for (server, (accepted, rejected)) in servers.iter().zip(medians) {
         let cell = |cost: f64, peer: f64| format!("{cost:.0} µs  × {:.2}", cost / peer);
         println!(
-            "{:<26}{:>22}{:>22}",
+            "{:<26}{:>22}{:>22}{:>22}",
             server.name,
             cell(accepted, peer_accepted),
-            cell(rejected, peer_rejected)
+            cell(rejected, peer_rejected),
+            format!("{:.0} kB  × {:.2}", server.memory(), server.memory() / peer_memory)
         );
     }
 }

@@ -34,7 +34,7 @@ pub(super) fn shape(json: &[u8]) -> Shape {
 /// Returns the index after the closing quote of the string whose content begins at `from`.
 fn end_of_string(json: &[u8], from: usize) -> usize {
     let mut at = from;
-    while let Some(found) = json.get(at..).and_then(quote_or_backslash) {
+    while let Some(found) = json.get(at..).and_then(|rest| memchr2(b'"', b'\\', rest)) {
         at += found;
         if json.get(at) == Some(&b'"') {
             return at + 1;
@@ -44,39 +44,9 @@ fn end_of_string(json: &[u8], from: usize) -> usize {
     json.len()
 }
 
-/// Finds the first quote or backslash. Most strings are so short that calling `memchr` takes longer than the search, so
-/// the first bytes are compared eight at a time.
-fn quote_or_backslash(text: &[u8]) -> Option<usize> {
-    const SHORT_WORDS: usize = 4;
-    const ONES: u64 = u64::from_le_bytes([1; 8]);
-    let mut at = 0;
-    for word in text.as_chunks::<8>().0.iter().take(SHORT_WORDS) {
-        // The lowest bit that is set belongs to the first byte that matches.
-        let matches = |byte: u8| {
-            let differences = u64::from_le_bytes(*word) ^ (ONES * u64::from(byte));
-            differences.wrapping_sub(ONES) & !differences & (ONES << 7)
-        };
-        let found = matches(b'"') | matches(b'\\');
-        if found != 0 {
-            return Some(at + found.trailing_zeros() as usize / 8);
-        }
-        at += 8;
-    }
-    memchr2(b'"', b'\\', text.get(at..)?).map(|found| at + found)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn search_by_words_agrees_with_memchr() {
-        let mut random = fastrand::Rng::with_seed(1);
-        for _ in 0..20_000 {
-            let text: Vec<u8> = (0..random.usize(..80)).map(|_| random.u8(..)).collect();
-            assert_eq!(quote_or_backslash(&text), memchr2(b'"', b'\\', &text), "{text:?}");
-        }
-    }
 
     #[test]
     fn brackets_in_strings_do_not_count() {
