@@ -1,4 +1,4 @@
-# A snapshot on request. The format is etcd-druid's, so that its manifests work.
+# The request for an operation, and its history. The format extends etcd-druid's, so that its manifests work.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -28,6 +28,17 @@ spec:
     - jsonPath: .spec.etcdName
       name: Etcd
       type: string
+    - jsonPath: .status.type
+      name: Type
+      type: string
+    - jsonPath: .status.stage
+      name: Stage
+      type: string
+      priority: 1
+    - jsonPath: .status.deadline
+      name: Deadline
+      type: string
+      priority: 1
     - jsonPath: .status.lastOperation.description
       name: Message
       type: string
@@ -36,7 +47,7 @@ spec:
       type: date
     schema:
       openAPIV3Schema:
-        description: A snapshot of an Etcd, taken at once.
+        description: An operation on an Etcd, carried out once. To cancel it, delete the task.
         type: object
         required: [spec]
         properties:
@@ -53,6 +64,8 @@ spec:
             x-kubernetes-validations:
             - message: "a task can't change: create another one"
               rule: self == oldSelf
+            - message: "name the Etcd in spec.etcdName"
+              rule: has(self.config.onDemandSnapshot) || self.?etcdName.orValue('') != ''
             properties:
               etcdName:
                 description: Name of the Etcd, in the same namespace.
@@ -63,12 +76,46 @@ spec:
                 format: int32
                 minimum: 1
                 default: 3600
+              timeoutSeconds:
+                description: "How long the operation may wait without progress before it fails. Default: 3600."
+                type: integer
+                format: int32
+                minimum: 10
               config:
                 description: What to do.
                 type: object
                 minProperties: 1
                 maxProperties: 1
                 properties:
+                  restart:
+                    description: Restarts the members one at a time, the leader last.
+                    type: object
+                  defragment:
+                    description: Defragments the database of one member at a time, the leader's last.
+                    type: object
+                  lead:
+                    description: Transfers leadership.
+                    type: object
+                    required: [member]
+                    properties:
+                      member:
+                        description: The member that is to lead, such as main-1.
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                  replaceMember:
+                    description: Lets a member leave, and join again with a copy of the others' data.
+                    type: object
+                    required: [member]
+                    properties:
+                      member:
+                        description: The member, such as main-1.
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                      newVolume:
+                        description: Whether it joins only after you have deleted its PVC and its pod.
+                        type: boolean
                   onDemandSnapshot:
                     description: Takes a snapshot.
                     type: object
@@ -101,9 +148,19 @@ spec:
             type: object
             properties:
               state:
-                description: '"Rejected" is a task that can''t be carried out, and "Failed" one that was begun.'
+                description: '"Rejected" is a task that can''t be carried out, and "Failed" one that was begun or has reached its deadline.'
                 type: string
                 enum: [Pending, InProgress, Succeeded, Failed, Rejected]
+              type:
+                description: What is done, as in spec.config.
+                type: string
+              stage:
+                description: The stage that it has reached.
+                type: string
+              deadline:
+                description: When it fails, unless it makes progress.
+                type: string
+                format: date-time
               startedAt:
                 description: When it was begun.
                 type: string

@@ -2130,6 +2130,83 @@ spec:
                 description: Generation of the spec that the controller has applied.
                 format: int64
                 type: integer
+              operations:
+                description: The operations that are queued or running, and the last ones that have ended.
+                items:
+                  properties:
+                    code:
+                      description: Why it hasn't succeeded, for programs.
+                      type: string
+                    deadline:
+                      description: When it fails, unless it makes progress.
+                      format: date-time
+                      type: string
+                    endedAt:
+                      description: When it ended.
+                      format: date-time
+                      type: string
+                    id:
+                      description: "Identifies the operation: the UID of its EtcdOpsTask, or its occasion."
+                      type: string
+                    member:
+                      description: The member that this stage is about.
+                      type: string
+                    memberID:
+                      description: Id of the member that it removes from the cluster.
+                      type: string
+                    message:
+                      description: What it does or waits for, or its result.
+                      type: string
+                    parameters:
+                      description: Its parameters, as JSON.
+                      type: string
+                    requestedAt:
+                      description: When it was requested.
+                      format: date-time
+                      type: string
+                    results:
+                      description: What the members have done.
+                      items:
+                        properties:
+                          failed:
+                            description: Whether it failed.
+                            type: boolean
+                          member:
+                            description: The member.
+                            type: string
+                          message:
+                            description: What it has done, or why it failed.
+                            type: string
+                          stage:
+                            description: The stage.
+                            type: string
+                        type: object
+                      type: array
+                    source:
+                      description: "What has requested it: Task, Annotation, Schedule or Alarm."
+                      type: string
+                    stage:
+                      description: The stage that it has reached.
+                      type: string
+                    startedAt:
+                      description: When it began.
+                      format: date-time
+                      type: string
+                    state:
+                      description: Pending, InProgress, Succeeded, Failed, Rejected or Cancelled.
+                      type: string
+                    task:
+                      description: Name of its EtcdOpsTask.
+                      type: string
+                    timeoutSeconds:
+                      description: How long it may wait without progress.
+                      format: int32
+                      type: integer
+                    type:
+                      description: What is done, as in spec.config of an EtcdOpsTask.
+                      type: string
+                  type: object
+                type: array
               otherVoters:
                 description: "Names of the voters in the cluster that don't belong to this Etcd: members of the source, and of other Etcds that have joined."
                 items:
@@ -2139,7 +2216,7 @@ spec:
                 description: Whether the members use TLS for each other.
                 type: boolean
               phase:
-                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Hibernating, Hibernated or Deleting."
+                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Hibernating, Hibernated or Deleting."
                 type: string
               ready:
                 description: Whether the cluster has a quorum, and all members are as the spec wants them.

@@ -145,3 +145,35 @@ metadata:
 spec:
   policyName: etcd-warden-members
   validationActions: [Deny]
+---
+# A task restarts or replaces members with the controller's permissions. So its author must be allowed to change the Etcd. A
+# snapshot changes nothing.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-warden-tasks
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    resourceRules:
+    - apiGroups: [druid.gardener.cloud]
+      apiVersions: ["*"]
+      operations: [CREATE]
+      resources: [etcdopstasks]
+      scope: Namespaced
+  validations:
+  - expression: >-
+      object.?spec.?config.?onDemandSnapshot.hasValue()
+      || authorizer.group('druid.gardener.cloud').resource('etcds').namespace(request.namespace)
+      .name(object.?spec.?etcdName.orValue('')).check('patch').allowed()
+    message: "this task changes an Etcd: ask for the verb patch on that Etcd"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-warden-tasks
+spec:
+  policyName: etcd-warden-tasks
+  validationActions: [Deny]

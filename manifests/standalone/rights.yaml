@@ -64,7 +64,7 @@ rules:
 - apiGroups: [druid.gardener.cloud]
   resources: [etcds/finalizers]
   verbs: [update]
-# Requested snapshots. The controller requests one before an update and a hibernation, and deletes a finished task after a while.
+# Requested operations. The controller requests a snapshot before an update and a hibernation, and deletes a finished task after a while.
 - apiGroups: [druid.gardener.cloud]
   resources: [etcdopstasks]
   verbs: [list, watch, create, delete]

@@ -59,7 +59,18 @@ impl Agent {
         let joins = self.joins(facts, &record);
         let (promotion, v2, started) = (PromotionCheck::default(), Watched::default(), Instant::now());
         let applied = Applied::default();
-        let run = Run { child, promotion, record, authorities, started, joins, promoted: None, v2, applied };
+        let run = Run {
+            child,
+            promotion,
+            record,
+            authorities,
+            started,
+            joins,
+            promoted: None,
+            v2,
+            applied,
+            task: None,
+        };
         let next = self.supervise(facts, run, stop).await;
         self.context.local.runs(None);
         next

@@ -19,6 +19,7 @@ use crate::agent::membership::stall::{Stage, Stall};
 use crate::agent::process::child::{Child, Ended};
 use crate::agent::report::api::OwnPod;
 use crate::agent::run::{Agent, Next, pace};
+use crate::agent::tasks::Running;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::volume::v2_store::Watched;
 use crate::etcd_client::List;
@@ -62,6 +63,8 @@ pub(super) struct Run {
     pub(super) applied: Applied,
     /// Whether the log holds requests of the v2 API.
     pub(super) v2: Watched,
+    /// The task that runs in the background.
+    pub(super) task: Option<Running>,
 }
 
 /// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
@@ -104,14 +107,22 @@ impl Agent {
     ) -> io::Result<Next> {
         let mut wait = Duration::ZERO;
         loop {
+            let mut finished = None;
             tokio::select! {
                 ended = run.child.ended() => return Ok(self.ended(facts, &run, ended)),
                 () = stop.cancelled() => return self.stop(facts, run).await.map(|()| Next::End),
+                (request, done) = Running::end(&mut run.task) => finished = Some((request, done)),
                 () = self.wait_for_next_check(wait) => {}
             }
+            let check = async {
+                if let Some((request, done)) = finished {
+                    self.end_task(facts, request, done).await;
+                }
+                self.supervise_once(facts, &mut run).await
+            };
             // A check must not delay the shutdown.
             let outcome = tokio::select! {
-                outcome = self.supervise_once(facts, &mut run) => outcome,
+                outcome = check => outcome,
                 () = stop.cancelled() => continue,
             };
             // If only the record can't be written, etcd keeps running.
@@ -175,6 +186,13 @@ impl Agent {
 
     /// Checks a running etcd once.
     async fn supervise_once(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Outcome> {
+        if let Some(task) = run.task.as_ref().map(Running::kind)
+            && self.context.local.serves().await.is_err()
+        {
+            let message = format!("etcd doesn't answer while it is at work on the task {task}");
+            self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
+            return Ok(Outcome::Again(BUSY));
+        }
         let status = self.context.local.status().await;
         // This must follow the request: an etcd that answers has written its log.
         self.record_ids(&mut run.record)?;
@@ -207,11 +225,14 @@ impl Agent {
         }
         self.report_v2(&mut run.v2).await;
         let evicts = self.evict_on_request(facts, pod.as_ref()).await;
-        if let Some(request) = pod.as_ref().and_then(OwnPod::task_request) {
-            self.carry_out(facts, request, &status).await;
+        if let Some(request) = pod.as_ref().and_then(OwnPod::action_request).filter(|_| run.task.is_none()) {
+            run.task = self.begin_task(facts, request, &status).await;
+            if run.task.is_some() {
+                return Ok(Outcome::Again(BUSY));
+            }
         }
         let outcome = self.supervise_voter(&status).await;
-        Ok(if evicts { Outcome::Again(BUSY) } else { outcome })
+        Ok(if evicts || run.task.is_some() { Outcome::Again(BUSY) } else { outcome })
     }
 
     /// Records the ids of a newly formed cluster and its member, as soon as there is a log that holds them.

@@ -15,6 +15,7 @@ mod ids;
 mod lint;
 mod logs;
 mod man;
+mod operation;
 mod output;
 mod readiness;
 mod restore;
@@ -22,7 +23,6 @@ mod rules;
 mod serve;
 mod signals;
 mod status;
-mod tasks;
 mod values;
 mod which;
 
@@ -83,12 +83,8 @@ enum Command {
     Backup(Box<backup::Args>),
     /// Replace a cluster by one that begins with a backup
     Restore(restore::Args),
-    /// Restart the members of a cluster, one after the other
-    Restart(tasks::RestartArgs),
-    /// Give back the disk space that deleted keys have left
-    Defragment(tasks::DefragmentArgs),
-    /// Let a certain member lead the cluster
-    Lead(tasks::LeadArgs),
+    #[command(flatten)]
+    Operation(operation::Command),
     /// Print the custom resource definition
     Crd(crd::Args),
     /// Explain a rule, with an example and its fix
@@ -169,9 +165,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),
         Command::Restore(args) => restore::run(args),
-        Command::Restart(args) => tasks::restart(args),
-        Command::Defragment(args) => tasks::defragment(args),
-        Command::Lead(args) => tasks::lead(args),
+        Command::Operation(command) => operation::run(command),
         Command::Crd(args) => crd::run(&args),
         Command::Explain(args) => explain::run(&args),
         Command::Completions(args) => completions::run(&args),

@@ -20,7 +20,7 @@ use super::which::{EtcdArgs, Named};
 use crate::controller::{Etcd, Pod, render};
 use crate::etcd::KIND;
 use crate::kubernetes::{CallError, Target};
-use crate::overview::{Ages, Line, Mark, Overview, lines};
+use crate::overview::{Ages, Line, Mark, Overview, Summary};
 use crate::text::escaped;
 
 const WATCHING: &str = "Watching";
@@ -74,7 +74,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
     let first = first.ok_or_else(|| etcd.missing())?;
     let mut screen = Screen::of(args);
     screen.show(&first)?;
-    if args.watch { follow(args, &etcd, &first.uid, &mut screen).await } else { Ok(()) }
+    if args.watch { follow(args, &etcd, &first.overview.uid, &mut screen).await } else { Ok(()) }
 }
 
 /// Shows changes until the Etcd is deleted. If the API server doesn't answer, prints the error and tries again.
@@ -85,7 +85,7 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Re
             return Ok(());
         }
         match etcd.observe().await {
-            Ok(Some(overview)) if overview.uid == uid => screen.show(&overview)?,
+            Ok(Some(summary)) if summary.overview.uid == uid => screen.show(&summary)?,
             Ok(_) => return screen.end(&format!("Etcd {}/{} is gone", etcd.namespace, etcd.name)),
             Err(error) => screen.show_error(&error.shown())?,
         }
@@ -94,7 +94,7 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Re
 
 impl Named {
     /// Reads the Etcd, its pods and its events. Returns `None` if the Etcd doesn't exist.
-    async fn observe(&self) -> Result<Option<Overview>, ObserveError> {
+    async fn observe(&self) -> Result<Option<Summary>, ObserveError> {
         let found = self.request("get").call(self.api().get_opt(&self.name)).await?;
         let Some(found) = found else { return Ok(None) };
         let etcd = Etcd::read(&found).map_err(|error| ObserveError::Unreadable(error.to_string()))?;
@@ -104,16 +104,8 @@ impl Named {
             None => Vec::new(),
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
-        Ok(Some(Overview::of(&etcd, &pods, events.as_deref())))
-    }
-
-    /// Returns the pods of an Etcd's members.
-    pub(super) async fn members(&self, etcd: &Etcd) -> Result<Vec<Pod>, Failure> {
-        let failed = |error: ObserveError| Failure::Failed(error.shown());
-        match self.stateful_set().await.map_err(failed)? {
-            Some(set) => self.pods(etcd, &set).await.map_err(failed),
-            None => Ok(Vec::new()),
-        }
+        let overview = Overview::of(&etcd, &pods, events.as_deref());
+        Ok(Some(Summary { overview, operations: etcd.status.operations }))
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.
@@ -205,19 +197,19 @@ impl Screen {
         }
     }
 
-    fn show(&mut self, overview: &Overview) -> Result<(), Failure> {
+    fn show(&mut self, overview: &Summary) -> Result<(), Failure> {
         let text = match self.output {
             Output::Json => self.as_json(overview)?,
             Output::Text if self.watch && self.is_terminal => {
-                redrawn(&lines(overview, Ages::At(Timestamp::now())), self.color)
+                redrawn(&overview.lines(Ages::At(Timestamp::now())), self.color)
             }
-            Output::Text if self.watch => self.new_lines(lines(overview, Ages::Without)),
-            Output::Text => joined(&lines(overview, Ages::At(Timestamp::now())), self.color),
+            Output::Text if self.watch => self.new_lines(overview.lines(Ages::Without)),
+            Output::Text => joined(&overview.lines(Ages::At(Timestamp::now())), self.color),
         };
         print_as_is(text.as_bytes())
     }
 
-    fn as_json(&mut self, overview: &Overview) -> Result<String, Failure> {
+    fn as_json(&mut self, overview: &Summary) -> Result<String, Failure> {
         let json =
             if self.watch { serde_json::to_string(overview) } else { serde_json::to_string_pretty(overview) };
         let json = json.map_err(|error| Failure::Failed(error.to_string()))? + "\n";

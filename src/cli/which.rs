@@ -11,7 +11,7 @@ use super::Failure;
 use super::output::print_as_is;
 use crate::backup::store::{Credentials, Location, Provider, Store};
 use crate::controller::render::{BackupStore, backup_store};
-use crate::controller::{Etcd, etcds};
+use crate::controller::{Etcd, etcds, ops_tasks};
 use crate::etcd::DEFINITION;
 use crate::kubernetes::{CallError, Cluster, Target};
 use crate::text::escaped;
@@ -69,6 +69,16 @@ impl Named {
     /// Returns the client for Etcds in its namespace.
     pub(super) fn api(&self) -> Api<DynamicObject> {
         Api::namespaced_with(self.cluster.client.clone(), &self.namespace, &etcds())
+    }
+
+    /// Returns the client for `EtcdOpsTasks` in its namespace.
+    pub(super) fn tasks(&self) -> Api<DynamicObject> {
+        Api::namespaced_with(self.cluster.client.clone(), &self.namespace, &ops_tasks())
+    }
+
+    /// Reads the Etcd as the controller does.
+    pub(super) async fn etcd(&self) -> Result<Etcd, Failure> {
+        Etcd::read(&self.read().await?).map_err(|error| Failure::Failed(escaped(&error.to_string())))
     }
 
     /// Names the Etcd in errors of a request.

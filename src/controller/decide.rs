@@ -1,10 +1,10 @@
 //! The decision about an Etcd, as one pure function: facts in; status, steps and events out.
 
-use super::observe::{Facts, Observed};
-use super::plan::{Plan, Step};
+use super::observe::{Facts, MoreFacts, Observed};
+use super::plan::{Plan, PodRequest, Step};
 use super::render::Installation;
 use super::status::{EtcdEvent, events, status};
-use crate::etcd::OwnedStatus;
+use crate::etcd::{Operation, OwnedStatus};
 
 /// What the controller writes.
 #[derive(Clone, Debug, PartialEq)]
@@ -21,26 +21,70 @@ impl Decision {
     /// Whether something in it can't be taken back, such as a new attempt to bootstrap. It is then decided again, by a fresh
     /// read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
+        // A watch may not have brought the last request of an operation yet.
+        let goes_on =
+            |id: &String| self.status.operations.iter().any(|after| after.id == *id && after.is_active());
+        let ends = |operation: &Operation| operation.is_active() && !goes_on(&operation.id);
         self.status.bootstrap_attempt != before.bootstrap_attempt
+            || before.operations.iter().any(ends)
             || self.steps.iter().any(Step::is_irreversible)
     }
 }
 
-/// Decides what is to be done about an Etcd.
+/// A [`Decision`], with the writes that it has no place for.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Reconciliation {
+    /// The status, the steps and the events.
+    pub decision: Decision,
+    /// The writes after the steps.
+    pub requests: Vec<PodRequest>,
+    /// Whether time alone can change the decision soon.
+    pub has_deadline: bool,
+}
+
+impl Reconciliation {
+    /// Whether it must be the only such one, in all Etcds, from its fresh read to its last write.
+    pub fn is_disruptive(&self) -> bool {
+        self.decision.steps.iter().any(Step::is_disruptive)
+            || self.requests.iter().any(PodRequest::is_disruptive)
+    }
+
+    /// Whether it must be decided by a fresh read of everything.
+    pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
+        self.is_disruptive() || self.decision.is_irreversible(before)
+    }
+}
+
+/// Decides what is to be done about an Etcd, without its `EtcdOpsTasks`.
 pub fn decide(facts: &Facts<'_>) -> Decision {
-    decide_for(&Installation::default(), facts)
+    reconcile(facts, &MoreFacts::default()).decision
+}
+
+/// Decides what is to be done about an Etcd.
+pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
+    reconcile_for(&Installation::default(), facts, more)
 }
 
 /// Decides what an installation does about an Etcd.
-pub(super) fn decide_for(installation: &Installation, facts: &Facts<'_>) -> Decision {
-    let before = &facts.etcd.status;
+pub(super) fn reconcile_for(
+    installation: &Installation,
+    facts: &Facts<'_>,
+    more: &MoreFacts,
+) -> Reconciliation {
     if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
-        return Decision { status: before.clone(), steps: Vec::new(), events: Vec::new() };
+        let decision = Decision { status: facts.etcd.status.clone(), steps: Vec::new(), events: Vec::new() };
+        return Reconciliation { decision, requests: Vec::new(), has_deadline: false };
     }
     Observed::with(facts, installation, |observed| {
-        let plan = Plan::new(observed);
+        let plan = Plan::new(observed, more);
         let status = status(observed, &plan);
         let events = events(observed, &status, &plan);
-        Decision { status, steps: plan.steps, events }
+        let has_deadline = plan.holds_evictions || plan.operations.active().next().is_some();
+        Reconciliation {
+            decision: Decision { status, steps: plan.steps, events },
+            requests: plan.requests,
+            has_deadline,
+        }
     })
 }

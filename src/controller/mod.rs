@@ -6,9 +6,9 @@
 //! |---|---|
 //! | `etcd`, `spec`, `status` | an Etcd in full, owned |
 //! | `observe` | the facts about an Etcd, and what follows from them |
-//! | `plan` | which steps are taken next, and who waits for what |
+//! | `plan` | which steps are taken next, and who waits for what: planners, operations, and the gate |
 //! | `decide` | the three together: facts in; status, steps and events out |
-//! | `ops_task` | an `EtcdOpsTask`: a snapshot on request |
+//! | `ops_task` | an `EtcdOpsTask`: the request for an operation, and its history |
 //! | `apply` | watches, and decisions as requests |
 //! | `kind`, `render`, `diff` | the objects of an Etcd: one file a kind, and whether an existing one is as rendered |
 //! | `problem` | what failed, as a type |
@@ -30,12 +30,17 @@ pub mod status;
 mod tests;
 
 pub use apply::{Controller, Health, Metrics, etcds};
-pub use decide::{Decision, decide};
+pub use decide::{Decision, Reconciliation, decide, reconcile};
 pub use etcd::{Etcd, Unreadable};
 pub use kind::Kind;
 pub use observe::{
-    Claim, Facts, HeldPermit, KnownTask, LiveObject, Pod, RelatedEtcd, ReportState, SEE_STATUS, clusters,
+    Claim, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Neighbour, Pod, RelatedEtcd, ReportState,
+    SEE_STATUS, clusters,
 };
-pub use plan::{Step, VersionedRef};
+pub use ops_task::OpsTask;
+pub(crate) use ops_task::{TASKS, ops_tasks};
+pub(crate) use plan::operation;
+pub use plan::operation::operation_kinds;
+pub use plan::{PodRequest, Step, VersionedRef};
 pub use problem::{Problem, ProblemCode};
 pub use status::{EtcdEvent, conditions_written as conditions, time};

@@ -17,6 +17,7 @@ pub(crate) mod fields;
 mod json_names;
 mod names;
 mod object;
+pub(crate) mod operation;
 pub(crate) mod raw;
 mod release;
 pub(crate) mod scalar;
@@ -43,6 +44,7 @@ pub use names::{
     is_rfc1123_subdomain,
 };
 pub use object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
+pub use operation::{Operation, OperationResult};
 pub use raw::Raw;
 pub use release::{Minor, NoRelease, Release};
 pub use scalar::{Int32, Int64, IntOrText, StringMap, Text};

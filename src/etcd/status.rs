@@ -1,6 +1,7 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
 
 use super::fields::{owned, resource};
+use super::operation::Operation;
 use super::scalar::{Int32, Int64, Text};
 use super::schema::{Count, Time};
 use super::source_member::SourceMember;
@@ -45,8 +46,8 @@ resource! {
         "lastOperation" => last_operation: LastOperation?,
         /// The last errors of the controller. Empty once they are fixed.
         "lastErrors" => last_errors: [LastError],
-        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Hibernating,
-        /// Hibernated or Deleting.
+        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining,
+        /// Hibernating, Hibernated or Deleting.
         "phase" => phase: Text<'a>?,
         /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum), Provisioning,
         /// Halted (hibernated) or Unknown.
@@ -58,6 +59,8 @@ resource! {
         /// UIDs of the volume claims for the last attempt to create the cluster. A permit is only valid for
         /// these volumes.
         "bootstrapVolumes" => bootstrap_volumes: [Text<'a>],
+        /// The operations that are queued or running, and the last ones that have ended.
+        "operations" => operations: [Operation],
     }
 }
 

@@ -162,12 +162,17 @@ impl Endpoint {
         Ok(alarms)
     }
 
-    /// Ends a member's alarm that its database is full. No other alarm may be ended without a person.
+    /// Ends a member's alarm that its database is full.
     pub async fn disarm_no_space(&self, member: MemberId) -> Result<(), Fault> {
+        self.disarm(AlarmType::Nospace, member).await
+    }
+
+    /// Clears one alarm of a member.
+    pub(crate) async fn disarm(&self, alarm: AlarmType, member: MemberId) -> Result<(), Fault> {
         let mut client = MaintenanceClient::new(self.channel.clone());
         let mut request = AlarmRequest { member_id: member.0, ..AlarmRequest::default() };
         request.set_action(AlarmAction::Deactivate);
-        request.set_alarm(AlarmType::Nospace);
+        request.set_alarm(alarm);
         self.answer(READ, client.alarm(bounded(request, READ))).await.map(drop)
     }
 

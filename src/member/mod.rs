@@ -8,7 +8,7 @@
 //! | controller | agent | annotation [`BOOTSTRAP_PERMIT`] on the member's pod | [`BootstrapPermit`]: how to bootstrap a cluster |
 //! | controller | agent | annotation [`REMOVAL_REQUEST`] on the member's pod | [`RemovalRequest`]: which member to remove |
 //! | controller | agent | annotation [`EVICTION_REQUEST`] on another member's pod | [`EvictionRequest`]: which other member to remove |
-//! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`TaskRequest`]: what to do once |
+//! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`]: what the member is, and what it waits for |
@@ -34,7 +34,8 @@ pub use report::{
     Waiting,
 };
 pub use requests::{
-    BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest, Task, TaskRequest,
+    Action, ActionRequest, BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest,
+    Task, TaskRequest,
 };
 pub use starts::{SeenStarts, Starts};
 

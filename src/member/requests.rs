@@ -132,6 +132,44 @@ impl Task {
     }
 }
 
+/// Asks a member for any task. It extends the format of [`TaskRequest`]: an agent ignores a task that it doesn't know.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ActionRequest {
+    /// Names the occasion. The member does nothing twice for the same one.
+    pub occasion: String,
+    /// What to do.
+    pub task: Action,
+}
+
+/// Everything that a member can be asked to do once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
+#[non_exhaustive]
+pub enum Action {
+    /// Check that the voters have the same keys.
+    Compare {
+        /// The member that isn't compared.
+        without: MemberId,
+    },
+    /// Clear the alarm `CORRUPT`, if all voters have the same keys.
+    ClearCorruption,
+    /// What agents of all releases can do.
+    #[serde(untagged)]
+    Task(Task),
+}
+
+impl Action {
+    /// Returns the name of this kind of task.
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Compare { .. } => "compare",
+            Self::ClearCorruption => "clearCorruption",
+            Self::Task(task) => task.kind(),
+        }
+    }
+}
+
 /// Asks the backup process of a member's pod for a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -159,6 +197,17 @@ mod tests {
         assert_eq!(decode(&json), Ok(permit));
         assert!(decode::<BootstrapPermit>(r#"{"token":"u/2"}"#).is_err());
         assert!(decode::<RemovalRequest>(r#"{"member":"zz"}"#).is_err());
+    }
+
+    #[test]
+    fn task_request_is_read_as_an_action() {
+        for task in [Task::Lead, Task::Defragment { seconds: 5 }] {
+            let text = encode(&TaskRequest { occasion: "now".to_owned(), task: task.clone() });
+            assert_eq!(
+                decode(&text),
+                Ok(ActionRequest { occasion: "now".to_owned(), task: Action::Task(task) })
+            );
+        }
     }
 
     /// etcd logs these ids as its own if it starts without any flags.

@@ -64,7 +64,7 @@ impl Votes {
     /// Whether the members of this Etcd prove that the cluster has quorum: one answered a linearizable read, and enough
     /// voters can be available.
     pub fn prove_quorum(&self) -> bool {
-        self.ready > 0 && self.voters - self.down >= self.needed
+        self.ready > 0 && self.ready + self.unseen >= self.needed
     }
 }
 

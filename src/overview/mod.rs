@@ -19,7 +19,7 @@ use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
 use crate::controller::{self, Etcd, Pod};
-use crate::etcd::{LastError, OwnedCondition};
+use crate::etcd::{LastError, Operation, OwnedCondition};
 
 pub use members::{Member, Of, Votes};
 pub use text::{Ages, Line, Mark, lines};
@@ -59,6 +59,15 @@ pub struct Overview {
     pub advice: Vec<String>,
     /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
     pub events: Option<Vec<Event>>,
+}
+
+/// All that `status` shows. [`Overview`] can't get new fields, since other crates may construct it.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub(crate) struct Summary {
+    #[serde(flatten)]
+    pub(crate) overview: Overview,
+    /// The operations in its status.
+    pub(crate) operations: Vec<Operation>,
 }
 
 /// One event.

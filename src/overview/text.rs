@@ -4,9 +4,10 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
-use super::{Event, Member, Of, Overview, Votes};
+use super::{Event, Member, Of, Overview, Summary, Votes};
 use crate::controller::SEE_STATUS;
-use crate::etcd::OwnedCondition;
+use crate::etcd::operation::State;
+use crate::etcd::{Operation, OwnedCondition};
 use crate::member::{Progress, Role};
 use crate::text::{escaped, shortened, size};
 
@@ -51,9 +52,21 @@ pub enum Ages {
 
 /// Formats the whole overview.
 pub fn lines(overview: &Overview, ages: Ages) -> Vec<Line> {
+    with_operations(overview, &[], ages)
+}
+
+impl Summary {
+    /// Formats all of it.
+    pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
+        with_operations(&self.overview, &self.operations, ages)
+    }
+}
+
+fn with_operations(overview: &Overview, all: &[Operation], ages: Ages) -> Vec<Line> {
     let parts = [
         head(overview),
         members(overview, ages),
+        titled("operations", all.iter().map(|one| operation(one, ages))),
         conditions(overview, ages),
         errors(overview, ages),
         advice(overview),
@@ -211,6 +224,21 @@ fn span(seconds: i64) -> String {
         (0, ..) => format!("{hours}h{minutes}m"),
         _ => format!("{days}d{hours}h"),
     }
+}
+
+fn operation(operation: &Operation, ages: Ages) -> Line {
+    let mark = match State::read(&operation.state) {
+        Some(State::Pending | State::InProgress) => Mark::Waiting,
+        Some(State::Failed | State::Rejected) => Mark::Bad,
+        Some(State::Succeeded | State::Cancelled) | None => Mark::Plain,
+    };
+    let time =
+        operation.ended_at.as_ref().or(operation.started_at.as_ref()).unwrap_or(&operation.requested_at);
+    let deadline =
+        operation.deadline.as_ref().map(|time| format!(", deadline {}", clean(time))).unwrap_or_default();
+    let [title, state, message] =
+        [&operation.title(), &operation.state, &operation.message].map(|text| clean(text));
+    line(mark, format!("  {title} {state} since {}{deadline}: {message}", since(time, ages)))
 }
 
 /// Lists the conditions with a problem. What members wait for is shown with the members.

@@ -1,23 +1,50 @@
-//! Members do what they are asked to do once: they defragment their databases, and lead.
+//! Members do what they are asked to do once: they defragment their databases, lead, and compare their keys.
 
-use std::time::Instant;
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::encode;
-use etcd_warden::member::{Report, Role, TASK_REQUEST, Task, TaskRequest, TaskResult};
-use serde_json::Value;
+use etcd_warden::member::{
+    REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST, Task, TaskResult, WaitReason,
+};
+use etcd_warden::pb::etcdserverpb::maintenance_client::MaintenanceClient;
+use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmType};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tonic::transport::Channel;
 
 use super::shop::{SOON, Shop, etcd};
 
 const QUOTA: u64 = 8 << 20;
+/// etcd's action that raises an alarm. The program never uses it.
+const ACTIVATE: i32 = 1;
+
+/// Gives a member a task, and returns its occasion.
+fn give(shop: &Shop, ordinal: u32, task: &Value) -> String {
+    let occasion = format!("by {ordinal}, after {} writes", shop.api.writes());
+    let request = json!({"format": 1, "occasion": occasion, "task": task});
+    shop.api.annotate(&format!("main-{ordinal}"), TASK_REQUEST, &request.to_string());
+    occasion
+}
 
 /// Gives a member a task, and returns the result.
-async fn carried_out(shop: &Shop, ordinal: u32, task: Task) -> TaskResult {
-    let occasion = format!("{task:?} by {ordinal}, after {} writes", shop.api.writes());
-    let request = encode(&TaskRequest { occasion: occasion.clone(), task });
-    shop.api.annotate(&format!("main-{ordinal}"), TASK_REQUEST, &request);
+async fn carried_out(shop: &Shop, ordinal: u32, task: impl serde::Serialize) -> TaskResult {
+    let occasion = give(shop, ordinal, &json!(task));
     let is_done = |report: &Report| report.result_of(&occasion).is_some();
     let report = shop.until(ordinal, "has done its task", is_done).await;
     report.result_of(&occasion).unwrap().clone()
+}
+
+/// Writes until the quota is reached.
+async fn fill(shop: &Shop) {
+    let (url, value) = (shop.client_url(0), "v".repeat(120_000));
+    let rejected = (0..200).find_map(|number| {
+        let done = shop.try_etcdctl(&url, &["put", &format!("k{number}"), &value]);
+        (!done.status.success()).then(|| String::from_utf8(done.stderr).unwrap())
+    });
+    assert!(rejected.is_some_and(|error| error.contains("database space exceeded")));
+    shop.until(0, "reports the alarm", |report| !report.alarms.is_empty()).await;
 }
 
 fn leader(shop: &Shop) -> u32 {
@@ -33,13 +60,8 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
         shop.config.etcd.quota_bytes = QUOTA;
         shop.render();
         shop.form().await;
-        let (url, value) = (shop.client_url(0), "v".repeat(120_000));
-        let rejected = (0..200).find_map(|number| {
-            let done = shop.try_etcdctl(&url, &["put", &format!("k{number}"), &value]);
-            (!done.status.success()).then(|| String::from_utf8(done.stderr).unwrap())
-        });
-        assert!(rejected.is_some_and(|error| error.contains("database space exceeded")), "{minor}");
-        shop.until(0, "reports the alarm", |report| !report.alarms.is_empty()).await;
+        let url = shop.client_url(0);
+        fill(&shop).await;
 
         shop.etcdctl(&url, &["del", "k", "--prefix"]);
         let status: Value =
@@ -79,4 +101,96 @@ async fn a_member_leads_on_request() {
     shop.until(next, "leads", |report| report.role == Some(Role::Leader)).await;
     let small = carried_out(&shop, next, Task::Defragment { seconds: 60 }).await;
     assert!(small.message.contains("stays as it is") && !small.failed, "{small:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn an_agent_reports_during_a_long_task() {
+    let binary = etcd("3.6");
+    let mut shop = Shop::open(1, &binary).await;
+    shop.config.etcd.quota_bytes = QUOTA;
+    shop.render();
+    shop.form().await;
+    fill(&shop).await;
+    let has_copy = || {
+        let mut files = fs::read_dir(shop.volume(0).join("new.etcd/member/snap")).unwrap();
+        files.any(|file| file.unwrap().file_name().to_string_lossy().starts_with("db.tmp"))
+    };
+    // Stops etcd in the middle of a defragmentation, and tries again if that was over too soon.
+    let deadline = Instant::now() + 3 * SOON;
+    let mut occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
+    loop {
+        assert!(Instant::now() < deadline, "no defragmentation was caught");
+        if has_copy() {
+            shop.signal(0, true, Signal::STOP);
+            tokio::time::sleep(Duration::from_millis(100)).await;
+            if has_copy() {
+                break;
+            }
+            shop.signal(0, true, Signal::CONT);
+        } else if shop.report(0).is_some_and(|report| report.result_of(&occasion).is_some()) {
+            occasion = give(&shop, 0, &json!(Task::Defragment { seconds: 120 }));
+        }
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    shop.until_waiting(0, WaitReason::Unhealthy, &["at work on the task defragment"]).await;
+    shop.signal(0, true, Signal::CONT);
+    let report = shop.until(0, "has done its task", |report| report.result_of(&occasion).is_some()).await;
+    assert!(!report.result_of(&occasion).unwrap().failed, "{report:?}");
+}
+
+/// Changes a value in the database of a running member.
+async fn damage(shop: &Shop, ordinal: u32, value: &str) {
+    let (path, deadline) = (shop.volume(ordinal).join("new.etcd/member/snap/db"), Instant::now() + SOON);
+    loop {
+        let places: Vec<usize> = memchr::memmem::find_iter(&fs::read(&path).unwrap(), value).collect();
+        let file = fs::OpenOptions::new().write(true).open(&path).unwrap();
+        for place in places {
+            file.write_all_at(b"X", place as u64).unwrap();
+        }
+        if shop.etcdctl(&shop.client_url(ordinal), &["get", "key", "--print-value-only"]).starts_with('X') {
+            return;
+        }
+        assert!(Instant::now() < deadline, "the value never reaches the database");
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn corruption_is_cleared_only_once_the_voters_agree() {
+    const VALUE: &str = "as the client wrote it";
+    for minor in ["3.5", "3.7"] {
+        let binary = etcd(minor);
+        let mut shop = Shop::open(3, &binary).await;
+        shop.form().await;
+        let url = shop.client_url(0);
+        shop.etcdctl(&url, &["put", "key", VALUE]);
+        damage(&shop, 2, VALUE).await;
+        let [good, bad] = [1, 2].map(|ordinal| shop.report(ordinal).unwrap().id.unwrap());
+        let alarm = AlarmRequest { action: ACTIVATE, member_id: bad.0, alarm: AlarmType::Corrupt.into() };
+        MaintenanceClient::new(Channel::from_shared(url.clone()).unwrap().connect_lazy())
+            .alarm(alarm)
+            .await
+            .unwrap();
+
+        let (wrong, early) = tokio::join!(
+            carried_out(&shop, 0, json!({"compare": {"without": good}})),
+            carried_out(&shop, 1, "clearCorruption")
+        );
+        for result in [wrong, early] {
+            assert!(result.failed && result.message.contains("voters differ"), "{minor}: {result:?}");
+        }
+        assert!(!shop.try_etcdctl(&url, &["put", "other", "value"]).status.success(), "{minor}");
+        let right = carried_out(&shop, 0, json!({"compare": {"without": bad}})).await;
+        assert!(!right.failed, "{minor}: {right:?}");
+
+        shop.api.annotate("main-2", REMOVAL_REQUEST, &encode(&RemovalRequest { member: bad }));
+        shop.until_waiting(2, WaitReason::Unhealthy, &["CORRUPT"]).await;
+        let cleared = carried_out(&shop, 0, "clearCorruption").await;
+        assert!(!cleared.failed, "{minor}: {cleared:?}");
+        assert_ne!(shop.until_voter(2).await.id, Some(bad));
+        assert_eq!(shop.etcdctl(&shop.client_url(2), &["get", "key", "--print-value-only"]).trim(), VALUE);
+        shop.etcdctl(&url, &["put", "other", "value"]);
+    }
 }

@@ -6,8 +6,8 @@ use std::process::Stdio;
 
 use super::support::process::command;
 
-/// Upper limit of the command's resident memory.
-const KIBIBYTES_MAX: u64 = 50 * 1024;
+/// Upper limit of the command's resident memory, without the pages of its code: a debug build has over 30 MiB of those.
+const KIBIBYTES_MAX: u64 = 20 * 1024;
 
 /// Additional memory for the 32 MiB of records that the command holds back in order to sort them.
 const HELD_BACK: u64 = 50 * 1024;
@@ -44,8 +44,11 @@ fn feed(arguments: &[&str], stdout: Stdio) -> (u64, u64, Vec<u8>) {
     }
     // By now, the command has read everything except for what is still in the pipe.
     let status = fs::read_to_string(format!("/proc/{}/status", child.id())).unwrap();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    let peak: u64 = peak.trim().trim_end_matches(" kB").parse().unwrap();
+    let read = |name: &str| -> u64 {
+        let size = status.lines().find_map(|line| line.strip_prefix(name)).unwrap();
+        size.trim().trim_end_matches(" kB").parse().unwrap()
+    };
+    let peak = read("VmHWM:") - read("RssFile:");
     drop(stdin);
     let output = child.wait_with_output().unwrap();
     println!("{arguments:?}: {} MiB of log, {records} records: {peak} KiB of memory at most", mebibytes());

@@ -13,8 +13,8 @@ use etcd_warden::agent::report::reporter::describe_volume;
 use etcd_warden::agent::supervise::PROMOTION;
 use etcd_warden::agent::volume::record::{MembershipState, Record, RecordState};
 use etcd_warden::member::{
-    BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId, RemovalRequest, Report,
-    Role, SeenStarts, Starts, WaitReason, Waiting,
+    Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId,
+    RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason, Waiting,
 };
 use etcd_warden::pb::etcdserverpb::{ResponseHeader, StatusResponse};
 
@@ -25,6 +25,8 @@ use super::world::Shared;
 /// Number of new entries after which a running member reports its committed index again. The product's agent waits for
 /// more of them, but runs of the model are short.
 const COMMITTED_MORE: u64 = 50;
+/// Number of its own steps for which an agent defragments.
+const DEFRAGMENTS: usize = 12;
 /// How long a join may make no progress.
 const PATIENCE: Duration = Duration::from_secs(30);
 
@@ -52,6 +54,7 @@ struct OwnPod {
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
+    task_request: Option<ActionRequest>,
     report: Option<Report>,
 }
 
@@ -213,6 +216,7 @@ impl Agent {
             permit: pod.permit.clone(),
             removal_request: pod.removal_request.clone(),
             eviction_request: pod.eviction_request.clone(),
+            task_request: pod.task_request.clone(),
             report,
         })
     }
@@ -375,7 +379,11 @@ impl Agent {
             learner: member.learner,
         };
         let members = world.members(cluster).into_iter().map(member).collect();
-        Ok(Live { cluster, members, alarms: Vec::new() })
+        Ok(Live {
+            cluster,
+            members,
+            alarms: world.upkeep.alarms.iter().map(|alarm| alarm.kind.clone()).collect(),
+        })
     }
 
     fn prepare_report(&mut self, facts: &Facts) {
@@ -385,6 +393,7 @@ impl Agent {
             self.report.take().unwrap_or_else(|| Report::new(facts.config.owner.uid.clone(), began, name));
         describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, self.first_start.is_some());
         report.role = None;
+        report.alarms.clear();
         report.etcd_version = Some("3.6.16".to_owned());
         report.committed = report.committed.max(facts.last_entry);
         if let Some(live) = facts.live() {
@@ -509,6 +518,7 @@ impl Agent {
         if live.members.iter().all(|member| member.id != id) {
             return None;
         }
+        self.world.borrow_mut().note_removal(live.cluster, id);
         let _ = self.world.borrow_mut().remove(live.cluster, id, true);
         Some(Blocked::new(WaitReason::Removed, "was removed, and waits for the list that shows it"))
     }
@@ -586,15 +596,15 @@ impl Agent {
     }
 
     /// Removes another member at the controller's request, and reports how far that is.
-    async fn evict(&mut self) {
-        let Ok(pod) = self.own_pod().await else { return };
-        let eviction = pod.eviction_request.map(|request| {
+    fn evict(&mut self, request: Option<EvictionRequest>) {
+        let eviction = request.map(|request| {
             let waiting = match self.observe_cluster() {
                 Ok(live) => match evicted(&live, &request) {
                     Ok(None) => None,
                     Ok(Some(member)) => {
                         let world = self.world.borrow();
-                        let is_wanted = world.is_wanted(&member.name);
+                        let is_wanted =
+                            world.is_wanted(&member.name) && !world.upkeep.replaced.contains(&member.name);
                         drop(world);
                         if is_wanted {
                             self.world
@@ -612,8 +622,38 @@ impl Agent {
         self.report.as_mut().unwrap().eviction = eviction;
     }
 
+    /// Carries out a task. The probes don't notice that a member defragments, since that is often over too soon.
+    async fn carry_out(&mut self, log: Log, ActionRequest { occasion, task, .. }: ActionRequest) {
+        if self.report.as_ref().unwrap().result_of(&occasion).is_some() {
+            return;
+        }
+        self.event(&format!("{task:?} for {occasion}"));
+        let is_done = match task {
+            Action::Task(Task::Defragment { .. }) => {
+                self.world.borrow_mut().begin_defragmentation(self.site, self.ordinal);
+                for _ in 0..DEFRAGMENTS {
+                    pause().await;
+                }
+                self.world.borrow_mut().end_defragmentation(self.site, self.ordinal, log);
+                true
+            }
+            Action::Task(Task::Lead) => true,
+            Action::Compare { without } => self.world.borrow().voters_agree(log.cluster, Some(without)),
+            Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
+            _ => panic!("the model doesn't know {task:?}"),
+        };
+        let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
+        self.report.as_mut().unwrap().tasks = vec![TaskResult { kind, occasion, message, failed: !is_done }];
+    }
+
     async fn supervise_voter(&mut self, log: Log) {
-        self.evict().await;
+        if let Ok(pod) = self.own_pod().await {
+            self.evict(pod.eviction_request);
+            if let Some(request) = pod.task_request {
+                self.carry_out(log, request).await;
+            }
+        }
+        self.report.as_mut().unwrap().alarms = self.world.borrow().upkeep.alarms.iter().cloned().collect();
         let leader = self.world.borrow_mut().leader(log.cluster);
         let role = if leader.as_ref() == Some(&self.volume) { Role::Leader } else { Role::Voter };
         let blocked = match self.observe_cluster() {

@@ -3,11 +3,15 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::time::Duration;
 
 use etcd_warden::controller::render::Settings;
-use etcd_warden::controller::{Decision, Facts, RelatedEtcd, Step, decide};
-use etcd_warden::member::{Config, SeenStarts};
-use jiff::Timestamp;
+use etcd_warden::controller::{
+    Facts, Kind, MoreFacts, Neighbour, OpsTask, PodRequest, Reconciliation, RelatedEtcd, ReportState, Step,
+    reconcile,
+};
+use etcd_warden::member::format::{decode, encode};
+use etcd_warden::member::{Config, SNAPSHOT_REQUEST, SeenStarts, SnapshotRequest, TASK_REQUEST, WaitReason};
 
 use super::kubernetes::Kubernetes;
 use super::run::pause;
@@ -39,7 +43,7 @@ pub async fn run(world: Shared, site: usize, disruption: Disruption) {
     let settings =
         Settings { etcd_image: Some("etcd:v3.6.16".to_owned()), agent_image: "etcd-warden:1".to_owned() };
     let mut controller = Controller { world, site, settings, known };
-    // After a decision without steps, there is nothing to decide until an object changes.
+    // After a decision without steps, there is nothing to decide until an object changes, or some time has passed.
     let mut settled = None;
     loop {
         pause().await;
@@ -50,30 +54,32 @@ pub async fn run(world: Shared, site: usize, disruption: Disruption) {
             controller.refresh();
         }
         let version = controller.known.iter().map(Kubernetes::version).sum::<u64>();
-        if settled == Some(version) {
+        let now = controller.world.borrow().now;
+        if settled.is_some_and(|(seen, until)| seen == version && now < until) {
             continue;
         }
-        let mut decision = controller.decide();
-        let is_disruptive = decision.steps.iter().any(Step::is_disruptive);
+        let mut decided = controller.decide();
         let mut alone = None;
-        if is_disruptive {
+        if decided.is_disruptive() {
             while disruption.replace(true) {
                 pause().await;
             }
             alone = Some(Alone(Rc::clone(&disruption)));
         }
         let reads_again = !controller.world.borrow().lacks("fresh_read");
-        if reads_again && decision.is_irreversible(&controller.known[site].etcd.status) {
+        if reads_again && decided.is_irreversible(&controller.known[site].etcd.status) {
             pause().await;
             controller.refresh();
-            decision = controller.decide();
-            if !is_disruptive {
-                decision.steps.retain(|step| !step.is_disruptive());
+            decided = controller.decide();
+            if alone.is_none() && decided.is_disruptive() {
+                continue;
             }
         }
-        let is_settled = decision.steps.is_empty() && decision.status == controller.known[site].etcd.status;
-        settled = is_settled.then_some(version);
-        controller.apply_decision(&decision).await;
+        let has_no_writes = decided.decision.steps.is_empty() && decided.requests.is_empty();
+        let is_settled = has_no_writes && decided.decision.status == controller.known[site].etcd.status;
+        let again = Duration::from_secs(if decided.has_deadline { 15 } else { 600 });
+        settled = is_settled.then_some((version, now + again));
+        controller.apply_decision(&decided).await;
         drop(alone);
     }
 }
@@ -91,38 +97,62 @@ impl Controller {
     }
 
     /// Returns the other Etcds in this Kubernetes cluster, which join the same etcd cluster.
-    fn related_etcds(&self) -> Vec<RelatedEtcd> {
+    fn related_etcds(&self) -> (Vec<RelatedEtcd>, Vec<Neighbour>) {
         let others = self.known.iter().filter(|other| other.place == self.own().place && !other.is_gone);
         let others = others.filter(|other| other.etcd.name != self.own().etcd.name);
         let related_etcd = |other: &Kubernetes| {
             let config = other.text(&Config::name(&other.etcd.name), Config::KEY);
-            let config = config.and_then(|text| Config::read(text).ok());
-            RelatedEtcd::new(&other.etcd, config.as_ref(), &other.read_pods())
+            let (config, pods) = (config.and_then(|text| Config::read(text).ok()), other.read_pods());
+            let budget =
+                other.object(Kind::PodDisruptionBudget, &other.etcd.name).map(|budget| &budget.object);
+            (
+                RelatedEtcd::new(&other.etcd, config.as_ref(), &pods),
+                Neighbour::new(&other.etcd, &pods, budget),
+            )
         };
-        others.map(related_etcd).collect()
+        others.map(related_etcd).unzip()
     }
 
-    fn decide(&self) -> Decision {
-        let own = self.own();
+    fn decide(&self) -> Reconciliation {
+        let (own, world) = (self.own(), self.world.borrow());
         let last_reports: Vec<(String, SeenStarts)> =
             own.last_reports.iter().map(|(pod, seen)| (pod.clone(), *seen)).collect();
-        let start: Timestamp = "2026-12-01T00:00:00Z".parse().unwrap();
-        decide(&Facts {
+        let mut pods = own.read_pods();
+        for pod in &mut pods {
+            if world.lacks("open_requests") {
+                pod.task_requested = None;
+            }
+            if let (true, ReportState::Current(report)) = (world.lacks("remedy"), &mut pod.report_state) {
+                let is_alarm = |why| matches!(why, WaitReason::Unhealthy | WaitReason::Space);
+                report.waiting.take_if(|waiting| is_alarm(waiting.why));
+            }
+        }
+        let (related_etcds, neighbours) = self.related_etcds();
+        let mut more = MoreFacts::default();
+        more.neighbours = if world.lacks("neighbours") { Vec::new() } else { neighbours };
+        more.tasks = Some(
+            own.tasks
+                .iter()
+                .map(|task| OpsTask::read(&serde_json::from_value(task.clone()).unwrap()))
+                .collect(),
+        );
+        let facts = Facts {
             etcd: &own.etcd,
             objects: &own.objects,
-            pods: &own.read_pods(),
+            pods: &pods,
             last_reports: &last_reports,
             namespace_ends: false,
             ops_tasks: None,
             definition_ends: false,
-            related_etcds: &self.related_etcds(),
+            related_etcds: &related_etcds,
             settings: &self.settings,
             failures: &[],
-            now: start + self.world.borrow().now,
-        })
+            now: world.time(),
+        };
+        reconcile(&facts, &more)
     }
 
-    async fn apply_decision(&self, decision: &Decision) {
+    async fn apply_decision(&self, Reconciliation { decision, requests, .. }: &Reconciliation) {
         let before = &self.own().etcd;
         if decision.status != before.status {
             pause().await;
@@ -154,7 +184,34 @@ impl Controller {
                 });
             }
         }
+        for request in requests {
+            pause().await;
+            let world = &mut *self.world.borrow_mut();
+            if world.choices.choose(2) == 0 && annotate(&mut world.sites[self.site], request) {
+                world.event(format!("controller: {request:?}"));
+            }
+        }
     }
+}
+
+/// Writes a request to a pod. Returns `false` if its precondition fails.
+fn annotate(site: &mut Kubernetes, PodRequest { pod: seen, annotation, value, .. }: &PodRequest) -> bool {
+    let version = site.next();
+    let mut pods = site.pods.values_mut();
+    let Some(pod) = pods.find(|pod| pod.uid == seen.uid && pod.version.to_string() == seen.resource_version)
+    else {
+        return false;
+    };
+    pod.version = version;
+    match *annotation {
+        TASK_REQUEST => pod.task_request = value.as_ref().map(|text| decode(text).unwrap()),
+        SNAPSHOT_REQUEST => {
+            pod.snapshot_request =
+                value.as_ref().map(|text| decode::<SnapshotRequest>(text).unwrap().occasion);
+        }
+        other => panic!("the model doesn't know {other}"),
+    }
+    true
 }
 
 /// Performs one write. Returns `false` if its precondition fails.
@@ -197,22 +254,40 @@ fn take(world: &mut World, site: usize, step: &Step) -> bool {
         Step::RevokeRequests(pod) => match find(pod) {
             Some((_, pod)) => {
                 (pod.version, pod.removal_request, pod.eviction_request) = (version, None, None);
+                pod.task_request = None;
             }
             None => return false,
         },
+        Step::RequestTask(pod, request) => match find(pod) {
+            Some((_, pod)) => {
+                (pod.version, pod.task_request) = (version, Some(decode(&encode(request)).unwrap()));
+            }
+            None => return false,
+        },
+        Step::MarkRevision(pod, revision) => match find(pod) {
+            Some((_, pod)) => (pod.version, pod.revision) = (version, revision.clone()),
+            None => return false,
+        },
+        Step::ResizePod { pod, containers } => {
+            let Some((ordinal, pod)) = find(pod) else { return false };
+            pod.version = version;
+            let present = Rc::make_mut(&mut pod.template)["spec"]["containers"].as_array_mut().unwrap();
+            for wanted in containers {
+                let container = present.iter_mut().find(|container| container["name"] == wanted["name"]);
+                container.unwrap()["resources"] = wanted["resources"].clone();
+            }
+            let ordinal = *ordinal;
+            world.check_alone(site, ordinal, "is resized");
+        }
         Step::ReplacePod { pod, .. } => match find(pod).map(|(ordinal, _)| *ordinal) {
             Some(ordinal) => {
-                kubernetes.delete_pod(ordinal);
+                world.take_away(site, ordinal, "restarts");
+                world.sites[site].delete_pod(ordinal);
             }
             None => return false,
         },
-        // Nothing is due in these runs, no size changes, there are no backups, and no user allows a loss of quorum.
-        Step::RequestTask(..)
-        | Step::CreateOpsTask(_)
-        | Step::ClearQuorumLossPermission
-        | Step::ResizePod { .. }
-        | Step::MarkRevision(..)
-        | Step::GrowVolume { .. } => {
+        // No volume grows in these runs, no snapshot precedes a change, and no user allows a loss of quorum.
+        Step::CreateOpsTask(_) | Step::ClearQuorumLossPermission | Step::GrowVolume { .. } => {
             world.violation(format!("{step:?}, which was not requested"));
         }
     }

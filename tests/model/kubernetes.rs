@@ -8,8 +8,10 @@ use std::rc::Rc;
 use etcd_warden::controller::render::BELONGS_TO;
 use etcd_warden::controller::{Claim, Etcd, HeldPermit, Kind, LiveObject, ReportState};
 use etcd_warden::member::{
-    BootstrapPermit, ClusterId, ClusterRecord, EvictionRequest, RemovalRequest, Report, SeenStarts, Starts,
+    ActionRequest, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, EvictionRequest, RemovalRequest,
+    Report, SeenStarts, Starts,
 };
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 /// Everything that an API server stores for one Etcd.
@@ -27,6 +29,8 @@ pub struct Kubernetes {
     /// The last reports of deleted pods. A watch event delivers them, so a controller must run when a pod is deleted
     /// whose volume is then restored.
     pub last_reports: BTreeMap<String, SeenStarts>,
+    /// The `EtcdOpsTasks` about it.
+    pub tasks: Vec<Value>,
     last: u64,
 }
 
@@ -43,7 +47,14 @@ pub struct Pod {
     pub permit: Option<BootstrapPermit>,
     pub removal_request: Option<RemovalRequest>,
     pub eviction_request: Option<EvictionRequest>,
+    pub task_request: Option<ActionRequest>,
+    /// The occasion of a requested snapshot.
+    pub snapshot_request: Option<String>,
     pub report: Option<(u64, Report)>,
+    pub backup: Option<BackupReport>,
+    pub created: Timestamp,
+    /// The template that it was created from, with the resources that it has now.
+    pub template: Rc<Value>,
 }
 
 impl Kubernetes {
@@ -61,6 +72,7 @@ impl Kubernetes {
             pods: BTreeMap::new(),
             claims: BTreeMap::new(),
             last_reports: BTreeMap::new(),
+            tasks: Vec::new(),
             last: 1,
         }
     }
@@ -118,6 +130,10 @@ impl Kubernetes {
             object["metadata"]["generation"] = 1.into();
             object["status"] = json!({"observedGeneration": 1, "updateRevision": revision(&object)});
         }
+        if let (Kind::PodDisruptionBudget, Some(at)) = (kind, found) {
+            self.next();
+            object["status"] = self.objects[at].object["status"].clone();
+        }
         let uid = uid.map_or_else(|| format!("object-{}", self.next()), str::to_owned);
         let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating: false, object };
         let objects = Rc::make_mut(&mut self.objects);
@@ -151,7 +167,7 @@ impl Kubernetes {
 
     /// Creates a missing pod of the StatefulSet with its claim, or deletes a pod that isn't wanted. Returns what it
     /// did.
-    pub fn scale(&mut self) -> Option<String> {
+    pub fn scale(&mut self, now: Timestamp) -> Option<String> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
         let is_terminating = set.is_terminating;
         let replicas =
@@ -166,7 +182,7 @@ impl Kubernetes {
             return Some("the StatefulSet is gone".to_owned());
         }
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
-        let revision = revision(&set.object);
+        let (revision, template) = (revision(&set.object), Rc::new(set.object["spec"]["template"].clone()));
         let number = self.next();
         let volume = format!("{}/{}/{number}", self.place, self.pod(missing));
         let claim = self.claims.entry(missing).or_insert(volume).clone();
@@ -180,7 +196,12 @@ impl Kubernetes {
             permit: None,
             removal_request: None,
             eviction_request: None,
+            task_request: None,
+            snapshot_request: None,
             report: None,
+            backup: self.etcd.spec.backup.store.as_ref().map(|_| BackupReport::default()),
+            created: Timestamp::from_second(now.as_second()).unwrap(),
+            template,
         };
         self.pods.insert(missing, pod);
         Some(format!("pod {} is created", self.pod(missing)))
@@ -219,6 +240,13 @@ impl Kubernetes {
 
     /// Returns the pods as the controller reads them.
     pub fn read_pods(&self) -> Vec<etcd_warden::controller::Pod> {
+        let set = self.object(Kind::StatefulSet, &self.etcd.name);
+        let present = set.and_then(|set| set.object["status"]["updateRevision"].as_str());
+        let whole = |pod: &Pod| {
+            let mut whole = (*pod.template).clone();
+            whole["status"] = json!({"observedGeneration": 1});
+            whole
+        };
         let read = |(ordinal, pod): (&u32, &Pod)| etcd_warden::controller::Pod {
             name: self.pod(*ordinal),
             uid: pod.uid.clone(),
@@ -230,19 +258,19 @@ impl Kubernetes {
             trouble: None,
             revision: pod.revision.clone(),
             claim: Some(Claim { uid: pod.claim.clone(), ..Claim::default() }),
-            outdated: None,
+            outdated: (Some(pod.revision.as_str()) != present).then(|| whole(pod)),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
             eviction_requested: pod.eviction_request.as_ref().map(|eviction| eviction.member),
-            task_requested: None,
-            snapshot_requested: None,
-            created: None,
+            task_requested: pod.task_request.as_ref().map(|request| request.occasion.clone()),
+            snapshot_requested: pod.snapshot_request.clone(),
+            created: Some(pod.created),
             report_state: match &pod.report {
                 None => ReportState::Missing,
                 Some((container, _)) if *container != pod.container => ReportState::Stale,
                 Some((_, report)) => ReportState::Current(Box::new(report.clone())),
             },
-            backup: None,
+            backup: pod.backup.clone(),
         };
         self.pods.iter().map(read).collect()
     }

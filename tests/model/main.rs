@@ -13,9 +13,13 @@ mod etcd;
 #[cfg(test)]
 mod kubernetes;
 #[cfg(test)]
+mod pairs;
+#[cfg(test)]
 mod person;
 #[cfg(test)]
 mod run;
+#[cfg(test)]
+mod upkeep;
 #[cfg(test)]
 mod world;
 
@@ -26,6 +30,7 @@ mod tests {
     use std::time::Instant;
 
     use super::choices::Choices;
+    use super::pairs::{CHANGES, Change, DEFRAGMENT, Pair, RESTART};
     use super::run::{Run, may_hit};
     use super::world::{Scenario, Wish};
 
@@ -42,6 +47,9 @@ mod tests {
     const JOIN_THREE: Scenario = one(3, 3, None);
     const JOIN_AND_LEAVE: Scenario = one(3, 3, Some(Wish::Delete));
 
+    const TWO_ETCDS: Scenario =
+        Scenario { sources: 3, etcds: &[(0, "main", 2), (0, "spare", 2)], wish: None };
+
     /// One manifest in two Kubernetes clusters, with the same names and URLs in both.
     const NAMESAKES: Scenario = Scenario { sources: 3, etcds: &[(0, "main", 1), (1, "main", 1)], wish: None };
 
@@ -57,7 +65,7 @@ mod tests {
         ("join one, then retire the source", one(1, 1, Some(Wish::Retire))),
         ("delete", one(0, 3, Some(Wish::Delete))),
         ("join, then delete", JOIN_AND_LEAVE),
-        ("two Etcds join", Scenario { sources: 3, etcds: &[(0, "main", 2), (0, "spare", 2)], wish: None }),
+        ("two Etcds join", TWO_ETCDS),
         // One manifest in two Kubernetes clusters, with the same names and URLs in both.
         (
             "two Kubernetes clusters",
@@ -183,6 +191,62 @@ mod tests {
             panic!("{found}");
         }
         println!("{} runs with two faults each", number.into_inner());
+    }
+
+    #[test]
+    fn every_kind_of_operation_is_in_the_pairs() {
+        for kind in etcd_warden::controller::operation_kinds() {
+            assert!(
+                CHANGES.iter().any(|change| matches!(change, Change::Task(name, _) if *name == kind)),
+                "{kind}"
+            );
+        }
+    }
+
+    /// Runs each pair once, every second one with crashes. `RUNS=20` does so many rounds, from the round `SEED`.
+    fn try_pairs(scenario: Scenario, changes: &[Change]) {
+        let all = changes.iter().flat_map(|first| changes.iter().map(|second| [*first, *second]));
+        // Budgets allow as many evictions as the cluster survives.
+        let all: Vec<[Change; 2]> = all.filter(|pair| *pair != [Change::Drain; 2]).collect();
+        let round = |round: u64| {
+            (round * 1001..).zip(&all).map(move |(seed, changes)| Pair { scenario, changes: *changes, seed })
+        };
+        let pairs: Vec<Pair> = seeds(if is_long() { 40 } else { 1 }).into_iter().flat_map(round).collect();
+        if let Some(found) = search(&pairs, |pair| pair.run("")) {
+            panic!("{found}");
+        }
+        println!("{} runs of {} pairs", pairs.len(), all.len());
+    }
+
+    #[test]
+    fn no_pair_of_changes_breaks_a_promise() {
+        try_pairs(BOOTSTRAP, CHANGES);
+    }
+
+    #[test]
+    fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
+        try_pairs(TWO_ETCDS, &[DEFRAGMENT, RESTART, Change::Update, Change::Drain]);
+    }
+
+    /// Takes away what the gate knows or does, one thing at a time.
+    #[test]
+    fn without_a_part_of_the_gate_a_promise_is_broken() {
+        for (guard, scenario, changes, wrong) in [
+            ("open_requests", BOOTSTRAP, [DEFRAGMENT, Change::Update], "two voters are away"),
+            ("held_evictions", BOOTSTRAP, [DEFRAGMENT, Change::Drain], "two voters are away"),
+            ("neighbours", TWO_ETCDS, [DEFRAGMENT, Change::Drain], "two voters are away"),
+            ("remedy", BOOTSTRAP, [Change::Fill, Change::LoseDisk], "never comes about"),
+        ] {
+            let pairs: Vec<Pair> = (0..30).map(|seed| Pair { scenario, changes, seed: 2 * seed }).collect();
+            let found = search(&pairs, |pair| {
+                let found = pair.run(guard).err().filter(|found| found.contains(wrong));
+                found.map_or(Ok(()), |found| {
+                    pair.run("").map_or_else(|too| panic!("with {guard}, too: {too}"), |()| Err(found))
+                })
+            });
+            let found = found.unwrap_or_else(|| panic!("nothing goes wrong without {guard}"));
+            println!("{guard}: {:.200}", found.lines().next().unwrap());
+        }
     }
 
     /// The guards. Each one has its name (a row of the agent's decision table, or what its comment describes), a

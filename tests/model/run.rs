@@ -152,6 +152,8 @@ pub struct Run {
     delayed: BTreeMap<Actor, Duration>,
     /// The most frequent fault. All faults are equally likely if it is empty.
     often: &'static str,
+    /// Whether only processes and pods fail, and no volume.
+    pub only_crashes: bool,
     turn: usize,
 }
 
@@ -171,6 +173,7 @@ impl Run {
             stopped: BTreeMap::new(),
             delayed: BTreeMap::new(),
             often: "",
+            only_crashes: false,
             turn: 0,
         }
     }
@@ -222,7 +225,7 @@ impl Run {
         })
     }
 
-    fn check_end(&self) {
+    pub fn check_end(&self) {
         let world = &mut *self.world.borrow_mut();
         if world.shares_url {
             return;
@@ -276,7 +279,7 @@ impl Run {
         site.is_gone = wish == Wish::Delete && !site.etcd.has_finalizer();
     }
 
-    fn step(&mut self) {
+    pub fn step(&mut self) {
         let fault = {
             let mut world = self.world.borrow_mut();
             world.now += STEP;
@@ -285,7 +288,13 @@ impl Run {
             let rate = if self.often.is_empty() { FAULTS_OF_100 } else { OFTEN_OF_100 };
             world.choices.choose_by(FAULTS.len() + 1, rate).checked_sub(1).map(|fault| FAULTS[fault])
         };
-        if let Some(fault) = fault {
+        let is_crash = |fault: &Fault| {
+            !matches!(
+                fault,
+                Fault::Lose(_) | Fault::Restore(_) | Fault::Swap(_) | Fault::Double | Fault::Stop(_)
+            )
+        };
+        if let Some(fault) = fault.filter(|fault| !self.only_crashes || is_crash(fault)) {
             let of_kind: Vec<Fault> =
                 FAULTS.into_iter().filter(|fault| format!("{fault:?}").starts_with(self.often)).collect();
             let number = self.world.borrow().written;
@@ -347,9 +356,11 @@ impl Run {
     fn work_of_kubernetes(&mut self) {
         let mut world = self.world.borrow_mut();
         for site in 0..world.sites.len() {
-            if let Some(done) = world.sites[site].scale() {
+            let now = world.time();
+            if let Some(done) = world.sites[site].scale(now) {
                 world.event(done);
             }
+            world.keep_up(site);
         }
         for claim in world.sites.iter().flat_map(|site| site.claims.values().cloned()).collect::<Vec<_>>() {
             world.volumes.entry(claim).or_insert_with(Volume::empty);

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use etcd_warden::agent::volume::record::RecordState;
 use etcd_warden::member::{ClusterId, Config, MemberId, Starts, quorum};
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::choices::Choices;
 use super::etcd::{Cluster, Entry, Log, Member};
 use super::kubernetes::Kubernetes;
+use super::upkeep::Upkeep;
 
 pub type Shared = Rc<RefCell<World>>;
 
@@ -77,6 +79,7 @@ pub struct World {
     pub damaged: BTreeSet<String>,
     /// Clusters that have accepted writes.
     served: BTreeSet<ClusterId>,
+    pub upkeep: Upkeep,
     pub violations: Vec<String>,
     pub history: Vec<String>,
 }
@@ -129,6 +132,7 @@ impl World {
             copies: BTreeMap::new(),
             damaged: BTreeSet::new(),
             served: BTreeSet::new(),
+            upkeep: Upkeep::default(),
             violations: Vec::new(),
             history: Vec::new(),
         };
@@ -143,6 +147,11 @@ impl World {
             world.source.push(name);
         }
         world
+    }
+
+    /// Returns the time as a clock shows it.
+    pub fn time(&self) -> Timestamp {
+        "2026-12-01T00:00:00Z".parse::<Timestamp>().unwrap() + self.now
     }
 
     /// Whether a guard is disabled.
@@ -256,7 +265,7 @@ impl World {
     }
 
     /// Whether the member on a volume runs, votes and has a quorum.
-    fn votes(&mut self, volume: &str) -> bool {
+    pub fn votes(&mut self, volume: &str) -> bool {
         let log = self.volumes.get(volume).and_then(|volume| volume.log);
         let Some(log) = log.filter(|_| self.running.contains_key(volume)) else { return false };
         let votes = self.members(log.cluster).iter().any(|member| member.id == log.member && !member.learner);

@@ -250,6 +250,31 @@ impl Observer {
         Err(rejected)
     }
 
+    /// Returns the name of each voter, with a client of that very member. Fails if one doesn't answer at a client URL.
+    pub(crate) async fn voters(
+        &self,
+        seen: &Seen,
+        without: Option<MemberId>,
+    ) -> Result<Vec<(String, Endpoint)>, Fault> {
+        let endpoint =
+            seen.endpoints.first().ok_or_else(|| Fault::odd("the service endpoints", "none of them"))?;
+        let mut voters = Vec::new();
+        let members = endpoint.list(None).await?.members;
+        for member in
+            members.into_iter().filter(|member| !member.is_learner && without != Some(MemberId(member.id)))
+        {
+            let mut found = Err(Fault::odd(&member.name, "no client URL"));
+            for url in &member.client_urls {
+                found = self.status_at(url, member.id).await.and_then(|_| self.dial(url));
+                if found.is_ok() {
+                    break;
+                }
+            }
+            voters.push((member.name, found?));
+        }
+        Ok(voters)
+    }
+
     /// Returns the unhealthy voters of a member list that this pod's own member returned.
     pub async fn unhealthy(&self, own: &Local, list: &List) -> BTreeSet<MemberId> {
         let mut probes = self.probe_all(list).await;

@@ -7,9 +7,9 @@ use serde_json::json;
 
 use crate::kubernetes::{CallError, Target};
 use crate::member::{
-    BOOTSTRAP_PERMIT, BootstrapPermit, ClusterRecord, Config, EVICTION_REQUEST, EvictionRequest,
-    MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts, TASK_REQUEST, TaskRequest,
-    TooLong, WaitReason, format,
+    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterRecord, Config, EVICTION_REQUEST,
+    EvictionRequest, MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
+    TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -73,6 +73,7 @@ pub struct OwnPod {
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
     task_request: Option<TaskRequest>,
+    action_request: Option<ActionRequest>,
     report: Option<Report>,
 }
 
@@ -122,6 +123,7 @@ impl ApiServer {
             eviction_request: annotation(&metadata, EVICTION_REQUEST).map_err(unusable)?,
             // A later release may know other tasks.
             task_request: annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
+            action_request: annotation(&metadata, TASK_REQUEST).unwrap_or_default(),
             // A report that can't be read is from another release, and will be overwritten.
             report: annotation(&metadata, MEMBER_REPORT).unwrap_or_default(),
             version: metadata.resource_version,
@@ -207,6 +209,11 @@ impl OwnPod {
     }
 
     /// Returns what the controller asks this member to do.
+    pub(crate) const fn action_request(&self) -> Option<&ActionRequest> {
+        self.action_request.as_ref()
+    }
+
+    /// Returns the same, if it is a [`TaskRequest`].
     pub const fn task_request(&self) -> Option<&TaskRequest> {
         self.task_request.as_ref()
     }

@@ -13,11 +13,14 @@ use kube::{Api, ResourceExt as _};
 use serde_json::Value;
 
 use super::reconciler::{ReconcileError, Reconciler};
-use super::related_etcds::{Around, related_etcds};
+use super::related_etcds::{Around, Related, related_etcds};
 use super::watches::etcds;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{Claim, Facts, KnownTask, LiveObject, Pod, RelatedEtcd, clusters};
+use crate::controller::observe::{
+    Claim, Facts, KnownTask, LiveObject, MoreFacts, Pod, RelatedEtcd, clusters,
+};
+use crate::controller::ops_task::OpsTask;
 use crate::controller::plan::current_revision;
 use crate::controller::problem::Problem;
 use crate::controller::render::{MANAGED_BY, MANAGER, Settings, claim_name, names, selector};
@@ -34,6 +37,7 @@ pub(super) struct Collected {
     namespace_ends: bool,
     definition_ends: bool,
     ops_tasks: Option<BTreeMap<String, KnownTask>>,
+    pub(super) more: MoreFacts,
 }
 
 impl Collected {
@@ -43,8 +47,16 @@ impl Collected {
         settings: &'a Settings,
         failures: &'a [Problem],
     ) -> Facts<'a> {
-        let Self { objects, pods, related_etcds, last_reports, namespace_ends, definition_ends, ops_tasks } =
-            self;
+        let Self {
+            objects,
+            pods,
+            related_etcds,
+            last_reports,
+            namespace_ends,
+            definition_ends,
+            ops_tasks,
+            ..
+        } = self;
         Facts {
             etcd,
             objects,
@@ -85,12 +97,16 @@ impl Reconciler {
             }
         }
         let own: BTreeSet<ClusterId> = pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
-        let related_etcds = self.related_etcds(etcd, &own, is_fresh).await?;
+        let (related_etcds, neighbours): (Vec<_>, Vec<_>) =
+            self.related_etcds(etcd, &own, is_fresh).await?.into_iter().unzip();
+        self.watches.related.note(etcd, &related_etcds);
         let last_reports = self.watches.last_reports.of(&etcd.namespace, &etcd.name);
         // Only a deletion, or an irreversible step, depends on it.
         let namespace_ends = (etcd.is_terminating || is_fresh) && self.namespace_ends(etcd).await;
         let definition_ends = etcd.is_terminating && self.definition_ends().await?;
-        let ops_tasks = self.ops_tasks_of(etcd);
+        let tasks = self.ops_tasks_of(etcd);
+        let known = |task: &OpsTask| (task.name.clone(), task.known());
+        let ops_tasks = tasks.as_ref().map(|tasks| tasks.iter().map(known).collect());
         Ok(Collected {
             objects,
             pods,
@@ -99,6 +115,7 @@ impl Reconciler {
             namespace_ends,
             definition_ends,
             ops_tasks,
+            more: MoreFacts { tasks, neighbours: neighbours.into_iter().flatten().collect() },
         })
     }
 
@@ -135,27 +152,32 @@ impl Reconciler {
         Ok(target.call(api.get_opt(name)).await?.as_ref().and_then(Claim::read))
     }
 
-    /// Finds Etcds with members in the same cluster. Their pods are read again where everything is.
+    /// Finds Etcds with members in the same cluster. Their budgets and pods are read again where everything is.
     async fn related_etcds(
         &self,
         etcd: &Etcd,
         own: &BTreeSet<ClusterId>,
         is_fresh: bool,
-    ) -> Result<Vec<RelatedEtcd>, CallError> {
+    ) -> Result<Vec<Related>, CallError> {
         let all = |kind| self.watches.objects.get(&kind).map(Store::state).unwrap_or_default();
         let (etcds, maps, sets) = (self.watches.etcds.state(), all(Kind::ConfigMap), all(Kind::StatefulSet));
-        let among = |pods: &[Arc<KubernetesPod>]| {
-            let around = Around { etcds: &etcds, pods, config_maps: &maps, stateful_sets: &sets };
+        let among = |budgets: &[Arc<DynamicObject>], pods: &[Arc<KubernetesPod>]| {
+            let around = Around { etcds: &etcds, pods, config_maps: &maps, stateful_sets: &sets, budgets };
             related_etcds(&around, etcd, own)
         };
-        let known = among(&self.watches.pods.state());
+        let known = among(&all(Kind::PodDisruptionBudget), &self.watches.pods.state());
         if !is_fresh || known.is_empty() {
             return Ok(known);
         }
-        let api: Api<KubernetesPod> = Api::all(self.client.clone());
         let params = ListParams::default().labels(&format!("{MANAGED_BY}={MANAGER}"));
+        // In this order, an admitted eviction shows in one of the two.
+        let kind = Kind::PodDisruptionBudget;
+        let api: Api<DynamicObject> = Api::all_with(self.client.clone(), &kind.api_resource());
+        let budgets = Target::all("list", kind.resource()).call(api.list(&params)).await?;
+        let budgets: Vec<_> = budgets.items.into_iter().map(Arc::new).collect();
+        let api: Api<KubernetesPod> = Api::all(self.client.clone());
         let pods = Target::all("list", "pods").call(api.list(&params)).await?;
-        Ok(among(&pods.items.into_iter().map(Arc::new).collect::<Vec<_>>()))
+        Ok(among(&budgets, &pods.items.into_iter().map(Arc::new).collect::<Vec<_>>()))
     }
 
     /// Reads the Etcd again. Returns nothing if it is gone, or was replaced by another of its name.
@@ -168,7 +190,7 @@ impl Reconciler {
     }
 
     /// Returns one object. The watches don't have those without the controller's label, which may still be in the way.
-    pub(super) async fn object(
+    async fn object(
         &self,
         etcd: &Etcd,
         kind: Kind,
@@ -194,7 +216,7 @@ impl Reconciler {
         Ok(target.call(api.get_opt(name)).await?.and_then(|pod| serde_json::to_value(pod).ok()))
     }
 
-    pub(super) async fn pods(&self, etcd: &Etcd, set: &str, is_fresh: bool) -> Result<Vec<Pod>, CallError> {
+    async fn pods(&self, etcd: &Etcd, set: &str, is_fresh: bool) -> Result<Vec<Pod>, CallError> {
         let read = |pod: &KubernetesPod| Pod::read(pod, etcd, set);
         let mut pods: Vec<Pod> = if is_fresh {
             let api: Api<KubernetesPod> = Api::namespaced(self.client.clone(), &etcd.namespace);

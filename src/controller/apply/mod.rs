@@ -6,7 +6,7 @@
 //! | `watches` | what is watched, and which Etcd it belongs to |
 //! | `collect`, `related_etcds` | the facts, from the watches or by a fresh read |
 //! | `requests` | steps, as requests |
-//! | `ops_tasks` | `EtcdOpsTasks`, and what they request of backup processes |
+//! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
 //! | `health`, `phase_metrics` | what the controller reports of itself, and of the Etcds |

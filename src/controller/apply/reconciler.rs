@@ -13,7 +13,7 @@ use tokio::sync::Mutex as AsyncMutex;
 use super::health::Health;
 use super::recorder::EventRecorder;
 use super::watches::Watches;
-use crate::controller::decide::{Decision, decide_for};
+use crate::controller::decide::{Reconciliation, reconcile_for};
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::kind::Kind;
 use crate::controller::plan::Step;
@@ -104,22 +104,21 @@ impl Reconciler {
         };
         let failures = self.remember(&etcd.namespace, &etcd.name, |memory| memory.failures.clone());
         let failed_before = !failures.is_empty();
-        let mut decision = self.decide(&etcd, &failures, false).await?;
+        let mut decided = self.decide(&etcd, &failures, false).await?;
 
         // One voter is taken away at a time, in all Etcds: the next reconciliation sees what became of it.
-        let is_disruptive = decision.steps.iter().any(Step::is_disruptive);
-        let _turn = if is_disruptive { Some(self.disruption.lock().await) } else { None };
-        if decision.is_irreversible(&etcd.status) {
+        let turn = if decided.is_disruptive() { Some(self.disruption.lock().await) } else { None };
+        if decided.is_irreversible(&etcd.status) {
             let Some(now) = self.etcd_now(&etcd).await? else { return Ok(Action::await_change()) };
             etcd = now;
-            decision = self.decide(&etcd, &failures, true).await?;
-            if !is_disruptive {
-                // A disruption that the first decision didn't have waits for its turn.
-                decision.steps.retain(|step| !step.is_disruptive());
+            decided = self.decide(&etcd, &failures, true).await?;
+            // A disruption that the first decision didn't have waits for its turn, and so does the status that announces it.
+            if turn.is_none() && decided.is_disruptive() {
+                return Ok(Action::requeue(Duration::ZERO));
             }
         }
 
-        let failures = self.apply(&etcd, &decision).await?;
+        let failures = self.apply(&etcd, &decided).await?;
         // A volume that can't grow is no reason to hurry: a person has to change the spec or the storage class.
         let urgent = failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
         let messages: Vec<String> = urgent.map(|problem| problem.message.clone()).collect();
@@ -138,7 +137,7 @@ impl Reconciler {
         Ok(if is_news || failed_before != has_failures {
             Action::requeue(Duration::ZERO)
         } else {
-            requeue(&etcd, &decision)
+            requeue(&etcd, &decided)
         })
     }
 
@@ -176,6 +175,7 @@ impl Reconciler {
         let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
         memory.remove(&(etcd.namespace.clone(), etcd.name.clone()));
         self.watches.last_reports.forget(&etcd.namespace, &etcd.name);
+        self.watches.related.note(etcd, &[]);
     }
 
     fn remember<T>(&self, namespace: &str, name: &str, with: impl FnOnce(&mut Memory) -> T) -> T {
@@ -189,7 +189,7 @@ impl Reconciler {
         etcd: &Etcd,
         failures: &[Problem],
         is_fresh: bool,
-    ) -> Result<Decision, ReconcileError> {
+    ) -> Result<Reconciliation, ReconcileError> {
         let collected = self.collect(etcd, is_fresh).await?;
         let sets = self.watches.objects.get(&Kind::StatefulSet).map(Store::state).unwrap_or_default();
         let sets = sets.iter().filter_map(|set| {
@@ -197,17 +197,21 @@ impl Reconciler {
         });
         let refused_store = self.installation.local_stores.refuse(etcd, sets);
         let installation = Installation { refused_store, ..self.installation.clone() };
-        Ok(decide_for(&installation, &collected.facts(etcd, &self.settings, failures)))
+        Ok(reconcile_for(&installation, &collected.facts(etcd, &self.settings, failures), &collected.more))
     }
 }
 
-fn requeue(etcd: &Etcd, decision: &Decision) -> Action {
+fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
+    let decision = &decided.decision;
     // Members that are about to hibernate wait for a snapshot.
     let has_members = etcd.spec.replicas > 0 || decision.status.replicas != Some(0);
-    let waits = etcd.is_terminating || !decision.status.is_true("AllMembersUpdated") && has_members;
+    let waits = etcd.is_terminating
+        || decided.has_deadline
+        || !decision.status.is_true("AllMembersUpdated") && has_members;
     // Another Etcd that joins the same cluster changes nothing that belongs to this one.
     let joins = decision.status.condition(BOOTSTRAPPED).is_some_and(|condition| condition.status != "True");
-    let has_steps = decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
+    let has_steps = !decided.requests.is_empty()
+        || decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
     Action::requeue(match (has_steps, waits) {
         _ if joins => SOON,
         (true, _) => SOON,

@@ -8,7 +8,7 @@ use kube::core::DynamicObject;
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Pod, RelatedEtcd};
+use crate::controller::observe::{Neighbour, Pod, RelatedEtcd};
 use crate::controller::render::PART_OF;
 use crate::etcd::MemberUrl;
 use crate::member::{ClusterId, ClusterRecord, Config, MEMBER_REPORT, Report};
@@ -22,11 +22,15 @@ pub(super) struct Around<'a> {
     pub(super) pods: &'a [Arc<KubernetesPod>],
     pub(super) config_maps: &'a [Arc<DynamicObject>],
     pub(super) stateful_sets: &'a [Arc<DynamicObject>],
+    pub(super) budgets: &'a [Arc<DynamicObject>],
 }
+
+/// A related Etcd, with more about it if it can be read.
+pub(super) type Related = (RelatedEtcd, Option<Neighbour>);
 
 /// Finds Etcds whose members share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by the
 /// source that they join.
-pub(super) fn related_etcds(around: &Around<'_>, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> Vec<RelatedEtcd> {
+pub(super) fn related_etcds(around: &Around<'_>, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> Vec<Related> {
     let ids: BTreeSet<String> = own.iter().map(ToString::to_string).collect();
     let mut names: BTreeSet<Named> = around.reporting(&ids, &etcd.uid).collect();
     names.extend(around.recorded(&ids));
@@ -80,7 +84,7 @@ impl Around<'_> {
         same.filter_map(|etcd| Some((etcd.metadata.namespace.clone()?, etcd.metadata.name.clone()?)))
     }
 
-    fn related_etcd(&self, (namespace, name): &Named) -> Option<RelatedEtcd> {
+    fn related_etcd(&self, (namespace, name): &Named) -> Option<Related> {
         let named = |objects: &[Arc<DynamicObject>], name: &str| {
             let is_it = |object: &&Arc<DynamicObject>| {
                 object.metadata.namespace.as_ref() == Some(namespace)
@@ -92,14 +96,16 @@ impl Around<'_> {
         let title = format!("{namespace}/{name}");
         let Ok(etcd) = etcd else {
             let unhealthy = Some(format!("the Etcd {title}, of the same cluster, can't be read"));
-            return Some(RelatedEtcd { etcd: title, unhealthy, members: BTreeMap::new() });
+            return Some((RelatedEtcd { etcd: title, unhealthy, members: BTreeMap::new() }, None));
         };
         let set =
             named(self.stateful_sets, name).and_then(|set| set.metadata.uid.clone()).unwrap_or_default();
         let here = self.pods.iter().filter(|pod| pod.metadata.namespace.as_ref() == Some(namespace));
         let pods: Vec<Pod> = here.filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
         let config = named(self.config_maps, &Config::name(name)).and_then(|map| config_in(&map));
-        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods))
+        let budget = named(self.budgets, name).and_then(|budget| serde_json::to_value(&*budget).ok());
+        let neighbour = Neighbour::new(&etcd, &pods, budget.as_ref());
+        Some((RelatedEtcd::new(&etcd, config.as_ref(), &pods), Some(neighbour)))
     }
 }
 
@@ -194,12 +200,14 @@ mod tests {
     ) -> Vec<RelatedEtcd> {
         let one = etcd("one", "http://src:2380", &[]);
         let around = Around {
+            budgets: &[],
             etcds: &[Arc::clone(&one), two],
             pods,
             config_maps: maps,
             stateful_sets: &[stateful_set("one"), stateful_set("two")],
         };
-        related_etcds(&around, &Etcd::read(&one).unwrap(), &BTreeSet::from([ClusterId(9)]))
+        let found = related_etcds(&around, &Etcd::read(&one).unwrap(), &BTreeSet::from([ClusterId(9)]));
+        found.into_iter().map(|(related, _)| related).collect()
     }
 
     #[test]
@@ -228,8 +236,8 @@ mod tests {
     fn who_is_leaving_ending_or_not_ready_is_named() {
         let cases: [(&str, Change); 3] = [
             ("is not ready", |pod| pod["status"]["conditions"] = json!([])),
-            ("is leaving or terminating", |pod| pod["metadata"]["deletionTimestamp"] = START.into()),
-            ("is leaving or terminating", |pod| {
+            ("is terminating", |pod| pod["metadata"]["deletionTimestamp"] = START.into()),
+            ("is leaving", |pod| {
                 pod["metadata"]["annotations"][crate::member::REMOVAL_REQUEST] = r#"{"member":"7"}"#.into();
             }),
         ];

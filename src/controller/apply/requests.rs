@@ -10,7 +10,7 @@ use serde_json::{Map, Value, json};
 
 use super::reconciler::{ReconcileError, Reconciler};
 use super::watches::etcds;
-use crate::controller::decide::Decision;
+use crate::controller::decide::Reconciliation;
 use crate::controller::diff::difference;
 use crate::controller::etcd::{Etcd, without_nulls};
 use crate::controller::kind::Kind;
@@ -40,13 +40,19 @@ impl Reconciler {
     pub(super) async fn apply(
         &self,
         etcd: &Etcd,
-        decision: &Decision,
+        decided: &Reconciliation,
     ) -> Result<Vec<Problem>, ReconcileError> {
+        let (decision, mut failures) = (&decided.decision, Vec::new());
         if decision.status != etcd.status {
-            self.write_status(etcd, &decision.status).await?;
+            let stored = self.write_status(etcd, &decision.status).await?;
+            // An operation does nothing before its record is read back.
+            if stored.operations.len() != decision.status.operations.len() {
+                let message = "status.operations was not kept, without which no operation begins: install the CRD of this \
+                               version (etcd-warden crd)";
+                failures.push(Problem::new(ProblemCode::CreateOpsTask, message));
+            }
         }
         self.publish(etcd, &decision.events).await;
-        let mut failures = Vec::new();
         for step in &decision.steps {
             self.health.metrics.writes.inc();
             if let Err(error) = self.step(etcd, step).await {
@@ -54,6 +60,14 @@ impl Reconciler {
                 if !error.is_conflict() || matches!(step, Step::Apply { .. }) {
                     failures.push(Problem::new(code(step, &error), error.to_string()));
                 }
+            }
+        }
+        for request in &decided.requests {
+            self.health.metrics.writes.inc();
+            let written =
+                self.annotate(etcd, &request.pod, &[(request.annotation, json!(request.value))]).await;
+            if let Some(error) = written.err().filter(|error| !error.is_conflict() && !error.is_not_found()) {
+                failures.push(Problem::new(ProblemCode::PatchPod, error.to_string()));
             }
         }
         if decision.steps.contains(&Step::RemoveFinalizer) {
@@ -106,7 +120,8 @@ impl Reconciler {
         }
     }
 
-    async fn write_status(&self, etcd: &Etcd, status: &OwnedStatus) -> Result<(), ReconcileError> {
+    /// Writes the status, and returns what the API server has kept of it.
+    async fn write_status(&self, etcd: &Etcd, status: &OwnedStatus) -> Result<OwnedStatus, ReconcileError> {
         self.health.metrics.writes.inc();
         let patch = json!({
             "metadata": {"resourceVersion": etcd.resource_version, "uid": etcd.uid},
@@ -117,8 +132,12 @@ impl Reconciler {
         let written = target
             .call(self.etcds(etcd).patch_status(&etcd.name, &PatchParams::default(), &Patch::Merge(patch)))
             .await?;
-        let is_kept = Etcd::read(&written)?.status.bootstrap_attempt == status.bootstrap_attempt;
-        if is_kept { Ok(()) } else { Err(ReconcileError::OldDefinition) }
+        let stored = Etcd::read(&written)?.status;
+        if stored.bootstrap_attempt == status.bootstrap_attempt {
+            Ok(stored)
+        } else {
+            Err(ReconcileError::OldDefinition)
+        }
     }
 
     async fn set_finalizer(&self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
@@ -224,7 +243,7 @@ impl Reconciler {
     }
 
     /// Changes labels or annotations of a pod.
-    pub(super) async fn patch_pod(
+    async fn patch_pod(
         &self,
         namespace: &str,
         pod: &VersionedRef,
@@ -259,20 +278,28 @@ impl Reconciler {
         };
         for event in events {
             tracing::info!(namespace = %etcd.namespace, name = %etcd.name, reason = %event.reason, "{}", event.text);
-            let published = Event {
-                type_: if event.is_warning { EventType::Warning } else { EventType::Normal },
-                reason: event.reason.clone(),
-                note: Some(event.text.clone()),
-                action: event.action.to_owned(),
-                secondary: event.member.as_ref().map(|member| pod_of(etcd, member)),
-            };
-            let target = Target {
-                namespace: Some(etcd.namespace.clone()),
-                ..Target::all("create", "events.events.k8s.io")
-            };
-            if let Err(error) = target.call(self.recorder.of(&event.text).publish(&published, &about)).await {
-                tracing::warn!(error = %causes(&error), "event not written");
-            }
+            self.publish_about(&about, event, event.member.as_ref().map(|member| pod_of(etcd, member))).await;
+        }
+    }
+
+    /// Writes an event about any object, perhaps with a related one.
+    pub(super) async fn publish_about(
+        &self,
+        about: &ObjectReference,
+        event: &EtcdEvent,
+        secondary: Option<ObjectReference>,
+    ) {
+        let published = Event {
+            type_: if event.is_warning { EventType::Warning } else { EventType::Normal },
+            reason: event.reason.clone(),
+            note: Some(event.text.clone()),
+            action: event.action.to_owned(),
+            secondary,
+        };
+        let target =
+            Target { namespace: about.namespace.clone(), ..Target::all("create", "events.events.k8s.io") };
+        if let Err(error) = target.call(self.recorder.of(&event.text).publish(&published, about)).await {
+            tracing::warn!(error = %causes(&error), "event not written");
         }
     }
 

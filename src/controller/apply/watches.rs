@@ -7,7 +7,7 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::ready;
-use futures_util::stream::{BoxStream, select_all};
+use futures_util::stream::{BoxStream, iter, select_all};
 use futures_util::{Stream, StreamExt};
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
@@ -20,7 +20,9 @@ use kube::{Api, Client, Resource};
 use serde::de::DeserializeOwned;
 
 use crate::controller::apply::health::Health;
+use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
+use crate::controller::observe::RelatedEtcd;
 use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
 use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
@@ -42,6 +44,40 @@ pub(super) struct Watches {
     pub(super) claims: Store<PersistentVolumeClaim>,
     pub(super) last_reports: LastReports,
     pub(super) ops_tasks: Store<DynamicObject>,
+    pub(super) related: RelatedEtcds,
+}
+
+/// The related Etcds of each Etcd, as it has seen them last. They are reconciled when its budget changes, since each waits for
+/// the others to hold evictions back.
+#[derive(Clone, Default)]
+pub(super) struct RelatedEtcds(Arc<Mutex<HashMap<EtcdRef, Vec<EtcdRef>>>>);
+
+type EtcdRef = ObjectRef<DynamicObject>;
+
+impl RelatedEtcds {
+    pub(super) fn note(&self, etcd: &Etcd, related: &[RelatedEtcd]) {
+        let reference = |namespace: &str, name: &str| ObjectRef::new_with(name, etcds()).within(namespace);
+        let names = related.iter().filter_map(|related| related.etcd.split_once('/'));
+        let related: Vec<EtcdRef> = names.map(|(namespace, name)| reference(namespace, name)).collect();
+        let (own, mut all) =
+            (reference(&etcd.namespace, &etcd.name), self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        if related.is_empty() {
+            all.remove(&own);
+        } else {
+            all.insert(own, related);
+        }
+    }
+
+    /// Adds the related Etcds to each one that is to be reconciled.
+    fn follow(&self, changes: Changes) -> Changes {
+        let all = Arc::clone(&self.0);
+        let with_related = move |Ok(change): Result<ReconcileRequest<DynamicObject>, Infallible>| {
+            let related = all.lock().unwrap_or_else(PoisonError::into_inner).get(&change.obj_ref).cloned();
+            let related = related.into_iter().flatten().map(ReconcileRequest::from);
+            iter(std::iter::once(change).chain(related).map(Ok))
+        };
+        changes.flat_map(with_related).boxed()
+    }
 }
 
 /// The last reports of members' pods before they were deleted, which show how far their volumes had come. An agent writes it as
@@ -106,13 +142,13 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
     let nothing = |_: &DynamicObject| {};
     let (store, changes) = watched(api, all, etcds(), DEFINITION, health, itself, nothing);
     let mut streams = vec![changes];
-    let mut objects = BTreeMap::new();
+    let (mut objects, related) = (BTreeMap::new(), RelatedEtcds::default());
     for kind in Kind::ALL {
         let resource = kind.api_resource();
         let api = Api::all_with(client.clone(), &resource);
         let (store, changes) = watched(api, ours(), resource, kind.resource(), health, belongs_to, nothing);
         objects.insert(kind, store);
-        streams.push(changes);
+        streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
     let last_reports = LastReports::default();
     let noted = last_reports.clone();
@@ -129,7 +165,10 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
     let all = Config::default().page_size(PAGE);
     let (ops_tasks, changes) = watched(api, all, ops_tasks(), TASKS, health, etcd_of_task, nothing);
     streams.push(changes);
-    (Watches { etcds: store, objects, pods, claims, last_reports, ops_tasks }, select_all(streams).boxed())
+    (
+        Watches { etcds: store, objects, pods, claims, last_reports, ops_tasks, related },
+        select_all(streams).boxed(),
+    )
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "one of two for the same argument")]

@@ -7,14 +7,14 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
+use crate::controller::ops_task::{KnownTask, OpsTask};
 use crate::controller::problem::Problem;
 use crate::controller::render::{BELONGS_TO, Settings};
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
 use crate::member::{ClusterRecord, Config, MemberId, SeenStarts};
 
 use super::pod::Pod;
-use super::related_etcd::RelatedEtcd;
-use super::snapshot_first::KnownTask;
+use super::related_etcd::{Neighbour, RelatedEtcd};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
@@ -61,6 +61,16 @@ pub struct Facts<'a> {
     pub failures: &'a [Problem],
     /// Now.
     pub now: Timestamp,
+}
+
+/// The facts that operations and evictions depend on. [`Facts`] can't get new fields, since other crates construct it.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct MoreFacts {
+    /// The `EtcdOpsTasks` about the Etcd. `None` if they aren't known.
+    pub tasks: Option<Vec<OpsTask>>,
+    /// More about each of the related Etcds.
+    pub neighbours: Vec<Neighbour>,
 }
 
 impl<'a> Facts<'a> {

@@ -7,11 +7,13 @@
 //! | `claim` | the claim of its volume |
 //! | `related_etcd` | another Etcd with members in the same cluster |
 //! | `membership` | the cluster's voters, and whether they are a quorum |
+//! | `absence` | who is unavailable, or has an open request |
 //! | `join` | how far a join is |
 //! | `size` | how many pods are needed for now |
 //! | `retained_image` | an etcd image that stays until every member can run the next one |
 //! | `snapshot_first` | the full snapshot that is taken before a hibernation or an update |
 
+pub(in crate::controller) mod absence;
 mod claim;
 mod facts;
 mod join;
@@ -30,17 +32,22 @@ use super::render::{Frozen, Installation, RenderInputs, source_endpoints, storag
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
 
+pub use super::ops_task::KnownTask;
 pub use claim::Claim;
-pub use facts::{Facts, LiveObject, SEE_STATUS};
+pub use facts::{Facts, LiveObject, MoreFacts, SEE_STATUS};
 pub(in crate::controller) use join::Join;
 pub use join::clusters;
 pub(in crate::controller) use pod::REVISION;
 pub use pod::{HeldPermit, Pod, ReportState};
-pub use related_etcd::RelatedEtcd;
+pub use related_etcd::{Neighbour, RelatedEtcd};
 use retained_image::RetainedImage;
 use snapshot_first::Change;
-pub use snapshot_first::KnownTask;
-pub(in crate::controller) use snapshot_first::{SnapshotFirst, snapshot_time};
+pub(in crate::controller) use snapshot_first::SnapshotFirst;
+
+/// The alarm about a database that has reached its quota.
+pub(in crate::controller) const NOSPACE: &str = "NOSPACE";
+/// The alarm about members that have different data.
+pub(in crate::controller) const CORRUPT: &str = "CORRUPT";
 
 /// The facts about an Etcd, which it dereferences to, with everything that is derived from them.
 #[derive(Clone, Debug)]
@@ -166,6 +173,15 @@ impl<'a> Observed<'a> {
         let reports = self.pods.iter().filter(|pod| !pod.has_left()).filter_map(Pod::report);
         let mut listed = reports.flat_map(|report| &report.members);
         listed.any(|listed| listed.id == last && listed.name == name).then_some(last)
+    }
+
+    /// Whether a member reports this alarm.
+    pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
+        self.pods
+            .iter()
+            .filter_map(Pod::report)
+            .flat_map(|report| &report.alarms)
+            .any(|alarm| alarm.kind == kind)
     }
 
     /// Whether the member of a pod has to leave its cluster.

@@ -9,9 +9,9 @@ use crate::controller::observe::claim::Claim;
 use crate::controller::render::CONTAINER;
 use crate::member::format::decode;
 use crate::member::{
-    BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST, EvictionRequest,
-    Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role, SNAPSHOT_REQUEST,
-    SnapshotRequest, TASK_REQUEST, TaskRequest, TaskResult, Volume, WaitReason,
+    ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
+    EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
+    SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST, TaskResult, Volume, WaitReason,
 };
 use crate::renamed;
 
@@ -137,7 +137,7 @@ impl Pod {
                 .map(|eviction: EvictionRequest| eviction.member),
             task_requested: annotation(TASK_REQUEST)
                 .and_then(|text| decode(text).ok())
-                .map(|request: TaskRequest| request.occasion),
+                .map(|request: ActionRequest| request.occasion),
             snapshot_requested: annotation(SNAPSHOT_REQUEST)
                 .and_then(|text| decode(text).ok())
                 .map(|request: SnapshotRequest| request.occasion),
@@ -211,6 +211,17 @@ impl Pod {
     /// Returns the result of the task that it was given on this occasion.
     pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.report()?.result_of(occasion)
+    }
+
+    /// Returns the occasion of a task that it was given, and of which it has reported no result.
+    pub(in crate::controller) fn open_task(&self) -> Option<&str> {
+        self.task_requested.as_deref().filter(|occasion| self.result_of(occasion).is_none())
+    }
+
+    /// Whether it runs no etcd because an alarm, or the size of the database, keeps it from joining.
+    pub(in crate::controller) fn awaits_alarm(&self) -> bool {
+        let is_blocked = matches!(self.wait_reason(), Some(WaitReason::Unhealthy | WaitReason::Space));
+        !self.is_ready && self.role().is_none() && is_blocked
     }
 
     /// Whether it has removed another member at the controller's request.

@@ -2,16 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::Value;
+
+use super::absence::{Absence, of_other_etcd};
 use super::pod::Pod;
 use crate::controller::etcd::Etcd;
-use crate::member::{Config, WaitReason};
+use crate::controller::render::Hold;
+use crate::member::Config;
 
 /// Another Etcd whose members are in the same cluster, or join it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelatedEtcd {
     /// Namespace and name.
     pub etcd: String,
-    /// Which of its members isn't ready, is leaving or is terminating.
+    /// Which of its members is unavailable, or has an open request.
     pub unhealthy: Option<String>,
     /// Its members that have an id, by name, with their peer URLs.
     pub members: BTreeMap<String, Vec<String>>,
@@ -22,7 +26,34 @@ impl RelatedEtcd {
     pub fn new(etcd: &Etcd, config: Option<&Config>, pods: &[Pod]) -> Self {
         let title = format!("{}/{}", etcd.namespace, etcd.name);
         let members = config.map(|config| members(config, pods)).unwrap_or_default();
-        Self { unhealthy: unhealthy(&title, etcd, pods), etcd: title, members }
+        let unhealthy = of_other_etcd(etcd, pods, None).into_iter().next().map(|absence| absence.why);
+        Self { etcd: title, unhealthy, members }
+    }
+}
+
+/// What a disruption depends on in a [`RelatedEtcd`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Neighbour {
+    /// Namespace and name.
+    pub(in crate::controller) etcd: String,
+    pub(in crate::controller) absences: Vec<Absence>,
+    /// Its members that can't join while an alarm is raised.
+    pub(in crate::controller) await_alarm: Vec<String>,
+    /// Whether it holds evictions back. `None` if it can't, or if no eviction could take a voter.
+    pub(in crate::controller) hold: Option<Hold>,
+}
+
+impl Neighbour {
+    /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
+    pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
+        let can_hold = !etcd.is_terminating && etcd.spec.replicas > 0 && pods.iter().any(|pod| pod.is_ready);
+        let awaiting = pods.iter().filter(|pod| pod.awaits_alarm());
+        Self {
+            etcd: format!("{}/{}", etcd.namespace, etcd.name),
+            absences: of_other_etcd(etcd, pods, budget),
+            await_alarm: awaiting.map(|pod| etcd.member(pod.ordinal)).collect(),
+            hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),
+        }
     }
 }
 
@@ -31,24 +62,4 @@ fn members(config: &Config, pods: &[Pod]) -> BTreeMap<String, Vec<String>> {
     let with_id =
         pods.iter().filter(|pod| pod.report().is_some_and(|report| report.id.is_some() && !report.left));
     with_id.map(|pod| (config.member(pod.ordinal), config.peer_urls(pod.ordinal))).collect()
-}
-
-/// Names a member that isn't ready, is leaving or is terminating.
-fn unhealthy(title: &str, etcd: &Etcd, pods: &[Pod]) -> Option<String> {
-    let leaving = pods.iter().find(|pod| (pod.is_leaving() && !pod.has_left()) || pod.is_terminating);
-    if let Some(pod) = leaving {
-        return Some(format!(
-            "{} of the Etcd {title}, of the same cluster, is leaving or terminating",
-            pod.name
-        ));
-    }
-    let votes = |name: &str| {
-        let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == name);
-        pod.is_some_and(|pod| {
-            let is_out = pod.has_left() || pod.wait_reason() == Some(WaitReason::Removed);
-            is_out || pod.is_ready && pod.is_voter()
-        })
-    };
-    let missing = etcd.status.members.iter().find(|member| !votes(&member.name))?;
-    Some(format!("{} of the Etcd {title}, of the same cluster, is not ready", missing.name))
 }

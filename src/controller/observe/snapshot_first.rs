@@ -1,31 +1,15 @@
 //! The full snapshot that is taken before a hibernation, and before another minor of etcd. The change waits for it for a limited
 //! time, and not at all if the members can't take it.
 
-use jiff::Timestamp;
 use serde_json::Value;
 
 use super::facts::Facts;
 use super::pod::Pod;
 use super::retained_image::unreadable_log;
-use crate::controller::etcd::Etcd;
+use crate::controller::ops_task::{KnownTask, snapshot_time};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::{Destination, image};
 use crate::etcd::Minor;
-use crate::etcd::checks::Duration;
-
-/// How long a change waits, in seconds, if the spec has no time limit for snapshots.
-const TIME: u64 = 900;
-/// How long it waits at most.
-const TIME_MAX: u64 = 24 * 3600;
-
-/// An `EtcdOpsTask` about an Etcd.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KnownTask {
-    /// When it was created.
-    pub created: Timestamp,
-    /// Whether it has ended.
-    pub has_ended: bool,
-}
 
 /// A full snapshot that is taken before a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,11 +63,6 @@ impl SnapshotFirst {
         };
         self.is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {}", self.task))
     }
-}
-
-/// Returns how long a full snapshot of an Etcd may take, in seconds.
-pub(in crate::controller) fn snapshot_time(etcd: &Etcd) -> u64 {
-    Duration::limit(&etcd.spec.backup.etcd_snapshot_timeout).unwrap_or(TIME).min(TIME_MAX)
 }
 
 /// Whether a snapshot has taken longer than it may, perhaps since others are taken first.

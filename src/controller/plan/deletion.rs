@@ -2,15 +2,17 @@
 
 use jiff::Timestamp;
 
-use super::departure::{Hindered, next_to_leave};
-use super::health::{can_be_disrupted, current_revision};
+use super::departure::{Hindered, next_to_leave, propose_removal, voter_waits};
+use super::gate::Gate;
 use super::objects;
+use super::proposal::{Disruption, Priority};
+use super::restart::{current_revision, is_down, needs_repair, propose};
 use super::step::Step;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
-use crate::member::{RemovalRequest, WaitReason};
+use crate::member::{MemberId, WaitReason};
 
 /// What comes next in a deletion.
 #[derive(Clone, Debug, PartialEq)]
@@ -19,12 +21,12 @@ pub(in crate::controller) enum DeletionPlan<'a> {
     StopJoins(Vec<Step>),
     /// Members have to leave, and none can now: why.
     Waits(String),
-    /// The same, but members that can't leave are given up after a while: which.
-    GivesUp(String),
+    /// The same, but members that can't leave are given up after a while: which, and the writes meanwhile.
+    GivesUp(String, Vec<Step>),
     /// Pods are created or replaced, since only they can take their members out.
     RepairPods(Vec<Step>),
     /// A member is asked to leave.
-    RequestRemoval(&'a Pod, RemovalRequest),
+    RequestRemoval(&'a Pod, MemberId, Vec<Step>),
     /// Objects are deleted.
     DeleteObjects(Vec<&'a LiveObject>),
     /// Objects are terminating: which.
@@ -40,9 +42,11 @@ impl DeletionPlan<'_> {
     /// The writes.
     pub(super) fn steps(&self) -> Vec<Step> {
         match self {
-            Self::StopJoins(steps) | Self::RepairPods(steps) => steps.clone(),
-            Self::Waits(_) | Self::GivesUp(_) | Self::Terminating(_) => Vec::new(),
-            Self::RequestRemoval(pod, request) => vec![Step::RequestRemoval((*pod).into(), request.clone())],
+            Self::StopJoins(steps)
+            | Self::RepairPods(steps)
+            | Self::GivesUp(_, steps)
+            | Self::RequestRemoval(_, _, steps) => steps.clone(),
+            Self::Waits(_) | Self::Terminating(_) => Vec::new(),
             Self::DeleteObjects(objects) => objects.iter().map(|object| delete(object)).collect(),
             Self::RemoveFinalizer => vec![Step::RemoveFinalizer],
         }
@@ -55,7 +59,7 @@ fn delete(object: &LiveObject) -> Step {
 
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
 /// becomes of the others.
-pub(super) fn plan<'a>(observed: &Observed<'a>) -> DeletionPlan<'a> {
+pub(super) fn plan<'a>(observed: &Observed<'a>, gate: &Gate<'_>) -> DeletionPlan<'a> {
     // Members that were given up aren't waited for again, and no pod is created for them.
     if observed.etcd.status.is_true("Left") {
         return delete_objects(observed);
@@ -68,15 +72,22 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> DeletionPlan<'a> {
              with their data"
         ));
     }
-    match let_members_leave(observed) {
+    let is_giving_up = observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
+    match let_members_leave(observed, gate) {
         None => delete_objects(observed),
-        Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => give_up_after_a_while(observed),
+        Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
+            give_up_after_a_while(observed, Vec::new())
+        }
+        // The configuration also records how far each member is, so it keeps changing. That must not restart the wait.
+        Some(DeletionPlan::StopJoins(steps)) if is_giving_up && may_be_given_up(observed) => {
+            give_up_after_a_while(observed, steps)
+        }
         Some(next) => next,
     }
 }
 
 /// Plans what comes next while members have to leave; nothing once none has to.
-fn let_members_leave<'a>(observed: &Observed<'a>) -> Option<DeletionPlan<'a>> {
+fn let_members_leave<'a>(observed: &Observed<'a>, gate: &Gate<'_>) -> Option<DeletionPlan<'a>> {
     if let Some(first) = stop_joins(observed) {
         return Some(first);
     }
@@ -95,8 +106,9 @@ fn let_members_leave<'a>(observed: &Observed<'a>) -> Option<DeletionPlan<'a>> {
     }
     let has_to_leave = !staying.is_empty()
         && observed.etcd.status.members.iter().any(|member| stays(observed, &member.name));
-    has_to_leave
-        .then(|| repair_pods(observed, &staying).unwrap_or_else(|| request_removal(observed, &staying)))
+    has_to_leave.then(|| {
+        repair_pods(observed, gate, &staying).unwrap_or_else(|| request_removal(observed, gate, &staying))
+    })
 }
 
 /// Whether members that can't leave may stay behind in the cluster's list: their administrator allows it, or their namespace
@@ -105,7 +117,7 @@ fn may_be_given_up(observed: &Observed<'_>) -> bool {
     observed.etcd.allows_quorum_loss() || observed.namespace_ends && !members_without_pod(observed).is_empty()
 }
 
-fn give_up_after_a_while<'a>(observed: &Observed<'a>) -> DeletionPlan<'a> {
+fn give_up_after_a_while<'a>(observed: &Observed<'a>, steps: Vec<Step>) -> DeletionPlan<'a> {
     let who: Vec<String> = staying_members(observed).collect();
     let message = format!(
         "{} can't leave the cluster now, and stay in its list as dead members if that lasts for {PATIENCE} s: see the condition \
@@ -119,7 +131,7 @@ fn give_up_after_a_while<'a>(observed: &Observed<'a>) -> DeletionPlan<'a> {
     let is_over = observed.now.as_second() - since.as_second() >= PATIENCE;
     // Nothing will create these pods again.
     let is_futile = observed.pods.is_empty() && (observed.etcd.spec.replicas == 0 || observed.namespace_ends);
-    if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message) }
+    if is_over || is_futile { delete_objects(observed) } else { DeletionPlan::GivesUp(message, steps) }
 }
 
 /// Makes sure that no member is added any more while others leave. An agent reads its configuration again before it adds its
@@ -260,36 +272,45 @@ fn advice_to_give_up(observed: &Observed<'_>, leaving: &Pod) -> String {
 
 /// Replaces a pod whose member can't leave since the pod, or etcd in it, doesn't run (an image that can't be pulled, a node
 /// that is too small), if the spec has been corrected since.
-fn repair_pods<'a>(observed: &Observed<'a>, staying: &[&'a Pod]) -> Option<DeletionPlan<'a>> {
+fn repair_pods<'a>(
+    observed: &Observed<'a>,
+    gate: &Gate<'_>,
+    staying: &[&'a Pod],
+) -> Option<DeletionPlan<'a>> {
     // A pod that is deleted there isn't created again.
     if observed.namespace_ends {
         return None;
     }
-    let mut stuck = staying
-        .iter()
-        .filter(|pod| !pod.is_terminating && observed.lists(pod) && can_be_disrupted(observed, pod))
-        .peekable();
+    let is_stuck = |pod: &&&Pod| is_down(observed, pod) || needs_repair(observed, pod);
+    let stuck = staying.iter().filter(|pod| !pod.is_terminating && observed.lists(pod)).filter(is_stuck);
+    let granted = stuck.filter_map(|pod| {
+        let restart = Disruption::Restart(pod, "the spec has changed");
+        Some((pod, gate.pass(&propose(observed, pod, restart, Priority::Repair)).ok()?))
+    });
+    let mut stuck = granted.peekable();
     stuck.peek()?;
     let steps = steps_for(observed, |object| object.kind == Kind::StatefulSet).ok()?;
     if !steps.is_empty() {
         return Some(DeletionPlan::RepairPods(steps));
     }
     let revision = current_revision(&observed.stateful_set()?.object)?;
-    let outdated = stuck.find(|pod| pod.revision != revision)?;
-    let step = Step::ReplacePod { pod: (*outdated).into(), because: "the spec has changed" };
-    Some(DeletionPlan::RepairPods(vec![step]))
+    stuck.find(|(pod, _)| pod.revision != revision).map(|(_, steps)| DeletionPlan::RepairPods(steps))
 }
 
 /// Asks one member at a time to leave.
-fn request_removal<'a>(observed: &Observed<'a>, staying: &[&'a Pod]) -> DeletionPlan<'a> {
-    // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
-    match next_to_leave(observed, staying, may_be_given_up(observed)) {
-        Ok((pod, request)) => DeletionPlan::RequestRemoval(pod, request),
-        Err(Hindered { why, pod }) => {
-            let advice = pod.map(|pod| advice_to_give_up(observed, pod)).unwrap_or_default();
-            DeletionPlan::Waits(format!("{why}{advice}"))
-        }
-    }
+fn request_removal<'a>(observed: &Observed<'a>, gate: &Gate<'_>, staying: &[&'a Pod]) -> DeletionPlan<'a> {
+    let granted = next_to_leave(staying).and_then(|(pod, request)| {
+        let member = request.member;
+        // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
+        let steps = gate.pass(&propose_removal(pod, request, may_be_given_up(observed))).map_err(|why| {
+            Hindered { why: voter_waits(&why), pod: staying.iter().copied().find(|pod| !pod.is_ready) }
+        })?;
+        Ok(DeletionPlan::RequestRemoval(pod, member, steps))
+    });
+    granted.unwrap_or_else(|Hindered { why, pod }| {
+        let advice = pod.map(|pod| advice_to_give_up(observed, pod)).unwrap_or_default();
+        DeletionPlan::Waits(format!("{why}{advice}"))
+    })
 }
 
 /// Deletes the StatefulSet with its pods, then all other objects.

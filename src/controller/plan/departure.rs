@@ -1,8 +1,7 @@
 //! Members that leave a cluster which goes on: those that aren't wanted any more, and those of the source cluster that the spec
 //! no longer lists. They go one at a time, the dead ones first, and the leader last.
 
-use super::health::{unhealthy, unhealthy_except};
-use super::step::{Step, VersionedRef};
+use super::proposal::{Cost, Disruption, Priority, Proposal};
 use crate::controller::observe::membership::{is_own, listed};
 use crate::controller::observe::{Observed, Pod};
 use crate::etcd::effects::leaving_sources;
@@ -28,17 +27,42 @@ pub(super) struct Helpless {
     is_dead: bool,
 }
 
-impl DeparturePlan<'_> {
-    /// The write, if there is one.
-    pub(super) fn step(&self) -> Option<Step> {
-        match self {
+impl<'a> DeparturePlan<'a> {
+    /// Returns what it asks of the gate.
+    pub(super) fn proposal(&self, helpless: &[Helpless]) -> Option<Proposal<'a>> {
+        match self.clone() {
             Self::Done | Self::Waits(_) => None,
-            Self::RequestRemoval(pod, request) => Some(Step::RequestRemoval((*pod).into(), request.clone())),
+            Self::RequestRemoval(pod, request) => Some(propose_removal(pod, request, false)),
             Self::RequestEviction(pod, request) => {
-                Some(Step::RequestEviction((*pod).into(), request.clone()))
+                // The removal of a dead member needs none of the dead ones, and they come first.
+                let dead = helpless.iter().take_while(|helpless| helpless.is_dead);
+                let excused = dead.map(|dead| dead.request.name.clone()).collect();
+                let disruption = Disruption::Eviction(pod, request);
+                Some(Proposal { excused, ..Proposal::new(disruption, Cost::Voter, Priority::Departure) })
             }
         }
     }
+
+    /// Returns the plan after the gate has refused it.
+    pub(super) fn refused(&self, why: &str) -> Self {
+        Self::Waits(match self {
+            Self::RequestEviction(_, request) => {
+                format!("{} is removed once all others are healthy: {why}", request.name)
+            }
+            _ => voter_waits(why),
+        })
+    }
+}
+
+/// Proposes that a member leaves. With `gives_up`, the others needn't be healthy.
+pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool) -> Proposal<'_> {
+    let cost = if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
+    Proposal::new(Disruption::Removal(pod, request), cost, Priority::Departure)
+}
+
+/// Explains why a voter doesn't leave yet.
+pub(super) fn voter_waits(why: &str) -> String {
+    format!("a voter leaves only while all others are healthy: {why}")
 }
 
 /// Plans which member leaves next.
@@ -52,7 +76,7 @@ pub(super) fn plan<'a>(observed: &Observed<'a>, helpless: &[Helpless]) -> Depart
         let is_done = observed.wanted == observed.etcd.spec.replicas;
         return if is_done { DeparturePlan::Done } else { DeparturePlan::Waits(why_pods_stay(observed)) };
     }
-    match next_to_leave(observed, &staying, false) {
+    match next_to_leave(&staying) {
         Ok((pod, request)) => DeparturePlan::RequestRemoval(pod, request),
         Err(Hindered { why, .. }) => DeparturePlan::Waits(why),
     }
@@ -67,24 +91,11 @@ fn why_pods_stay(observed: &Observed<'_>) -> String {
     )
 }
 
-/// Returns the pods with requests that are of no use any more: they were carried out, or their member is wanted again.
-pub(super) fn outdated_requests(observed: &Observed<'_>, helpless: &[Helpless]) -> Vec<VersionedRef> {
-    let leaving = observed.wanted..observed.etcd.spec.replicas;
-    let is_outdated = |pod: &&Pod| {
-        // That a member was removed must be known until its pod is gone.
-        let is_evicting = |member: MemberId| {
-            helpless.iter().any(|helpless| helpless.request.member == member)
-                || leaving.clone().any(|ordinal| observed.member_id(ordinal) == Some(member))
-        };
-        let is_asked = pod.removal_requested.is_some() || pod.eviction_requested.is_some();
-        // A container that starts again would do it once more.
-        let has_done_task =
-            pod.task_requested.as_ref().is_some_and(|occasion| pod.result_of(occasion).is_some());
-        pod.removal_requested.is_some() && !observed.is_to_leave(pod)
-            || pod.eviction_requested.is_some_and(|member| !is_evicting(member))
-            || has_done_task && !is_asked
-    };
-    observed.pods.iter().filter(is_outdated).map(VersionedRef::from).collect()
+/// Whether the removal of a member is still wanted, or must stay known until its pod is gone.
+pub(super) fn is_evicting(observed: &Observed<'_>, helpless: &[Helpless], member: MemberId) -> bool {
+    let mut leaving = observed.wanted..observed.etcd.spec.replicas;
+    helpless.iter().any(|helpless| helpless.request.member == member)
+        || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
 }
 
 /// Lists the members that have to leave and can't do so themselves, the dead ones first.
@@ -140,16 +151,7 @@ fn evict<'a>(observed: &Observed<'a>, helpless: &[Helpless]) -> DeparturePlan<'a
         let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
         return DeparturePlan::Waits(format!("{}: {why}", pod.name));
     }
-    let Some(Helpless { request, is_dead }) = helpless.first() else { return DeparturePlan::Done };
-    // The removal of a dead member needs none of the dead ones.
-    let is_excepted =
-        |name: &str| *is_dead && helpless.iter().any(|other| other.is_dead && other.request.name == name);
-    if let Some(wait) = unhealthy_except(observed, &is_excepted) {
-        return DeparturePlan::Waits(format!(
-            "{} is removed once all others are healthy: {wait}",
-            request.name
-        ));
-    }
+    let Some(Helpless { request, .. }) = helpless.first() else { return DeparturePlan::Done };
     match able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) {
         Some(pod) => DeparturePlan::RequestEviction(pod, request.clone()),
         None => DeparturePlan::Waits(format!("no member that remains can remove {}", request.name)),
@@ -164,13 +166,8 @@ pub(super) struct Hindered<'a> {
     pub(super) pod: Option<&'a Pod>,
 }
 
-/// Chooses the next of these members to be asked to leave: those that are out already and learners at once, a voter only while
-/// all others are healthy, the leader last. With `gives_up`, the others needn't be healthy.
-pub(super) fn next_to_leave<'a>(
-    observed: &Observed<'a>,
-    staying: &[&'a Pod],
-    gives_up: bool,
-) -> Result<(&'a Pod, RemovalRequest), Hindered<'a>> {
+/// Chooses the next of these members to be asked to leave: those that are out already and learners first, the leader last.
+pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, RemovalRequest), Hindered<'a>> {
     if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
         // A member that leaves ends its etcd.
         let is_leaving =
@@ -189,11 +186,6 @@ pub(super) fn next_to_leave<'a>(
         let why = why.unwrap_or_else(|| "no member has reported its id yet".to_owned());
         return Err(Hindered { why, pod: waiting });
     };
-    let needs_health = has_vote(pod) && !pod.is_unlisted() && !gives_up;
-    if let Some(wait) = unhealthy(observed).filter(|_| needs_health) {
-        let why = format!("a voter leaves only while all others are healthy: {wait}");
-        return Err(Hindered { why, pod: staying.iter().copied().find(|pod| !pod.is_ready) });
-    }
     Ok((pod, RemovalRequest { member }))
 }
 

@@ -5,40 +5,45 @@
 //! | `step` | one write, as a value |
 //! | `objects` | which objects have to be applied |
 //! | `bootstrap` | who may form a cluster, and when |
-//! | `rollout` | which pod is replaced next |
+//! | `gate`, `proposal` | which disruption is next: planners propose, and the gate grants one |
+//! | `rollout`, `restart` | which pod is replaced next |
 //! | `resize` | whether it can get its CPU and memory while it runs |
 //! | `volumes` | which volume grows next |
-//! | `health` | whether the cluster can do without a member for a while |
 //! | `departure` | which member leaves a cluster that goes on |
-//! | `tasks` | what members are to do once |
+//! | `operation` | what was requested once, with a file for each kind |
+//! | `revocation` | which requests to members are of no use any more |
 //! | `deletion` | how members leave, and objects go, when an Etcd is deleted |
 
 mod bootstrap;
 mod deletion;
 mod departure;
-mod health;
+mod gate;
 mod objects;
+pub(crate) mod operation;
+mod proposal;
 mod resize;
+mod restart;
+mod revocation;
 mod rollout;
 mod step;
-mod tasks;
 mod volumes;
 
 use std::collections::BTreeSet;
 
 use super::kind::Kind;
-use super::observe::{Join, Observed, Pod, clusters};
+use super::observe::{Join, MoreFacts, Observed, Pod, clusters};
 use super::problem::{Problem, ProblemCode};
 use super::render::config;
-use crate::member::{ClusterId, ClusterRecord};
+use crate::member::{ClusterId, ClusterRecord, Config};
 
 pub(super) use bootstrap::{BootstrapPlan, incomplete_bootstrap};
 pub(super) use deletion::DeletionPlan;
 pub(super) use departure::DeparturePlan;
-pub(super) use health::current_revision;
+use gate::Gate;
+pub(super) use operation::Operations;
+pub(super) use restart::current_revision;
 pub(super) use rollout::RolloutPlan;
-pub use step::{Step, VersionedRef};
-pub(super) use tasks::{TaskPlan, unusable_requests};
+pub use step::{PodRequest, Step, VersionedRef};
 pub(super) use volumes::GrowthPlan;
 
 /// What is to be done about an Etcd.
@@ -46,6 +51,8 @@ pub(super) use volumes::GrowthPlan;
 pub(super) struct Plan<'a> {
     /// The writes, in their order.
     pub(super) steps: Vec<Step>,
+    /// The writes after them.
+    pub(super) requests: Vec<PodRequest>,
     /// Whether a cluster is bootstrapped.
     pub(super) bootstrap: BootstrapPlan<'a>,
     /// Whether pods are replaced.
@@ -54,8 +61,10 @@ pub(super) struct Plan<'a> {
     pub(super) growth: GrowthPlan<'a>,
     /// Whether members leave a cluster that goes on.
     pub(super) departure: DeparturePlan<'a>,
-    /// What members are to do once.
-    pub(super) tasks: TaskPlan<'a>,
+    /// What was requested once.
+    pub(super) operations: Operations<'a>,
+    /// Whether evictions are held back.
+    pub(super) holds_evictions: bool,
     /// What comes next in the deletion of the Etcd; absent while it isn't deleted.
     pub(super) deletion: Option<DeletionPlan<'a>>,
     /// Members that stay in another owner's cluster when their pods are gone.
@@ -70,25 +79,38 @@ pub(super) struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     /// Plans the next steps.
-    pub(super) fn new(observed: &Observed<'a>) -> Self {
-        let mut plan =
-            if observed.etcd.is_terminating { Self::to_delete(observed) } else { Self::to_run(observed) };
+    pub(super) fn new(observed: &Observed<'a>, more: &MoreFacts) -> Self {
+        let gate = Gate::new(observed, &more.neighbours);
+        let operations = Operations::plan(observed, more.tasks.as_deref());
+        let mut plan = if observed.etcd.is_terminating {
+            Self::to_delete(observed, &gate, operations)
+        } else {
+            Self::to_run(observed, &gate, operations)
+        };
+        plan.requests.append(&mut plan.operations.requests);
+        plan.requests.extend(revocation::of_snapshots(observed, &plan.operations));
         // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
         if !observed.etcd.has_finalizer() {
-            plan.steps = vec![Step::AddFinalizer];
+            (plan.steps, plan.requests) = (vec![Step::AddFinalizer], Vec::new());
         }
         plan
     }
 
-    fn to_delete(observed: &Observed<'a>) -> Self {
-        let deletion = deletion::plan(observed);
+    fn to_delete(observed: &Observed<'a>, gate: &Gate<'_>, operations: Operations<'a>) -> Self {
+        let deletion = deletion::plan(observed, gate);
+        let (mut steps, mut requests) = (deletion.steps(), Vec::new());
+        if steps.is_empty() {
+            (steps, requests) = revocation::of_members(observed, None, &operations);
+        }
         Self {
-            steps: deletion.steps(),
+            steps,
+            requests,
             bootstrap: BootstrapPlan::NotNeeded,
             rollout: RolloutPlan::Done,
             growth: GrowthPlan::default(),
             departure: DeparturePlan::Done,
-            tasks: TaskPlan::Done,
+            operations,
+            holds_evictions: false,
             deletion: Some(deletion),
             orphaned_members: deletion::orphaned_members(observed),
             problems: observed.failures.to_vec(),
@@ -97,7 +119,7 @@ impl<'a> Plan<'a> {
         }
     }
 
-    fn to_run(observed: &Observed<'a>) -> Self {
+    fn to_run(observed: &Observed<'a>, gate: &Gate<'_>, operations: Operations<'a>) -> Self {
         let failures = observed.failures.iter().filter(|problem| !problem.code.is_shown_elsewhere());
         let mut problems: Vec<Problem> = failures.cloned().collect();
         let (mut steps, config) = match objects::wanted(observed) {
@@ -131,58 +153,69 @@ impl<'a> Plan<'a> {
         steps.extend(bootstrap.steps());
         steps.extend(cluster_to_record(observed).map(Step::RecordCluster));
 
-        // A pod is replaced only when nothing else is to be done.
-        let rollout = match rollout::plan(observed) {
-            RolloutPlan::Replace(pod, _) | RolloutPlan::Resize(pod, _) | RolloutPlan::Mark(pod, _)
-                if !is_applied =>
-            {
-                RolloutPlan::Waits(format!("{} is updated once all objects are as they should be", pod.name))
-            }
-            rollout => rollout,
-        };
-        if steps.is_empty() {
-            steps.extend(rollout.step());
-        }
-        // So does a member leave only then. It reads the present configuration first, and doesn't join again.
-        let helpless = config.as_ref().map(|config| departure::helpless(observed, config));
-        let departure =
-            helpless.as_ref().map_or(DeparturePlan::Done, |helpless| departure::plan(observed, helpless));
-        let departure = match departure {
-            DeparturePlan::RequestRemoval(..) | DeparturePlan::RequestEviction(..) if !steps.is_empty() => {
-                DeparturePlan::Waits("the last change is carried out first".to_owned())
-            }
-            departure => departure,
-        };
-        if let (Some(helpless), true) = (&helpless, steps.is_empty()) {
-            let outdated = departure::outdated_requests(observed, helpless);
-            steps.extend(outdated.into_iter().map(Step::RevokeRequests));
-        }
-        if steps.is_empty() {
-            steps.extend(departure.step());
-        }
-        let is_settled = (&rollout, &departure) == (&RolloutPlan::Done, &DeparturePlan::Done);
-        let tasks = if is_settled { tasks::plan(observed) } else { TaskPlan::Done };
-        if let (TaskPlan::Request(pod, request), true) = (&tasks, steps.is_empty()) {
-            steps.push(Step::RequestTask((*pod).into(), request.clone()));
-        }
-        // It hinders nothing else, and nothing else hinders it.
-        let growth = volumes::plan(observed);
-        steps.extend(growth.steps(observed));
-        let snapshot = observed.snapshot_first.as_ref().filter(|first| !first.is_requested);
-        steps.extend(snapshot.map(|first| Step::CreateOpsTask(first.task.clone())));
-        Self {
+        let mut plan = Self {
             steps,
+            requests: Vec::new(),
             bootstrap,
-            rollout,
-            growth,
-            departure,
-            tasks,
+            rollout: rollout::plan(observed),
+            growth: volumes::plan(observed),
+            departure: DeparturePlan::Done,
+            operations,
+            holds_evictions: false,
             deletion: None,
             orphaned_members: None,
             problems,
             is_applied,
             is_set_current,
+        };
+        plan.disrupt(observed, gate, config.as_ref());
+        // It hinders nothing else, and nothing else hinders it.
+        plan.steps.extend(plan.growth.steps(observed));
+        let snapshot = observed.snapshot_first.as_ref().filter(|first| !first.is_requested);
+        plan.steps.extend(snapshot.map(|first| Step::CreateOpsTask(first.task.clone())));
+        plan
+    }
+
+    /// Lets the gate choose among the proposals of all planners. None is granted while something else is to be done: a member
+    /// that leaves reads the present configuration first, and a pod is created from the present template.
+    fn disrupt(&mut self, observed: &Observed<'a>, gate: &Gate<'_>, config: Option<&Config>) {
+        if let RolloutPlan::Replace(pod, _) | RolloutPlan::Resize(pod, _) | RolloutPlan::Mark(pod, _) =
+            self.rollout
+            && self.problems.iter().any(|problem| problem.code.hinders_others())
+        {
+            let why = format!("{} is updated once all objects are as they should be", pod.name);
+            self.rollout = RolloutPlan::Waits(why);
         }
+        let helpless = config.map(|config| departure::helpless(observed, config));
+        if let Some(helpless) = &helpless {
+            self.departure = departure::plan(observed, helpless);
+        }
+        if self.steps.is_empty() {
+            (self.steps, self.requests) =
+                revocation::of_members(observed, helpless.as_deref(), &self.operations);
+        }
+
+        let rollout = self.rollout.proposal(observed);
+        let departure = self.departure.proposal(helpless.as_deref().unwrap_or_default());
+        let proposals: Vec<_> = rollout.iter().chain(&departure).chain(self.operations.proposals()).collect();
+        let is_busy = !self.steps.is_empty() || !self.requests.is_empty() || config.is_none();
+        let mut verdict = gate.decide(&proposals, is_busy);
+
+        let mut answers = verdict.answers.into_iter();
+        if let Some(Err(why)) = rollout.and_then(|_| answers.next()) {
+            self.rollout = RolloutPlan::Waits(why);
+        }
+        if let Some(Err(why)) = departure.and_then(|_| answers.next()) {
+            self.departure = self.departure.refused(&why);
+        }
+        self.operations.answer(observed, answers);
+        self.holds_evictions = verdict.holds_evictions;
+        // The gate's version of the budget has every other change, too.
+        if !verdict.steps.is_empty() {
+            self.steps.retain(|step| !matches!(step, Step::Apply { kind: Kind::PodDisruptionBudget, .. }));
+        }
+        self.steps.append(&mut verdict.steps);
+        self.requests.append(&mut verdict.requests);
     }
 }
 

@@ -8,12 +8,38 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
-    MANAGED_BY, MANAGER, PART_OF, POD_HASH, RenderInputs, Rendered, can_restore, members_service, render_for,
-    selector, source_endpoints,
+    Hold, MANAGED_BY, MANAGER, PART_OF, POD_HASH, RenderInputs, Rendered, can_restore, members_service,
+    render_for, selector, source_endpoints,
 };
 
-/// Renders the objects of an Etcd. Nothing can be rendered while the members' present configuration can't be read.
+/// Renders the objects of an Etcd. The budget keeps its hold on evictions, which only the gate changes.
 pub(super) fn wanted(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
+    with_hold(observed, hold(observed).unwrap_or(Hold::None))
+}
+
+/// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
+pub(super) fn hold(observed: &Observed<'_>) -> Option<Hold> {
+    let budget = observed.object(Kind::PodDisruptionBudget, &observed.etcd.name);
+    budget.filter(|budget| budget.belongs_to(&observed.etcd.uid)).map(|budget| Hold::of(&budget.object))
+}
+
+/// Returns the step that changes the hold of the budget.
+pub(super) fn change_hold(observed: &Observed<'_>, hold: Hold) -> Vec<Step> {
+    let mut budget = with_hold(observed, hold).unwrap_or_default();
+    budget.retain(|object| object.kind == Kind::PodDisruptionBudget);
+    apply(observed, &budget, &mut Vec::new())
+}
+
+fn with_hold(observed: &Observed<'_>, hold: Hold) -> Result<Vec<Rendered>, Problem> {
+    let mut all = without_hold(observed)?;
+    for budget in all.iter_mut().filter(|object| object.kind == Kind::PodDisruptionBudget) {
+        hold.apply(budget, observed.etcd.spec.replicas);
+    }
+    Ok(all)
+}
+
+/// Nothing can be rendered while the members' present configuration can't be read.
+fn without_hold(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
     if let Some(fault) = &observed.unreadable_config {
         return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
     }

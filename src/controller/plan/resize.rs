@@ -72,6 +72,12 @@ pub(super) fn resize(observed: &Observed<'_>, pod: &Pod, set: &Value) -> Resize 
     if needed.is_empty() { progress(live, seen, observed.now) } else { Resize::Needed(needed) }
 }
 
+/// Whether the node of a ready pod has still to give it other resources.
+pub(super) fn is_being_resized(observed: &Observed<'_>, pod: &Pod) -> bool {
+    let set = observed.stateful_set().filter(|_| pod.is_ready && pod.revision == RESIZING);
+    set.is_some_and(|set| matches!(resize(observed, pod, &set.object), Resize::UnderWay(_)))
+}
+
 /// Whether the pod has everything else in the template. What the controller doesn't render any more shows in the hash, and what
 /// others have added to the template has to be there, too.
 fn differs_in_resources_alone(template: &Value, live: &Value) -> bool {

@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::health::{can_be_disrupted, current_revision, image_jumps, unhealthy};
+use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::{RESIZING, Resize, resize};
-use super::step::Step;
-use super::tasks::restart_requested;
-use crate::controller::observe::{Observed, Pod, SnapshotFirst};
+use super::restart::{check_replaceable, current_revision, next_pod, propose};
+use crate::controller::observe::{NOSPACE, Observed, Pod, SnapshotFirst};
+use crate::controller::render::CONFIG_HASH;
 use crate::member::Role;
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a kubelet syncs a pod about
@@ -29,18 +29,30 @@ pub(in crate::controller) enum RolloutPlan<'a> {
     Mark(&'a Pod, String),
 }
 
-impl RolloutPlan<'_> {
-    /// The write, if there is one.
-    pub(super) fn step(&self) -> Option<Step> {
-        match self {
-            Self::Done | Self::Waits(_) => None,
-            Self::Replace(pod, because) => Some(Step::ReplacePod { pod: (*pod).into(), because }),
-            Self::Resize(pod, containers) => {
-                Some(Step::ResizePod { pod: (*pod).into(), containers: containers.clone() })
+impl<'a> RolloutPlan<'a> {
+    /// Returns what it asks of the gate.
+    pub(super) fn proposal(&self, observed: &Observed<'a>) -> Option<Proposal<'a>> {
+        let (pod, disruption) = match self.clone() {
+            Self::Done | Self::Waits(_) => return None,
+            Self::Mark(pod, revision) if revision != RESIZING => {
+                return Some(Proposal::new(Disruption::Mark(pod, revision), Cost::Nothing, Priority::Repair));
             }
-            Self::Mark(pod, revision) => Some(Step::MarkRevision((*pod).into(), revision.clone())),
-        }
+            Self::Mark(pod, revision) => (pod, Disruption::Mark(pod, revision)),
+            Self::Replace(pod, because) => (pod, Disruption::Restart(pod, because)),
+            Self::Resize(pod, containers) => (pod, Disruption::Resize(pod, containers)),
+        };
+        let priority = if may_raise_quota(observed, pod) { Priority::Remedy } else { Priority::Rollout };
+        Some(propose(observed, pod, disruption, priority))
     }
+}
+
+/// Whether the database is full, and the pod would get other settings of etcd.
+fn may_raise_quota(observed: &Observed<'_>, pod: &Pod) -> bool {
+    let hash = |pod: &Value| pod.pointer("/metadata/annotations")?.get(CONFIG_HASH).cloned();
+    let template = observed.stateful_set().and_then(|set| set.object.pointer("/spec/template"));
+    let differs =
+        pod.outdated.as_ref().zip(template).is_some_and(|(pod, template)| hash(pod) != hash(template));
+    differs && observed.has_alarm(NOSPACE)
 }
 
 /// Plans which pod is replaced next.
@@ -52,21 +64,15 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> RolloutPlan<'a> {
     };
     // A pod whose member is to leave isn't replaced before.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
-    let restart = restart_requested(observed.etcd).and_then(Result::ok);
-    let restart = restart.filter(|requested| *requested <= observed.now);
-    let outdated = staying.filter_map(|pod| Some((pod, reason(observed, pod, revision, restart)?)));
+    let outdated = staying.filter_map(|pod| Some((pod, reason(observed, pod, revision)?)));
     let outdated: Vec<(&'a Pod, &'static str)> = outdated.collect();
     let snapshot = || observed.snapshot_first.as_ref().and_then(SnapshotFirst::why);
     if outdated.is_empty() {
         let retained = || observed.retained_image.as_ref().map(|retained| retained.why.clone());
         return snapshot().or_else(retained).map_or(RolloutPlan::Done, RolloutPlan::Waits);
     }
-    if observed.namespace_ends {
-        let why = "the namespace is being deleted, and no pod can be created in it any more";
-        return RolloutPlan::Waits(why.to_owned());
-    }
-    if let Some(pod) = being_replaced(observed) {
-        return RolloutPlan::Waits(format!("{pod} is being replaced"));
+    if let Err(why) = check_replaceable(observed) {
+        return RolloutPlan::Waits(why);
     }
 
     for (pod, _) in &outdated {
@@ -84,58 +90,28 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> RolloutPlan<'a> {
         Resize::Needed(containers) => RolloutPlan::Resize(pod, containers),
         _ => RolloutPlan::Replace(pod, reason),
     };
-
-    // A pod that isn't a member can be replaced at any time. The change may be what it needs to become one.
-    let idle =
-        outdated.iter().find(|(pod, _)| is_no_member(observed, pod) || can_be_disrupted(observed, pod));
-    if let Some(idle) = idle {
-        return update(*idle);
-    }
-
-    let wait = snapshot()
-        .or_else(|| unhealthy(observed))
-        .or_else(|| image_jumps(observed))
-        .or_else(|| leader_before_others(observed, &outdated, revision));
-    if let Some(wait) = wait {
+    if let Some(wait) = leader_before_others(observed, &outdated, revision) {
         return RolloutPlan::Waits(wait);
     }
-    let next = outdated.into_iter().max_by_key(|(pod, _)| (pod.role() != Some(Role::Leader), pod.ordinal));
-    next.map_or(RolloutPlan::Done, update)
+    let pods: Vec<&'a Pod> = outdated.iter().map(|(pod, _)| *pod).collect();
+    match next_pod(observed, &pods) {
+        Ok(next) => {
+            outdated.into_iter().find(|(pod, _)| pod.uid == next.uid).map_or(RolloutPlan::Done, update)
+        }
+        Err(why) => RolloutPlan::Waits(why),
+    }
 }
 
 /// Why a pod has to be replaced; nothing if it is up to date.
-fn reason(
-    observed: &Observed<'_>,
-    pod: &Pod,
-    revision: &str,
-    restart: Option<Timestamp>,
-) -> Option<&'static str> {
+fn reason(observed: &Observed<'_>, pod: &Pod, revision: &str) -> Option<&'static str> {
     if pod.revision != revision {
         return Some("the spec has changed");
-    }
-    if restart.zip(pod.created).is_some_and(|(requested, created)| created < requested) {
-        return Some("a restart was requested");
     }
     if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
         return Some("its volume has grown, and its file system grows when it is mounted again");
     }
     let changed = pod.report().is_some_and(|report| report.ca_changed);
     changed.then_some("its authority has changed, which etcd reads only when it starts")
-}
-
-/// Finds a pod that is terminating, or is to be created.
-fn being_replaced(observed: &Observed<'_>) -> Option<String> {
-    let missing = (0..observed.etcd.spec.replicas).find(|ordinal| observed.pod(*ordinal).is_none());
-    let terminating = || observed.pods.iter().find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
-    missing.map(|ordinal| format!("{}-{ordinal}", observed.etcd.name)).or_else(terminating)
-}
-
-/// Whether a pod has no member. One that holds a bootstrap permit is about to have one.
-fn is_no_member(observed: &Observed<'_>, pod: &Pod) -> bool {
-    if observed.record.is_none() && pod.permit.is_some() {
-        return false;
-    }
-    pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
 }
 
 /// Makes a leader wait that is the first to see a changed authority, until the others see it too: it would hand leadership to
@@ -146,7 +122,7 @@ fn leader_before_others(
     revision: &str,
 ) -> Option<String> {
     let [(leader, _)] = outdated else { return None };
-    if leader.role() != Some(Role::Leader) || leader.revision != revision {
+    if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
         return None;
     }
     let before =

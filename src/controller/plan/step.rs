@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Claim, Pod};
-use crate::member::{BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, TaskRequest};
+use crate::member::{BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, TASK_REQUEST, TaskRequest};
 
 /// One write to the API server.
 #[derive(Clone, Debug, PartialEq)]
@@ -81,16 +81,18 @@ pub enum Step {
 impl Step {
     /// Whether it can't be taken back, so that it must be decided by a fresh read of everything.
     pub(in crate::controller) const fn is_irreversible(&self) -> bool {
-        !matches!(
-            self,
-            Self::AddFinalizer
-                | Self::Apply { .. }
-                | Self::ClearQuorumLossPermission
-                | Self::CreateOpsTask(_)
-        )
+        self.is_disruptive()
+            || !matches!(
+                self,
+                Self::AddFinalizer
+                    | Self::Apply { .. }
+                    | Self::ClearQuorumLossPermission
+                    | Self::CreateOpsTask(_)
+            )
     }
 
-    /// Whether it takes a voter away, for a while or for good: only one such step is taken at a time.
+    /// Whether it takes a voter away, for a while or for good, or may let an eviction do so: only one such step is taken at a
+    /// time.
     pub const fn is_disruptive(&self) -> bool {
         matches!(
             self,
@@ -99,7 +101,27 @@ impl Step {
                 | Self::RequestRemoval(..)
                 | Self::RequestEviction(..)
                 | Self::RequestTask(..)
+                | Self::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), .. }
         )
+    }
+}
+
+/// A write to an annotation of a pod, for the requests that no [`Step`] has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PodRequest {
+    /// The pod.
+    pub pod: VersionedRef,
+    /// The annotation.
+    pub annotation: &'static str,
+    /// Its value. `None` revokes the request.
+    pub value: Option<String>,
+}
+
+impl PodRequest {
+    /// Whether other disruptions wait for its result.
+    pub(in crate::controller) fn is_disruptive(&self) -> bool {
+        self.annotation == TASK_REQUEST
     }
 }
 

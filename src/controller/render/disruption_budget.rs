@@ -1,10 +1,42 @@
 //! Renders the `PodDisruptionBudget`. It never allows so many evictions that the cluster, including its source members,
 //! loses quorum.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
-use crate::controller::render::{Kind, Others, Part, Render, RenderError, common_labels};
+use crate::controller::render::{Kind, Others, Part, Render, RenderError, Rendered, common_labels};
 use crate::member::quorum;
+
+/// Annotation of a budget that allows no eviction for now, with the reason.
+const HELD: &str = "etcd-warden.dev/evictions-held";
+
+/// Whether a budget holds all evictions back, since the controller takes a voter away.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::controller) enum Hold {
+    /// It allows what the cluster survives.
+    None,
+    /// The voter is one of another Etcd in the same cluster.
+    ForNeighbour,
+    /// It is one of this Etcd.
+    Own,
+}
+
+impl Hold {
+    const REASONS: [(Self, &str); 2] =
+        [(Self::Own, "own-member"), (Self::ForNeighbour, "member-of-another-etcd")];
+
+    /// Reads it from a budget.
+    pub(in crate::controller) fn of(budget: &Value) -> Self {
+        let reason = budget.pointer("/metadata/annotations").and_then(|all| all.get(HELD)?.as_str());
+        Self::REASONS.iter().find(|(_, text)| Some(*text) == reason).map_or(Self::None, |(hold, _)| *hold)
+    }
+
+    /// Writes it into a rendered budget for so many pods.
+    pub(in crate::controller) fn apply(self, budget: &mut Rendered, replicas: u32) {
+        let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else { return };
+        let change = json!({"metadata": {"annotations": {HELD: reason}}, "spec": {"minAvailable": replicas}});
+        json_patch::merge(&mut budget.object, &change);
+    }
+}
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {

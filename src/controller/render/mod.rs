@@ -31,13 +31,14 @@ use crate::member::{ClusterRecord, Config};
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, restore_request};
 pub(super) use config_map::config;
+pub(super) use disruption_budget::Hold;
 pub use inputs::{Frozen, Others, RenderInputs};
 pub(super) use inputs::{can_restore, image, source_endpoints, storage};
 pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
 pub(super) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
-pub(super) use stateful_set::{POD_HASH, RESIZABLE, hash};
+pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = "etcd-warden";

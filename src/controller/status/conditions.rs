@@ -11,12 +11,12 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
 use crate::controller::observe::{Join, Observed, Pod, clusters};
 use crate::controller::plan::{
-    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, TaskPlan, current_revision,
-    incomplete_bootstrap,
+    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, current_revision, incomplete_bootstrap,
 };
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Destination;
 use crate::etcd::checks::{Duration, Schedule};
+use crate::etcd::operation::State;
 use crate::etcd::{BOOTSTRAPPED, OwnedBackup, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use crate::member::{Alarm, ClusterId, Volume, WaitReason};
 use crate::text::{escaped, shortened};
@@ -248,24 +248,28 @@ fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     let raised: Vec<String> =
         alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member)).collect();
     let (name, namespace) = (&observed.etcd.name, &observed.etcd.namespace);
-    let disarm = format!("kubectl exec -n {namespace} {name}-0 -c etcd -- etcdctl alarm disarm");
     Some(if alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
         let message = format!(
-            "etcd rejects writes, since members hold different data: {}. Compare them (etcdctl endpoint hashkv --cluster), \
-             replace the one that differs, and only then clear the alarm: {disarm}",
+            "etcd rejects writes, since members hold different data: {}. Compare them (etcdctl endpoint hashkv --cluster), and \
+             replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} MEMBER -n {namespace}. \
+             If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm",
             raised.join(", ")
         );
         finding(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
-        let next = match &plan.tasks {
-            TaskPlan::Done => {
-                format!(
-                    "Defragmentation has freed too little. Raise spec.etcd.quota; or delete keys, compact, and run etcd-warden \
-                     defragment {name} -n {namespace}"
-                )
+        let advice = format!(
+            "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, and then etcd-warden \
+             defragment {name} -n {namespace}"
+        );
+        let next = match plan.operations.defragmentation() {
+            Some(last) if last.is_active() => {
+                format!("The members defragment their databases: {}", last.message)
             }
-            TaskPlan::Request(pod, _) => format!("{} is asked to defragment its database", pod.name),
-            TaskPlan::Waits(why) => format!("The members defragment their databases: {why}"),
+            Some(last) if last.is(State::Succeeded) => {
+                format!("Defragmentation has freed too little. {advice}")
+            }
+            Some(last) => format!("Defragmentation has failed: {}. {advice}", last.message),
+            None => advice,
         };
         let message = format!(
             "etcd rejects writes, since its database has reached the quota: {}. {next}",
@@ -338,6 +342,9 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
         RolloutPlan::Replace(pod, because) => format!("{} is being replaced: {because}", pod.name),
         RolloutPlan::Resize(pod, _) | RolloutPlan::Mark(pod, _) => {
             format!("{} gets its new CPU and memory", pod.name)
+        }
+        RolloutPlan::Done if let Some(restart) = plan.operations.restart() => {
+            format!("a restart was requested: {}", restart.message)
         }
         RolloutPlan::Done if !plan.is_set_current || !is_known => {
             let code = ProblemCode::Sync(Kind::StatefulSet);
@@ -594,12 +601,12 @@ fn left(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
             progress(format!("the members' configuration is changed, so that none joins any more{failed}"))
         }
         DeletionPlan::Waits(why) => progress(why.clone()),
-        DeletionPlan::GivesUp(why) => finding(Reason::GivingUp, why.clone()),
+        DeletionPlan::GivesUp(why, _) => finding(Reason::GivingUp, why.clone()),
         DeletionPlan::RepairPods(_) => {
             progress(format!("pods are created that can take their members out{failed}"))
         }
-        DeletionPlan::RequestRemoval(pod, request) => {
-            progress(format!("{} ({}) is asked to leave the cluster", pod.name, request.member))
+        DeletionPlan::RequestRemoval(pod, member, _) => {
+            progress(format!("{} ({member}) is asked to leave the cluster", pod.name))
         }
         DeletionPlan::Terminating(what) => finding(Reason::ObjectsBeingDeleted, what.clone()),
         DeletionPlan::DeleteObjects(_) => {

@@ -6,8 +6,10 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::membership::{LEARNER, has_vote};
 use crate::controller::plan::{Plan, Step};
 use crate::controller::render::claim_name;
+use crate::etcd::operation::State;
 use crate::etcd::{
-    ALLOW_QUORUM_LOSS, BOOTSTRAPPED, OwnedCondition, OwnedMemberStatus, OwnedStatus, SCALE_OPERATION_COMPLETE,
+    ALLOW_QUORUM_LOSS, BOOTSTRAPPED, Operation, OwnedCondition, OwnedMemberStatus, OwnedStatus,
+    SCALE_OPERATION_COMPLETE,
 };
 use crate::member::Task;
 use crate::text::shortened;
@@ -58,6 +60,7 @@ pub(in crate::controller) fn events(
     let errors = after.last_errors.iter().filter(|error| !before.last_errors.contains(error));
     let errors =
         errors.map(|error| EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
+    let operations = after.operations.iter().filter_map(|operation| operation_changed(before, operation));
     let steps = plan.steps.iter().filter_map(step_taken);
     // That a claim is tried again is no news.
     let growth = plan.growth.next.map(|(pod, claim)| {
@@ -80,6 +83,7 @@ pub(in crate::controller) fn events(
         .chain(departed)
         .chain(attempt)
         .chain(errors)
+        .chain(operations)
         .chain(steps)
         .chain(growth)
         .chain(given_up);
@@ -89,6 +93,17 @@ pub(in crate::controller) fn events(
 impl EtcdEvent {
     pub(in crate::controller) fn new(reason: &str, action: &'static str, text: String) -> Self {
         Self { reason: reason.to_owned(), text, is_warning: false, action, member: None }
+    }
+
+    /// Returns the event about an operation that has reached a state. That it is queued is no news.
+    pub(in crate::controller) fn of_operation(state: State, text: String) -> Option<Self> {
+        let reason = match state {
+            State::Pending => return None,
+            State::InProgress => "OperationStarted".to_owned(),
+            ended => format!("Operation{}", ended.name()),
+        };
+        let is_warning = matches!(state, State::Failed | State::Rejected);
+        Some(Self { is_warning, ..Self::new(&reason, "Operate", text) }.cut())
     }
 
     pub(in crate::controller) fn warning(self) -> Self {
@@ -118,6 +133,13 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
     // A join and a leave are `False` until they are done.
     let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
     is_news.then_some(EtcdEvent { is_warning, ..event })
+}
+
+fn operation_changed(before: &OwnedStatus, operation: &Operation) -> Option<EtcdEvent> {
+    let is_known =
+        before.operations.iter().any(|known| known.id == operation.id && known.state == operation.state);
+    let state = State::read(&operation.state).filter(|_| !is_known)?;
+    EtcdEvent::of_operation(state, format!("{}: {}", operation.title(), operation.message))
 }
 
 fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus) -> Option<EtcdEvent> {

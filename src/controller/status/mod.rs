@@ -43,6 +43,7 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     status.conditions = conditions::conditions(observed, plan);
     status.members = members::members(observed);
     status.other_voters = other_voters(observed);
+    status.operations.clone_from(&plan.operations.records);
     status.last_errors = last_operation::last_errors(observed, plan);
     status.last_operation = Some(last_operation::last_operation(observed, plan));
 

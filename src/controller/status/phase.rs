@@ -16,7 +16,7 @@ pub(super) struct PhaseInputs<'a> {
 type Phase = (&'static str, fn(&PhaseInputs<'_>) -> bool);
 
 /// The phases; the first that applies counts.
-const PHASES: [Phase; 7] = [
+const PHASES: [Phase; 8] = [
     ("Deleting", |inputs| inputs.observed.etcd.is_terminating),
     ("Hibernating", |inputs| inputs.observed.etcd.spec.replicas == 0 && !inputs.observed.pods.is_empty()),
     ("Hibernated", |inputs| inputs.observed.etcd.spec.replicas == 0),
@@ -26,6 +26,7 @@ const PHASES: [Phase; 7] = [
         let is_new = inputs.observed.record.is_none() && !inputs.is_joined;
         is_new || !inputs.observed.has_members || matches!(inputs.plan.bootstrap, BootstrapPlan::Granted)
     }),
+    ("Maintaining", |inputs| inputs.plan.operations.is_maintaining()),
     ("Scaling", |inputs| {
         let observed = inputs.observed;
         !matches!(inputs.plan.departure, DeparturePlan::Done) || new_members(observed).next().is_some()
@@ -35,6 +36,7 @@ const PHASES: [Phase; 7] = [
         let is_carried_out = etcd.status.observed_generation == Some(etcd.generation);
         (!inputs.plan.is_applied && !is_carried_out)
             || !matches!(inputs.plan.rollout, RolloutPlan::Done)
+            || inputs.plan.operations.restart().is_some()
             || inputs.plan.growth.is_under_way()
     }),
 ];

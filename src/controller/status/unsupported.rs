@@ -2,7 +2,8 @@
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
-use crate::controller::plan::{GrowthPlan, unusable_requests};
+use crate::controller::plan::GrowthPlan;
+use crate::controller::plan::operation::unusable_requests;
 use crate::controller::render::RenderInputs;
 use crate::etcd::checks::Quantity;
 use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT, effects};

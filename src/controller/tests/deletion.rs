@@ -398,6 +398,12 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     assert!(reason == "GivingUp" && message.starts_with("main-1 (1) can't leave"), "{reason}: {message}");
     let at = |now: &str| decide(&Facts { now: now.parse().unwrap(), ..world.facts() });
     assert_eq!(at("2026-11-29T20:10:59Z").steps, []);
+    // The configuration records how far the members are, which doesn't restart the wait.
+    let mut further = world.clone();
+    of(&mut further.pods[2]).committed = Some(77);
+    let written = further.decide();
+    assert!(matches!(&written.steps[..], [Step::Apply { kind: Kind::ConfigMap, .. }]), "{written:?}");
+    assert_eq!(written.status.condition("Left"), world.etcd.status.condition("Left"));
     let later = at("2026-11-29T20:11:00Z");
     assert!(matches!(&later.steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]), "{later:?}");
     let message = given_up(&later);

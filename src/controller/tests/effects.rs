@@ -164,7 +164,7 @@ fn check(old: &Value, new: &Value) -> bool {
     }
     let sources = world.etcd.spec.source().into_iter().flat_map(|source| &source.members);
     let own = world.pods.iter().map(|pod| pod.name.clone());
-    let listed: Vec<String> = own.chain(sources.map(|member| member.name.clone())).collect();
+    let mut listed: Vec<String> = own.chain(sources.map(|member| member.name.clone())).collect();
     list_members(&mut world, &listed);
     world.record("9");
     assert_eq!(world.settle(), []);
@@ -179,6 +179,11 @@ fn check(old: &Value, new: &Value) -> bool {
 
     let (before, stored_at) = (pod_template(&world), backups_at(&world.etcd));
     world.etcd.spec = etcd(new).spec;
+    // No member leaves before the new ones have joined.
+    let added = World::running(new).pods.split_off(world.pods.len().min(world.etcd.spec.replicas as usize));
+    listed.extend(added.iter().map(|pod| pod.name.clone()));
+    world.pods.extend(added.into_iter().map(|pod| Pod { claim: None, ..pod }));
+    list_members(&mut world, &listed);
     let left = let_members_leave(&mut world, listed.clone());
     let after = pod_template(&world);
 

@@ -5,10 +5,11 @@ mod chance;
 mod deletion;
 mod departure;
 mod effects;
+mod gate;
+mod operations;
 mod ops_task;
 mod rollout;
 mod status;
-mod tasks;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -16,16 +17,17 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::decide::{Decision, decide};
+use super::decide::{Decision, Reconciliation, decide, reconcile};
 use super::diff::marked;
 use super::etcd::Etcd;
 use super::kind::Kind;
 use super::observe::{
-    Claim, Facts, HeldPermit, KnownTask, LiveObject, Observed, Pod, RelatedEtcd, ReportState,
+    Claim, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Observed, Pod, RelatedEtcd, ReportState,
 };
+use super::ops_task::OpsTask;
 use super::plan::Step;
 use super::problem::{Problem, ProblemCode};
-use super::render::{RenderInputs, Settings, config, render};
+use super::render::{Hold, RenderInputs, Settings, config, render};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts, Volume,
@@ -39,6 +41,7 @@ const TEMPLATE: &str = "main-new";
 type Change = fn(&mut World);
 
 /// An Etcd with its rendered objects, and with pods whose agents wait for a bootstrap permit.
+#[derive(Clone)]
 struct World {
     etcd: Etcd,
     objects: Vec<LiveObject>,
@@ -49,6 +52,8 @@ struct World {
     namespace_ends: bool,
     definition_ends: bool,
     ops_tasks: Option<BTreeMap<String, KnownTask>>,
+    more: MoreFacts,
+    now: Timestamp,
 }
 
 fn settings() -> Settings {
@@ -166,6 +171,8 @@ impl World {
             namespace_ends: false,
             definition_ends: false,
             ops_tasks: None,
+            more: MoreFacts::default(),
+            now: "2026-11-29T20:10:00.5Z".parse().unwrap(),
         };
         world.make();
         world.pods = (0..world.etcd.spec.replicas).map(|ordinal| pod(ordinal, report(ordinal))).collect();
@@ -196,13 +203,22 @@ impl World {
             Observed::with(&self.facts(), &super::render::Installation::default(), |observed| {
                 (observed.etcd.clone(), observed.render_inputs.clone())
             });
+        let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
+        let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
         self.objects = render(&etcd, &settings(), &inputs)
             .unwrap()
-            .iter()
-            .map(|rendered| {
-                let mut object = marked(rendered);
+            .into_iter()
+            .map(|mut rendered| {
+                let is_budget = rendered.kind == Kind::PodDisruptionBudget;
+                if is_budget {
+                    Hold::of(&budget).apply(&mut rendered, etcd.spec.replicas);
+                }
+                let mut object = marked(&rendered);
+                if is_budget {
+                    object["status"] = budget["status"].clone();
+                }
                 if rendered.kind == Kind::StatefulSet {
                     object["metadata"]["generation"] = 1.into();
                     object["status"] = json!({"observedGeneration": 1, "updateRevision": TEMPLATE});
@@ -248,19 +264,67 @@ impl World {
             related_etcds: &self.related_etcds,
             settings: &SETTINGS,
             failures: &self.failures,
-            now: "2026-11-29T20:10:00.5Z".parse::<Timestamp>().unwrap(),
+            now: self.now,
         }
     }
 
+    /// Decides as it would after its budget holds evictions back, or doesn't any more.
     fn decide(&self) -> Decision {
-        decide(&self.facts())
+        self.clone().reconcile().decision
+    }
+
+    /// Does the same, and keeps the budget.
+    fn reconcile(&mut self) -> Reconciliation {
+        let decided = self.reconcile_once();
+        let Some(Step::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) =
+            decided.decision.steps.first()
+        else {
+            return decided;
+        };
+        if Hold::of(object) == Hold::of(self.budget()) {
+            return decided;
+        }
+        let status = self.budget()["status"].take();
+        *self.budget() = object.clone();
+        self.budget()["status"] = status;
+        self.reconcile_once()
+    }
+
+    fn reconcile_once(&self) -> Reconciliation {
+        reconcile(&self.facts(), &self.more)
+    }
+
+    fn budget(&mut self) -> &mut Value {
+        &mut self.objects.iter_mut().find(|object| object.kind == Kind::PodDisruptionBudget).unwrap().object
+    }
+
+    /// Creates an `EtcdOpsTask`, a second after the last one.
+    fn request(&mut self, name: &str, config: &Value) {
+        let tasks = self.more.tasks.get_or_insert_default();
+        let created = format!("2026-11-29T20:09:{:02}Z", tasks.len());
+        let task = json!({
+            "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "EtcdOpsTask",
+            "metadata": {"name": name, "namespace": "shop", "uid": name, "creationTimestamp": created},
+            "spec": {"etcdName": "main", "config": config},
+        });
+        tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
+    }
+
+    /// Returns state and message of the operation of a task.
+    fn operation(&self, name: &str) -> (&str, &str) {
+        let operation = self.etcd.status.operations.iter().find(|operation| operation.id == name).unwrap();
+        (&operation.state, &operation.message)
+    }
+
+    fn pass(&mut self, seconds: i64) {
+        self.now += jiff::SignedDuration::from_secs(seconds);
     }
 
     /// Decides repeatedly. Stores the status and applies objects in between. Stops when the controller plans another
     /// kind of step, or nothing is left to write.
     fn settle(&mut self) -> Vec<Step> {
         for _ in 0..5 {
-            let decision = self.decide();
+            let decision = self.reconcile().decision;
             let is_settled = decision.status == self.etcd.status && decision.steps.is_empty();
             self.etcd.status = decision.status;
             if is_settled || !decision.steps.iter().all(|step| matches!(step, Step::Apply { .. })) {
@@ -276,6 +340,18 @@ impl World {
         let found = status.condition(kind).unwrap_or_else(|| panic!("no {kind}")).clone();
         (found.status, found.reason, found.message)
     }
+}
+
+/// Returns a recorded cluster of three, in which nothing is to be done.
+fn at_rest(spec: &Value) -> World {
+    let mut world = World::running(spec);
+    world.record("9");
+    for pod in &mut world.pods {
+        pod.created = Some("2026-11-29T20:00:00Z".parse().unwrap());
+        of(pod).members = list(&["main-0", "main-1", "main-2"]);
+    }
+    assert_eq!(world.settle(), []);
+    world
 }
 
 fn three() -> Value {

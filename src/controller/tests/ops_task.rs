@@ -1,28 +1,10 @@
 //! Tests how snapshots are taken on request.
 
-use kube::core::DynamicObject;
-
 use super::*;
-use crate::controller::ops_task::{OpsTask, State, TaskStep};
+use crate::controller::ops_task::TaskStep;
+use crate::etcd::operation::State;
+use crate::member::format::decode;
 use crate::member::{BackupReport, SnapshotRequest, TaskResult};
-
-/// Tasks about the Etcd `main`, whose members have backups.
-struct Requested {
-    etcd: Option<Etcd>,
-    pods: Vec<Pod>,
-    tasks: Vec<DynamicObject>,
-    now: Timestamp,
-}
-
-fn task(name: &str, config: &Value) -> DynamicObject {
-    let created = format!("2026-11-29T20:00:0{}Z", name.len());
-    serde_json::from_value(json!({
-        "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "EtcdOpsTask",
-        "metadata": {"name": name, "namespace": "shop", "uid": name, "resourceVersion": "1", "creationTimestamp": created},
-        "spec": {"etcdName": "main", "ttlSecondsAfterFinished": 60, "config": config},
-    }))
-    .unwrap()
-}
 
 fn full() -> Value {
     json!({"onDemandSnapshot": {"type": "full", "timeoutSecondsFull": 120}})
@@ -34,155 +16,141 @@ fn backed_up() -> Value {
     spec
 }
 
-impl Requested {
-    fn new(tasks: Vec<DynamicObject>) -> Self {
-        let mut pods = World::running(&three()).pods;
-        for pod in &mut pods {
-            pod.backup = Some(BackupReport::default());
-        }
-        of(&mut pods[0]).role = Some(Role::Leader);
-        Self { etcd: Some(etcd(&backed_up())), pods, tasks, now: "2026-11-29T20:10:00Z".parse().unwrap() }
+/// Settles, and writes the next request for a snapshot to its pod. Returns the pod with the request.
+fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
+    world.settle();
+    let request = world.reconcile().requests.into_iter().find(|request| request.value.is_some())?;
+    let asked: SnapshotRequest = decode(&request.value?).unwrap();
+    let pod = world.pods.iter_mut().find(|pod| pod.name == request.pod.name)?;
+    pod.snapshot_requested = Some(asked.occasion.clone());
+    Some((request.pod.name, asked))
+}
+
+fn answer(world: &mut World, pod: usize, occasion: &str, failed: bool) {
+    let (kind, occasion, message) = ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
+    let requested = Some(TaskResult { kind, occasion, message, failed });
+    world.pods[pod].backup = Some(BackupReport { requested, ..BackupReport::default() });
+    world.settle();
+}
+
+/// A task, with the status that the controller has written.
+struct Stored(Value);
+
+impl Stored {
+    fn new(etcd: &str) -> Self {
+        Self(json!({
+            "apiVersion": "v", "kind": "EtcdOpsTask", "metadata": {"name": "a", "namespace": "shop", "uid": "a"},
+            "spec": {"etcdName": etcd, "ttlSecondsAfterFinished": 60, "config": full()},
+        }))
     }
 
-    /// Decides about a task, and stores its status as the API server does.
-    fn next(&mut self, at: usize) -> Option<TaskStep> {
-        let all: Vec<OpsTask> = self.tasks.iter().map(OpsTask::read).collect();
-        let etcd = self.etcd.as_ref().map(|etcd| (etcd, &self.pods[..]));
-        let step = all[at].next(etcd, &all, self.now);
+    fn read(&self) -> OpsTask {
+        OpsTask::read(&serde_json::from_value(self.0.clone()).unwrap())
+    }
+
+    /// Decides about it, and stores its status. `has_etcd` is whether its Etcd exists.
+    fn update(&mut self, world: &World, has_etcd: bool) -> Option<TaskStep> {
+        let step = self.read().next(has_etcd.then_some(&world.etcd.status.operations), world.now);
         if let Some(TaskStep::Report(status)) = &step {
-            let kept = std::mem::take(&mut self.tasks[at].data["status"]);
-            let fields = [&kept, status].into_iter().filter_map(Value::as_object).flatten();
-            self.tasks[at].data["status"] = fields.map(|(key, value)| (key.clone(), value.clone())).collect();
+            json_patch::merge(&mut self.0, &json!({"status": status}));
         }
         step
-    }
-
-    fn state(&self, at: usize) -> (Option<State>, String) {
-        let message = &self.tasks[at].data["status"]["lastOperation"]["description"];
-        (OpsTask::read(&self.tasks[at]).state(), message.as_str().unwrap_or_default().to_owned())
-    }
-
-    /// Lets a task begin. Returns the pod that is asked.
-    fn begin(&mut self, at: usize) -> (String, SnapshotRequest) {
-        assert!(matches!(self.next(at), Some(TaskStep::Report(_))));
-        assert_eq!(self.state(at).0, Some(State::InProgress));
-        let Some(TaskStep::Request(pod, request)) = self.next(at) else { panic!("{:?}", self.state(at)) };
-        let asked = self.pods.iter_mut().find(|other| other.name == pod.name).unwrap();
-        asked.snapshot_requested = Some(request.occasion.clone());
-        assert_eq!(self.next(at), None, "it is asked once");
-        (pod.name, request)
-    }
-
-    fn answer(&mut self, pod: usize, occasion: &str, failed: bool) {
-        let (kind, occasion, message) = ("full".to_owned(), occasion.to_owned(), "so it was".to_owned());
-        let requested = Some(TaskResult { kind, occasion, message, failed });
-        self.pods[pod].backup = Some(BackupReport { requested, ..BackupReport::default() });
-    }
-
-    fn pass(&mut self, seconds: i64) {
-        self.now = Timestamp::from_second(self.now.as_second() + seconds).unwrap();
     }
 }
 
 #[test]
 fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
     for failed in [false, true] {
-        let mut tasks = Requested::new(vec![task("a", &full())]);
-        let (pod, request) = tasks.begin(0);
+        let (mut world, mut task) = (backed_up_world(), Stored::new("main"));
+        world.request("a", &full());
+        let (pod, request) = ask(&mut world).unwrap();
         assert_eq!((pod.as_str(), request.full), ("main-1", true));
-        tasks.answer(1, "EtcdOpsTask a (earlier)", failed);
-        assert_eq!(tasks.next(0), None, "that was another task of this name");
-        tasks.answer(1, &request.occasion, failed);
-        tasks.next(0);
+        assert_eq!(ask(&mut world), None, "it is asked once");
+        answer(&mut world, 1, "EtcdOpsTask a (earlier)", failed);
+        task.update(&world, true);
+        assert_eq!(task.read().state(), Some(State::InProgress), "that was another task of this name");
+        assert_eq!(task.update(&world, true), None);
+        answer(&mut world, 1, &request.occasion, failed);
+        assert!(matches!(&world.reconcile().requests[..], [revoked] if revoked.value.is_none()));
+        task.update(&world, true);
         let state = if failed { State::Failed } else { State::Succeeded };
-        assert_eq!(tasks.state(0), (Some(state), "main-1: so it was".to_owned()));
-        assert_eq!(tasks.tasks[0].data["status"]["lastErrors"].is_array(), failed);
-        tasks.pass(59);
-        assert_eq!(tasks.next(0), None);
-        tasks.pass(1);
-        assert_eq!(tasks.next(0), Some(TaskStep::Delete));
+        assert_eq!((task.read().state(), task.read().message()), (Some(state), "main-1: so it was"));
+        assert_eq!(task.0["status"]["lastErrors"].is_array(), failed);
+        world.pass(59);
+        assert_eq!(task.update(&world, true), None);
+        world.pass(1);
+        assert_eq!(task.update(&world, true), Some(TaskStep::Delete));
     }
 }
 
 #[test]
-fn tasks_of_an_etcd_wait_for_each_other() {
-    let mut tasks = Requested::new(vec![task("later", &full()), task("a", &full())]);
-    tasks.next(0);
-    assert_eq!(tasks.state(0), (Some(State::Pending), "a is carried out first".to_owned()));
-    let (_, request) = tasks.begin(1);
-    assert_eq!(tasks.next(0), None);
-    tasks.answer(1, &request.occasion, false);
-    tasks.next(1);
-    tasks.begin(0);
+fn snapshots_of_an_etcd_wait_for_each_other() {
+    let mut world = backed_up_world();
+    world.request("a", &full());
+    world.request("later", &full());
+    let (_, request) = ask(&mut world).unwrap();
+    assert_eq!(ask(&mut world), None);
+    assert_eq!(world.operation("later"), ("Pending", "a is carried out first"));
+    answer(&mut world, 1, &request.occasion, false);
+    assert_eq!(ask(&mut world).unwrap().1.occasion, "EtcdOpsTask later (later)");
 }
 
 #[test]
 fn another_member_is_asked_if_the_first_one_fails_or_goes() {
-    let mut tasks = Requested::new(vec![task("a", &json!({"onDemandSnapshot": {"type": "delta"}}))]);
-    let (pod, request) = tasks.begin(0);
+    let fail = |world: &mut World, pod: usize| {
+        world.pods[pod].backup.as_mut().unwrap().fault = Some("the store doesn't answer".to_owned());
+    };
+    let mut world = backed_up_world();
+    world.request("a", &json!({"onDemandSnapshot": {"type": "delta"}}));
+    let (pod, request) = ask(&mut world).unwrap();
     assert_eq!((pod.as_str(), request.full), ("main-1", false));
-    tasks.pods[1].backup.as_mut().unwrap().fault = Some("the store doesn't answer".to_owned());
-    let asked = |step| matches!(step, Some(TaskStep::Request(pod, _)) if pod.name == "main-2");
-    assert!(asked(tasks.next(0)));
-    tasks.pods[2].is_ready = false;
-    assert!(
-        matches!(tasks.next(0), Some(TaskStep::Request(pod, _)) if pod.name == "main-0"),
-        "the leader at last"
-    );
-    tasks.pods[2].backup.as_mut().unwrap().fault = Some("the store doesn't answer".to_owned());
-    tasks.pods[0].backup.as_mut().unwrap().fault = Some("the store doesn't answer".to_owned());
-    assert_eq!(tasks.next(0), None, "none is better");
-    tasks.pass(60);
-    tasks.next(0);
+    fail(&mut world, 1);
+    assert_eq!(ask(&mut world).unwrap().0, "main-2");
+    world.pods[2].is_ready = false;
+    assert_eq!(ask(&mut world).unwrap().0, "main-0", "the leader at last");
+    fail(&mut world, 2);
+    fail(&mut world, 0);
+    assert_eq!(ask(&mut world), None, "none is better");
+    world.pass(60);
+    world.settle();
     let why = "no member of main has taken it within 60 s: main-0: the store doesn't answer";
-    assert_eq!(tasks.state(0), (Some(State::Failed), why.to_owned()));
+    assert_eq!(world.operation("a"), ("Failed", why));
 
-    let mut tasks = Requested::new(vec![task("a", &full())]);
-    tasks.begin(0);
-    tasks.pods[1].is_terminating = true;
-    assert!(asked(tasks.next(0)));
+    let mut world = backed_up_world();
+    world.request("a", &full());
+    ask(&mut world).unwrap();
+    world.pods[1].is_terminating = true;
+    assert_eq!(ask(&mut world).unwrap().0, "main-2");
 }
 
 #[test]
-fn task_that_cannot_be_carried_out_is_rejected() {
-    let rejected = |change: fn(&mut Requested)| {
-        let mut tasks = Requested::new(vec![task("a", &full())]);
-        change(&mut tasks);
-        tasks.next(0);
-        let (state, message) = tasks.state(0);
-        assert_eq!(state, Some(State::Rejected), "{message}");
-        message
-    };
-    assert!(rejected(|tasks| tasks.etcd = None).contains("namespace shop has no Etcd \"main\""));
-    let nameless = |tasks: &mut Requested| {
-        tasks.etcd = None;
-        tasks.tasks[0].data["spec"]["etcdName"] = Value::Null;
-    };
-    assert!(rejected(nameless).contains("is missing"));
-    assert!(rejected(|tasks| tasks.etcd = Some(etcd(&three()))).contains("isn't backed up"));
-    let hibernate = |tasks: &mut Requested| tasks.etcd.as_mut().unwrap().spec.replicas = 0;
-    let hibernated = |tasks: &mut Requested| {
-        tasks.etcd.as_mut().unwrap().spec.replicas = 0;
-        tasks.pods.clear();
-    };
-    assert!(rejected(hibernated).contains("no members"));
-    let mut tasks = Requested::new(vec![task("a", &full())]);
-    hibernate(&mut tasks);
-    tasks.begin(0);
-    assert!(
-        rejected(|tasks| tasks.tasks = vec![task("a", &json!({"defragment": {}}))])
-            .contains("onDemandSnapshot only")
-    );
+fn task_without_an_etcd_is_rejected_or_has_failed() {
+    let mut world = backed_up_world();
+    for (etcd, why) in [("main", "namespace shop has no Etcd \"main\""), ("", "is missing")] {
+        let mut task = Stored::new(etcd);
+        task.update(&world, false);
+        assert!(
+            task.read().state() == Some(State::Rejected) && task.read().message().contains(why),
+            "{}",
+            task.0
+        );
+    }
+    let mut task = Stored::new("main");
+    world.request("a", &full());
+    ask(&mut world).unwrap();
+    task.update(&world, true);
+    task.update(&world, false);
+    assert_eq!(task.read().state(), Some(State::Failed));
 }
 
-/// The Etcd may be deleted, or lose its store, while the snapshot is taken.
 #[test]
-fn task_whose_etcd_goes_has_failed() {
-    let mut tasks = Requested::new(vec![task("a", &full())]);
-    tasks.begin(0);
-    tasks.etcd = None;
-    tasks.next(0);
-    assert_eq!(tasks.state(0).0, Some(State::Failed));
+fn members_that_are_about_to_hibernate_take_a_snapshot() {
+    let mut world = backed_up_world();
+    world.etcd.spec.replicas = 0;
+    let [Step::CreateOpsTask(name)] = &world.settle()[..] else { panic!() };
+    world.ops_tasks = Some([(name.clone(), KnownTask { created: world.now, has_ended: false })].into());
+    world.request(name, &full());
+    assert_eq!(ask(&mut world).unwrap().0, "main-1");
 }
 
 /// Returns a backed up cluster, in which nothing is to be done.

@@ -118,7 +118,7 @@ fn leader_with_changed_ca_is_restarted_last() {
     assert_eq!(world.condition("AllMembersUpdated").0, "False");
     world.objects.push(config);
     // The wait is limited: a member that has started since the Secret changed has no change to report.
-    let later = decide(&Facts { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.facts() });
+    let later = World { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.clone() }.decide();
     assert!(matches!(&later.steps[..], [Step::ReplacePod { pod, .. }] if pod.name == "main-0"), "{later:?}");
     for at in [1, 2] {
         of(&mut world.pods[at]).ca_changed = true;

@@ -157,7 +157,7 @@ fn alarm_has_its_own_condition() {
     assert_eq!(world.condition("Writable").0, "True");
     let alarm = |kind: &str| Alarm { kind: kind.to_owned(), member: MemberId(1) };
     for (kind, reason, words) in [
-        ("NOSPACE", "NoSpace", "defragment its database"),
+        ("NOSPACE", "NoSpace", "defragment their databases"),
         ("CORRUPT", "MembersDiffer", "etcdctl alarm disarm"),
     ] {
         of(&mut world.pods[2]).alarms = vec![alarm(kind)];

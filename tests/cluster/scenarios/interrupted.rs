@@ -126,13 +126,19 @@ fn source_members_and_agents_that_are_killed_at_random_moments_hold_a_join_up_an
 const RESPITE: [usize; 2] = [4000, 12_000];
 
 /// Kills the controllers and pods of an Etcd at random moments, until `change` returns.
-fn while_killing(installed: &Installed, etcd: &Etcd<'_>, seed: u64, change: impl FnOnce()) {
+pub(super) fn while_killing(
+    installed: &Installed,
+    etcd: &Etcd<'_>,
+    seed: u64,
+    respite: [usize; 2],
+    change: impl FnOnce(),
+) {
     let kills = std::thread::scope(|scope| {
         let (end, ended) = channel::<()>();
         let killer = scope.spawn(move || {
             let (mut dice, mut kills) = (Dice(seed), Vec::new());
             loop {
-                let pause = u64::try_from(RESPITE[0] + dice.below(RESPITE[1] - RESPITE[0])).unwrap();
+                let pause = u64::try_from(respite[0] + dice.below(respite[1] - respite[0])).unwrap();
                 if ended.recv_timeout(Duration::from_millis(pause)) != Err(RecvTimeoutError::Timeout) {
                     return kills.join(", ");
                 }
@@ -177,7 +183,7 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
     let writer = Writer::start_clients(&shop, "http://c2-client:2379", None, 2);
     let seed = seed();
     let requested = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
-    while_killing(installed, &c2, seed, || {
+    while_killing(installed, &c2, seed, RESPITE, || {
         c2.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
         until_in_the_end(&c2, "SourcesLeft");
         let request = format!("etcd-warden.dev/defragment={requested}");

@@ -27,6 +27,7 @@ mod leaving;
 mod linted;
 mod manifests;
 mod namespaces;
+mod operations;
 mod outage;
 mod quick_start;
 mod recorded;

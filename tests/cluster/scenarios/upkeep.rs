@@ -13,7 +13,7 @@ r=$(etcdctl get written/1 --write-out=fields); r=${r#*Revision\" : }; etcdctl co
 "#;
 
 /// Runs a subcommand as a person does, and returns what it prints.
-fn asked(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
+pub(super) fn asked(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
     let arguments = [arguments, &["--namespace", &etcd.shop.name]].concat();
     Output::of(&mut etcd.program(&arguments), "").ok()
 }

@@ -1,0 +1,113 @@
+//! Defragments a member's database, and clears the alarm about a full one.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+
+use super::{Done, Work, done};
+use crate::agent::decide::facts::Facts;
+use crate::agent::etcd::observe::Seen;
+use crate::agent::run::Agent;
+use crate::member::MemberId;
+use crate::pb::etcdserverpb::StatusResponse;
+use crate::text::size;
+
+/// So many bytes are always worth a defragmentation.
+const WORTHWHILE: i64 = 100 << 20;
+/// Fewer never are. In between, a fifth of the database is.
+const NEGLIGIBLE: i64 = 1 << 20;
+/// The alarm about a full database ends when all databases are below this percentage of the quota.
+const ROOM_FROM: u64 = 90;
+
+impl Agent {
+    pub(super) async fn defragment(
+        &mut self,
+        facts: &Facts,
+        own: MemberId,
+        status: &StatusResponse,
+        seconds: u64,
+    ) -> Result<Work, String> {
+        let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
+        let (total, used) = (size(status.db_size.unsigned_abs()), size(status.db_size_in_use.unsigned_abs()));
+        if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
+            return Ok(done(format!("its database stays as it is: {used} of {total} are in use")));
+        }
+        let free = self.context.volume.free().map_err(|error| error.to_string())?;
+        if free < status.db_size_in_use.unsigned_abs() {
+            return Err(format!(
+                "can't defragment {total}: that needs {used} next to it, and the volume has {}",
+                size(free)
+            ));
+        }
+        if status.leader == own.0 {
+            // The leader renews leases, and couldn't do that meanwhile.
+            self.hand_over(own, &facts.config).await;
+        }
+        let endpoint = self.own_etcd()?;
+        let work = async move {
+            endpoint.defragment(Duration::from_secs(seconds)).await.map_err(|fault| fault.to_string())?;
+            let after = endpoint.status().await.map_err(|fault| fault.to_string())?.db_size;
+            Ok(format!("its database had {total}, and has {} now", size(after.unsigned_abs())))
+        };
+        Ok(work.boxed())
+    }
+
+    pub(super) async fn after_defragmentation(&mut self, facts: &Facts, done: String) -> Done {
+        let is_disarmed = self.disarm(facts.config.etcd.quota_bytes).await?;
+        Ok(if is_disarmed { format!("{done}; the cluster accepts writes again") } else { done })
+    }
+
+    /// Ends the alarms about full databases once all have room again. Returns whether there were any.
+    async fn disarm(&mut self, quota: u64) -> Result<bool, String> {
+        let endpoint = self.own_etcd()?;
+        let alarms = endpoint.alarms().await.map_err(|fault| fault.to_string())?;
+        let full: Vec<MemberId> =
+            alarms.iter().filter(|alarm| alarm.kind == "NOSPACE").map(|alarm| alarm.member).collect();
+        if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
+            return Ok(false);
+        }
+        for member in full {
+            endpoint.disarm_no_space(member).await.map_err(|fault| fault.to_string())?;
+        }
+        Ok(true)
+    }
+}
+
+/// Whether a defragmentation gains enough for the time in which the member doesn't answer. While the cluster accepts no writes, etcd
+/// doesn't notice what a compaction has freed, so that only a defragmentation can show it.
+const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
+    let gain = size.saturating_sub(used);
+    is_full || gain >= WORTHWHILE || gain >= NEGLIGIBLE && gain.saturating_mul(5) >= size
+}
+
+/// Whether every voter that runs has a database well below the quota. One whose size isn't seen may be full. One that is down may
+/// wait for this very alarm to clear, and raises it again if it returns with a full database.
+fn have_room(seen: &Seen, quota: u64) -> bool {
+    let mut voters =
+        seen.live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
+    voters.all(|voter| {
+        let size = seen.statuses.get(&voter.id).map(|status| status.db_size.unsigned_abs());
+        size.is_some_and(|size| size.saturating_mul(100) < quota.saturating_mul(ROOM_FROM))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn defragmentation_needs_something_to_gain() {
+        const MIB: i64 = 1 << 20;
+        for (size, used, is) in [
+            (8000 * MIB, 7950 * MIB, false),
+            (8000 * MIB, 7900 * MIB, true),
+            (100 * MIB, 81 * MIB, false),
+            (100 * MIB, 80 * MIB, true),
+            (MIB, 0, true),
+            (MIB, 1, false),
+        ] {
+            assert_eq!(is_worthwhile(size, used, false), is, "{used} of {size}");
+        }
+        assert!(is_worthwhile(MIB, MIB, true));
+    }
+}

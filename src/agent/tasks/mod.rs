@@ -1,0 +1,117 @@
+//! Carries out what the controller asks a member to do once. The long part of a task runs in the background, so that the agent
+//! keeps reporting.
+
+mod compare;
+mod defragment;
+
+use std::future::{pending, ready};
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::agent::decide::facts::Facts;
+use crate::agent::etcd::observe::Seen;
+use crate::agent::run::Agent;
+use crate::etcd_client::Endpoint;
+use crate::member::{Action, ActionRequest, MemberId, Task, TaskResult};
+use crate::pb::etcdserverpb::StatusResponse;
+use crate::text::shortened;
+
+/// Longest result, in characters. A report has room for three.
+const RESULT_MAX: usize = 300;
+
+/// What a task has done, or why it failed.
+type Done = Result<String, String>;
+
+/// The part of a task that needs nothing of the agent.
+type Work = BoxFuture<'static, Done>;
+
+/// A task that has begun. It is abandoned when this is dropped, and begins again with the next etcd.
+pub(super) struct Running {
+    request: ActionRequest,
+    work: AbortOnDropHandle<Done>,
+}
+
+impl Running {
+    pub(super) const fn kind(&self) -> &'static str {
+        self.request.task.kind()
+    }
+
+    /// Waits for the end of a task, and takes it. Waits for ever if there is none.
+    pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, Done) {
+        let Some(running) = task else { return pending().await };
+        let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.to_string()));
+        let request = running.request.clone();
+        *task = None;
+        (request, done)
+    }
+}
+
+impl Agent {
+    /// Begins a task. Returns `None` if it was done for this occasion already.
+    pub(super) async fn begin_task(
+        &mut self,
+        facts: &Facts,
+        request: &ActionRequest,
+        status: &StatusResponse,
+    ) -> Option<Running> {
+        if self.reporter.as_mut()?.report().result_of(&request.occasion).is_some() {
+            return None;
+        }
+        let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
+        let work = match request.task {
+            Action::Task(Task::Defragment { seconds }) => self.defragment(facts, own, status, seconds).await,
+            Action::Task(Task::Lead) => self.lead(own).await.map(done),
+            Action::Compare { without } => self.compare(without).await,
+            Action::ClearCorruption => self.clear_corruption().await,
+        };
+        let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());
+        Some(Running { request: request.clone(), work: AbortOnDropHandle::new(tokio::spawn(work)) })
+    }
+
+    /// Completes a task, and puts its result into the next report.
+    pub(super) async fn end_task(&mut self, facts: &Facts, request: ActionRequest, done: Done) {
+        let done = match (&request.task, done) {
+            (Action::Task(Task::Defragment { .. }), Ok(done)) => {
+                self.after_defragmentation(facts, done).await
+            }
+            (_, done) => done,
+        };
+        let failed = done.is_err();
+        let message = done.unwrap_or_else(|fault| fault);
+        tracing::info!(occasion = request.occasion, failed, "{message}");
+        if let Some(reporter) = &mut self.reporter {
+            let (kind, message) = (request.task.kind().to_owned(), shortened(&message, RESULT_MAX));
+            let tasks = &mut reporter.report().tasks;
+            // The controller of an earlier release finds its results here alone, and knows two kinds.
+            tasks.retain(|done| {
+                done.kind != kind && [Task::Lead.kind(), "defragment"].contains(&done.kind.as_str())
+            });
+            tasks.push(TaskResult { kind, occasion: request.occasion, message, failed });
+        }
+    }
+
+    async fn observe_cluster(&mut self) -> Result<Seen, String> {
+        self.observer.observe().await.map_err(|unseen| unseen.message)
+    }
+
+    fn own_etcd(&self) -> Result<Endpoint, String> {
+        self.context.local.endpoint().ok_or("etcd has ended")?.map_err(|fault| fault.to_string())
+    }
+
+    async fn lead(&mut self, own: MemberId) -> Done {
+        let seen = self.observe_cluster().await?;
+        let leader = seen.leader().ok_or("no member leads the cluster now")?;
+        if leader == own {
+            return Ok("leads already".to_owned());
+        }
+        let moved = self.observer.move_leader(&seen, leader, own).await;
+        moved.map(|()| "leads now".to_owned()).map_err(|fault| format!("{leader} keeps leading: {fault}"))
+    }
+}
+
+/// Returns the work of a task that has none left.
+fn done(message: String) -> Work {
+    ready(Ok(message)).boxed()
+}

@@ -1,0 +1,79 @@
+//! `cancel`: takes the request for an operation back, which is its `EtcdOpsTask` or its annotation.
+
+use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use serde_json::json;
+
+use super::Wait;
+use super::watch::watch;
+use crate::cli::Failure;
+use crate::cli::output::print_as_is;
+use crate::cli::which::{EtcdArgs, Named, failed};
+use crate::controller::operation::{annotation_of, check_cancellable};
+use crate::controller::{Etcd, TASKS};
+use crate::etcd::Operation;
+use crate::etcd::operation::{Source, State};
+use crate::kubernetes::Target;
+use crate::text::escaped;
+
+pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &Wait) -> Result<(), Failure> {
+    let named = etcd.connect().await?;
+    let etcd = named.etcd().await?;
+    let operation = choose(&etcd, which)?;
+    let title = escaped(&operation.title());
+    let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
+    check_cancellable(operation).map_err(too_late)?;
+    withdraw(&named, operation).await?.map_err(too_late)?;
+    if wait.no_wait {
+        return print_as_is(format!("the request for {title} is taken back\n").as_bytes());
+    }
+    match watch(&named, &etcd, |other| other.id == operation.id, None, wait).await? {
+        (State::Cancelled, _) => print_as_is(format!("{title} is cancelled\n").as_bytes()),
+        (state, message) => Err(too_late(format!("it has ended first, as {}: {message}", state.name()))),
+    }
+}
+
+/// Finds the one operation that a person means.
+fn choose<'a>(etcd: &'a Etcd, which: Option<&str>) -> Result<&'a Operation, Failure> {
+    let active = || etcd.status.operations.iter().filter(|operation| operation.is_active());
+    let is_meant = |operation: &&Operation| {
+        which.is_none_or(|which| {
+            // The command is `replace-member`, and the type `replaceMember`.
+            operation.task.as_deref() == Some(which)
+                || operation.id == which
+                || operation.kind.eq_ignore_ascii_case(&which.replace('-', ""))
+        })
+    };
+    let titles = escaped(&active().map(Operation::title).collect::<Vec<_>>().join(", "));
+    match active().filter(is_meant).collect::<Vec<_>>()[..] {
+        [only] => Ok(only),
+        [] if titles.is_empty() => {
+            Err(Failure::Failed(format!("no operation of {} is queued or running", etcd.name)))
+        }
+        _ => Err(Failure::Usage(format!(
+            "name one of these operations, by its type or by what is in brackets: {titles}"
+        ))),
+    }
+}
+
+/// Removes the request. The inner error says why this operation has none that could be removed.
+async fn withdraw(named: &Named, operation: &Operation) -> Result<Result<(), String>, Failure> {
+    let annotation = annotation_of(&operation.kind).filter(|_| operation.is_from(Source::Annotation));
+    if let Some(task) = &operation.task {
+        let preconditions = Some(Preconditions { uid: Some(operation.id.clone()), resource_version: None });
+        let params = DeleteParams { preconditions, ..DeleteParams::default() };
+        let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
+        match target.call(named.tasks().delete(task, &params)).await {
+            Err(error) if !error.is_not_found() => return Err(failed(error)),
+            Ok(_) | Err(_) => {}
+        }
+    } else if let Some(annotation) = annotation {
+        let patch = Patch::Merge(json!({"metadata": {"annotations": {annotation: null}}}));
+        let (api, params) = (named.api(), PatchParams::default());
+        named.request("patch").call(api.patch(&named.name, &params, &patch)).await.map_err(failed)?;
+    } else if operation.is_from(Source::Schedule) {
+        return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
+    } else {
+        return Ok(Err("the cluster rejects writes until its databases have room".to_owned()));
+    }
+    Ok(Ok(()))
+}

@@ -1,0 +1,117 @@
+//! The commands that request an operation, and `cancel`. The controller carries it out, so they can end at any time.
+
+mod cancel;
+mod submit;
+mod watch;
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::values::duration;
+use super::which::EtcdArgs;
+use super::{Failure, run_until_done};
+use crate::controller::operation::Request;
+
+const REQUEST: &str = "Request";
+const WAITING: &str = "Waiting";
+
+/// The commands.
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum Command {
+    /// Restart the members of a cluster, one after the other
+    #[command(after_help = "\
+Examples:
+  etcd-warden restart main -n shop
+
+The members restart one after the other, the leader last, and each only while
+all others are healthy.")]
+    Restart(Common),
+    /// Give back the disk space that deleted keys have left
+    #[command(after_help = "\
+Examples:
+  etcd-warden defragment main -n shop
+
+A database keeps its size on the disk when its keys are deleted. One member after
+the other rewrites it, the leader last. A member that would gain little leaves it
+as it is. spec.etcd.defragmentationSchedule does the same regularly.")]
+    Defragment(Common),
+    /// Let a certain member lead the cluster
+    #[command(after_help = "\
+Examples:
+  etcd-warden lead main main-1 -n shop")]
+    Lead {
+        #[command(flatten)]
+        common: Common,
+        /// Member that is to lead the cluster, such as main-1
+        member: String,
+    },
+    /// Let a member leave, and join again with a fresh copy of the data
+    #[command(after_help = "\
+Examples:
+  etcd-warden replace-member main main-1 -n shop                after the alarm CORRUPT
+  etcd-warden replace-member main main-1 -n shop --new-volume   for a bad disk")]
+    ReplaceMember {
+        #[command(flatten)]
+        common: Common,
+        /// Member to replace, such as main-1
+        member: String,
+        /// Removes the member, and then waits until you delete its PVC and its pod
+        #[arg(long, help_heading = REQUEST)]
+        new_volume: bool,
+    },
+    /// Cancel an operation that is queued or running
+    #[command(after_help = "\
+Examples:
+  etcd-warden cancel main -n shop
+  etcd-warden cancel main defragment -n shop
+
+A member that is at work finishes first. etcd-warden status lists the operations.")]
+    Cancel {
+        #[command(flatten)]
+        etcd: EtcdArgs,
+        /// Its EtcdOpsTask, or its type [default: the only one]
+        #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+        operation: Option<String>,
+        #[command(flatten)]
+        wait: Wait,
+    },
+}
+
+/// The flags of every command that requests an operation.
+#[derive(Debug, clap::Args)]
+pub(super) struct Common {
+    #[command(flatten)]
+    etcd: EtcdArgs,
+    /// Checks the request and prints what would happen, but changes nothing
+    #[arg(long, help_heading = REQUEST)]
+    dry_run: bool,
+    #[command(flatten)]
+    wait: Wait,
+}
+
+/// The flags for how long a command waits.
+#[derive(Debug, clap::Args)]
+pub(super) struct Wait {
+    /// Fails after this time. The operation goes on [default: until the operation ends]
+    #[arg(long, value_name = "DURATION", value_parser = duration, help_heading = WAITING)]
+    timeout: Option<Duration>,
+    /// Returns once the request is stored
+    #[arg(long, conflicts_with = "timeout", help_heading = WAITING)]
+    no_wait: bool,
+}
+
+pub(super) fn run(command: Command) -> Result<(), Failure> {
+    let (common, kind, parameters) = match command {
+        Command::Restart(common) => (common, "restart", json!({})),
+        Command::Defragment(common) => (common, "defragment", json!({})),
+        Command::Lead { common, member } => (common, "lead", json!({"member": member})),
+        Command::ReplaceMember { common, member, new_volume } => {
+            (common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
+        }
+        Command::Cancel { etcd, operation, wait } => {
+            return run_until_done(cancel::cancel(&etcd, operation.as_deref(), &wait));
+        }
+    };
+    run_until_done(submit::submit(&common, &Request::new(kind, parameters)))
+}

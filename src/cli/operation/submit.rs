@@ -1,0 +1,90 @@
+//! Requests an operation: by an `EtcdOpsTask`, or by an annotation where no such task can be created.
+
+use jiff::Timestamp;
+use kube::api::{Patch, PatchParams, PostParams};
+use kube::core::DynamicObject;
+use serde_json::json;
+
+use super::Common;
+use super::watch::{Submitted, watch};
+use crate::cli::Failure;
+use crate::cli::output::print_as_is;
+use crate::cli::which::{Named, failed};
+use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
+use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
+use crate::etcd::operation::State;
+use crate::kubernetes::{CallError, Target};
+use crate::text::escaped;
+
+pub(super) async fn submit(common: &Common, request: &Request) -> Result<(), Failure> {
+    let named = common.etcd.connect().await?;
+    let etcd = named.etcd().await?;
+    if !etcd.has_finalizer() {
+        let name = &etcd.name;
+        return Err(Failure::Failed(format!(
+            "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name}"
+        )));
+    }
+    let effect = request.admit(&etcd).map_err(|fault| {
+        let message = escaped(&fault.message);
+        if fault.code == NO_MEMBER { Failure::Usage(message) } else { Failure::Failed(message) }
+    })?;
+    let submitted = match create_task(&named, request, common.dry_run).await {
+        Ok(task) => Submitted::Task(Box::new(task)),
+        // A user may have no permission for tasks, and etcd-druid's definition of them has only snapshots.
+        Err(error) if error.is_final() => match annotation_of(&request.kind) {
+            Some(annotation) => annotate(&named, request, annotation, common.dry_run).await?,
+            None if error.is_not_found() => {
+                let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
+                return Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))));
+            }
+            None => return Err(failed(error)),
+        },
+        Err(error) => return Err(failed(error)),
+    };
+    if common.dry_run {
+        return print_as_is(dry_run(&etcd, &effect).as_bytes());
+    }
+    print_as_is(format!("{submitted}: {}\n", escaped(&effect)).as_bytes())?;
+    if common.wait.no_wait {
+        return Ok(());
+    }
+    let (state, message) =
+        watch(&named, &etcd, |operation| submitted.is(operation), Some(&submitted), &common.wait).await?;
+    if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{submitted}: {message}"))) }
+}
+
+fn dry_run(etcd: &Etcd, effect: &str) -> String {
+    let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
+    let unready = etcd.status.condition("AllMembersReady").filter(|ready| ready.status != "True");
+    let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
+    let lines = [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
+    lines.map(|line| escaped(&line) + "\n").collect()
+}
+
+async fn create_task(named: &Named, request: &Request, dry_run: bool) -> Result<OpsTask, CallError> {
+    let spec = json!({"etcdName": named.name, "config": {&request.kind: request.parameters}});
+    let mut task = DynamicObject::new("", &ops_tasks()).data(json!({"spec": spec}));
+    task.metadata.name = None;
+    task.metadata.generate_name = Some(format!("{}-{}-", named.name, request.kind.to_lowercase()));
+    let target = Target { namespace: Some(named.namespace.clone()), ..Target::all("create", TASKS) };
+    let params = PostParams { dry_run, ..PostParams::default() };
+    Ok(OpsTask::read(&target.call(named.tasks().create(&params, &task)).await?))
+}
+
+async fn annotate(
+    named: &Named,
+    request: &Request,
+    annotation: &'static str,
+    dry_run: bool,
+) -> Result<Submitted, Failure> {
+    // The creation times of pods have whole seconds.
+    let time = format!("{:.0}", Timestamp::now());
+    let member = request.parameters.get("member").and_then(|member| member.as_str());
+    let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
+    let patch = Patch::Merge(json!({"metadata": {"annotations": {annotation: value}}}));
+    let (api, params) = (named.api(), PatchParams { dry_run, ..PatchParams::default() });
+    named.request("patch").call(api.patch(&named.name, &params, &patch)).await.map_err(failed)?;
+    Ok(Submitted::Annotation { name: annotation, time })
+}

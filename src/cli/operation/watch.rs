@@ -1,0 +1,136 @@
+//! Follows an operation in the status of its Etcd, and prints its progress.
+
+use std::fmt;
+use std::time::{Duration, Instant};
+
+use tokio::time::sleep;
+
+use super::Wait;
+use crate::cli::Failure;
+use crate::cli::output::print_as_is;
+use crate::cli::which::{Named, tell};
+use crate::controller::operation::annotation_of;
+use crate::controller::{Etcd, OpsTask, TASKS};
+use crate::etcd::Operation;
+use crate::etcd::operation::{Source, State};
+use crate::kubernetes::Target;
+use crate::text::escaped;
+
+/// Time between two reads of the Etcd.
+const EVERY: Duration = Duration::from_secs(1);
+/// After this time without a record, no controller works on the request. Another replica takes over in less.
+const UNRECORDED: Duration = Duration::from_mins(2);
+
+/// A stored request.
+pub(super) enum Submitted {
+    Task(Box<OpsTask>),
+    Annotation { name: &'static str, time: String },
+}
+
+impl Submitted {
+    /// Whether it has led to this operation.
+    pub(super) fn is(&self, operation: &Operation) -> bool {
+        match self {
+            Self::Task(task) => operation.id == task.uid,
+            Self::Annotation { name, time } => {
+                operation.is_from(Source::Annotation)
+                    && annotation_of(&operation.kind) == Some(name)
+                    && operation.id.ends_with(time)
+            }
+        }
+    }
+}
+
+impl fmt::Display for Submitted {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Task(task) => write!(formatter, "EtcdOpsTask {}", task.name),
+            Self::Annotation { name, .. } => write!(formatter, "annotation {name}"),
+        }
+    }
+}
+
+/// Prints the progress of an operation until it ends. Returns its state and its result.
+pub(super) async fn watch(
+    named: &Named,
+    etcd: &Etcd,
+    is_it: impl Fn(&Operation) -> bool,
+    submitted: Option<&Submitted>,
+    wait: &Wait,
+) -> Result<(State, String), Failure> {
+    let (began, mut seen, mut progress) = (Instant::now(), Instant::now(), Progress::default());
+    let commands = format!("{} -n {}", named.name, named.namespace);
+    loop {
+        sleep(wait.timeout.map_or(EVERY, |timeout| timeout.min(EVERY))).await;
+        match named.request("get").call(named.api().get_opt(&named.name)).await {
+            // The operation goes on meanwhile.
+            Err(error) if !error.is_final() => {
+                seen = Instant::now();
+                tell(&mut progress.last, &error.to_person())?;
+            }
+            Err(error) => return Err(Failure::Failed(escaped(&error.to_person()))),
+            Ok(found) => {
+                let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
+                let now = Etcd::read(&found.ok_or_else(|| named.missing())?);
+                let now = now.map_err(|error| Failure::Failed(escaped(&error.to_string())))?;
+                let end = match now.status.operations.iter().find(|operation| is_it(operation)) {
+                    Some(operation) => {
+                        seen = Instant::now();
+                        progress.print(operation)?
+                    }
+                    None => end_of_task(named, submitted).await,
+                };
+                if let Some(end) = end {
+                    return Ok(end);
+                }
+            }
+        }
+        if seen.elapsed() > UNRECORDED {
+            return Err(Failure::Failed(format!(
+                "no controller has taken the request, which stays stored: see etcd-warden status {commands}"
+            )));
+        }
+        if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
+            return Err(Failure::Failed(format!(
+                "--timeout is over, and the operation goes on: follow it with etcd-warden status {commands}, or stop it \
+                 with etcd-warden cancel {commands}"
+            )));
+        }
+    }
+}
+
+/// Returns the end of an operation that the Etcd's status has forgotten already.
+async fn end_of_task(named: &Named, submitted: Option<&Submitted>) -> Option<(State, String)> {
+    let Submitted::Task(task) = submitted? else { return None };
+    let target = Target::in_namespace("get", TASKS, &named.namespace, &task.name);
+    let task = OpsTask::read(&target.call(named.tasks().get(&task.name)).await.ok()?);
+    task.state().filter(|state| !state.is_active()).map(|state| (state, escaped(task.message())))
+}
+
+/// What was printed so far.
+#[derive(Default)]
+struct Progress {
+    results: usize,
+    last: String,
+}
+
+impl Progress {
+    /// Prints what is new. Returns the end of the operation, once it has one.
+    fn print(&mut self, operation: &Operation) -> Result<Option<(State, String)>, Failure> {
+        let results: Vec<String> =
+            operation.results.iter().map(|result| format!("{}: {}", result.member, result.message)).collect();
+        for result in results.iter().skip(self.results) {
+            print_as_is((escaped(result) + "\n").as_bytes())?;
+        }
+        self.results = results.len();
+        if operation.is_active() {
+            return tell(&mut self.last, &operation.message).map(|()| None);
+        }
+        let (state, message) =
+            (State::read(&operation.state).unwrap_or(State::Failed), escaped(&operation.message));
+        if state == State::Succeeded && !results.contains(&operation.message) {
+            print_as_is(format!("{message}\n").as_bytes())?;
+        }
+        Ok(Some((state, message)))
+    }
+}

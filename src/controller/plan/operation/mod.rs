@@ -1,0 +1,90 @@
+//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule or an alarm.
+//!
+//! A kind of operation is one file and one row of [`KINDS`]. It decides what is next from what is observed, and from the record
+//! in `status.operations`, which is written before each step. So any controller can go on after a crash.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `kind` | what a kind has to decide |
+//! | `sources` | which operations are requested now |
+//! | `progress` | the records: admission, stages, deadlines, cancellation, history |
+
+mod defragment;
+mod kind;
+mod lead;
+mod progress;
+mod replace_member;
+mod restart;
+mod snapshot;
+mod sources;
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::controller::etcd::Etcd;
+use crate::etcd::Operation;
+use kind::Kind;
+pub(crate) use kind::{Fault, NO_MEMBER};
+pub(in crate::controller) use progress::Operations;
+pub(crate) use sources::annotation_of;
+pub(in crate::controller) use sources::unusable_requests;
+
+/// Reads the parameters of a kind.
+type Read = fn(&Value) -> serde_json::Result<Box<dyn Kind>>;
+
+/// Every kind of operation, by its name in `spec.config` of an `EtcdOpsTask`.
+const KINDS: &[(&str, Read)] = &[
+    (defragment::NAME, read::<defragment::Defragment>),
+    (lead::NAME, read::<lead::Lead>),
+    (snapshot::NAME, read::<snapshot::Snapshot>),
+    (replace_member::NAME, read::<replace_member::ReplaceMember>),
+    (restart::NAME, read::<restart::Restart>),
+];
+
+fn read<K: Kind + DeserializeOwned + 'static>(parameters: &Value) -> serde_json::Result<Box<dyn Kind>> {
+    Ok(Box::new(K::deserialize(parameters)?))
+}
+
+/// Lists the names of all kinds of operations.
+pub fn operation_kinds() -> impl Iterator<Item = &'static str> {
+    KINDS.iter().map(|(name, _)| *name)
+}
+
+/// An operation as it is requested.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    /// The name of its kind.
+    pub(crate) kind: String,
+    pub(crate) parameters: Value,
+}
+
+impl Request {
+    pub(crate) fn new(kind: &str, parameters: Value) -> Self {
+        Self { kind: kind.to_owned(), parameters }
+    }
+
+    fn of(operation: &Operation) -> Self {
+        Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
+    }
+
+    fn read(&self) -> Result<Box<dyn Kind>, Fault> {
+        let unsupported = |why: String| Fault::new("ERR_UNSUPPORTED_TASK", why);
+        let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
+            let known = operation_kinds().collect::<Vec<_>>().join(", ");
+            return Err(unsupported(format!("spec.config has {:?}: write one of {known}", self.kind)));
+        };
+        read(&self.parameters)
+            .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
+    }
+
+    /// Checks that it is possible for an Etcd, and returns what would happen.
+    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
+        let kind = self.read()?;
+        kind::admit(&*kind, etcd).map(|()| kind.describe())
+    }
+}
+
+/// Checks that an operation can still be cancelled. The error says why not.
+pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
+    Request::of(operation).read().ok().and_then(|kind| kind.committed(operation)).map_or(Ok(()), Err)
+}

@@ -1,0 +1,122 @@
+//! Tests that disruptions of different planners, and evictions, wait for each other.
+
+use super::*;
+use crate::controller::observe::Neighbour;
+use crate::controller::render::CONFIG_HASH;
+use crate::member::Alarm;
+
+fn restart_is_requested() -> World {
+    let mut world = at_rest(&three());
+    world.request("restart", &json!({"restart": {}}));
+    world.etcd.status = world.reconcile_once().decision.status;
+    world
+}
+
+fn is_restart(steps: &[Step]) -> bool {
+    matches!(steps, [Step::ReplacePod { .. }])
+}
+
+#[test]
+fn nothing_restarts_while_a_member_defragments() {
+    let mut world = at_rest(&three());
+    world.request("defragment", &json!({"defragment": {}}));
+    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.request("restart", &json!({"restart": {}}));
+    world.pods[2].revision = "main-old".to_owned();
+    assert_eq!(world.settle(), []);
+    assert!(
+        world.operation("restart").1.starts_with("waits: main-1 is at work"),
+        "{:?}",
+        world.operation("restart")
+    );
+    assert!(world.condition("AllMembersUpdated").2.starts_with("waits: main-1 is at work"));
+    assert_eq!(world.budget()["spec"]["minAvailable"], 3);
+}
+
+#[test]
+fn nothing_restarts_while_a_member_leaves() {
+    let mut world = at_rest(&three());
+    world.etcd.spec.replicas = 2;
+    assert!(matches!(&world.settle()[..], [Step::RequestRemoval(..)]));
+    world.pods[2].removal_requested = Some(MemberId(2));
+    world.request("restart", &json!({"restart": {}}));
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.operation("restart"), ("Pending", "waits: main-2 is leaving"));
+}
+
+#[test]
+fn evictions_are_held_back_before_a_voter_is_taken() {
+    let mut world = restart_is_requested();
+    let [Step::Apply { object, .. }] = &world.reconcile_once().decision.steps[..] else { panic!() };
+    assert_eq!(
+        (&world.budget()["spec"]["minAvailable"], &object["spec"]["minAvailable"]),
+        (&json!(2), &json!(3))
+    );
+    *world.budget() = object.clone();
+    assert!(is_restart(&world.reconcile_once().decision.steps));
+
+    world.budget()["status"] = json!({"disruptedPods": {"main-0": "2026-11-29T20:10:00Z"}});
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.operation("restart").1, "waits: main-0 is being evicted");
+    assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
+}
+
+#[test]
+fn evictions_are_allowed_again_if_a_member_stays_away() {
+    let mut world = restart_is_requested();
+    assert!(is_restart(&world.settle()));
+    (world.pods[2].is_ready, world.pods[2].created) = (false, Some(world.now));
+    for (seconds, least) in [(0, 3), (299, 3), (2, 2)] {
+        world.pass(seconds);
+        assert_eq!(world.settle(), []);
+        assert_eq!(world.budget()["spec"]["minAvailable"], least);
+    }
+}
+
+#[test]
+fn other_etcds_of_the_cluster_hold_evictions_back_too() {
+    let (mut world, mut other) = (restart_is_requested(), at_rest(&three()));
+    other.etcd.namespace = "other".to_owned();
+    let relate = |world: &mut World, other: &mut World| {
+        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods)];
+        let budget = other.budget().clone();
+        world.more.neighbours = vec![Neighbour::new(&other.etcd, &other.pods, Some(&budget))];
+    };
+    relate(&mut world, &mut other);
+    assert_eq!(world.settle(), []);
+    assert!(
+        world.operation("restart").1.contains("other/main, of the same cluster, doesn't hold evictions back")
+    );
+    other.make();
+    relate(&mut other, &mut world);
+    assert_eq!(other.settle(), []);
+    relate(&mut world, &mut other);
+    assert!(is_restart(&world.settle()));
+}
+
+/// Returns a cluster with a full database, whose last member has lost its disk and waits for the alarm to clear.
+fn full_with_a_lost_disk() -> World {
+    let mut world = at_rest(&three());
+    world.pods[2] = pod(2, Report { waiting: waits(WaitReason::Unhealthy), ..report(2) });
+    for pod in &mut world.pods[..2] {
+        of(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
+        of(pod).members[2].unhealthy = true;
+    }
+    world
+}
+
+#[test]
+fn remedies_of_a_full_database_wait_for_no_joiner() {
+    let mut world = full_with_a_lost_disk();
+    world.request("restart", &json!({"restart": {}}));
+    assert!(matches!(&world.settle()[..], [Step::RequestTask(pod, _)] if pod.name == "main-1"));
+
+    let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
+    let present = set.object["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
+    world.pods[1].revision = "main-old".to_owned();
+    for (hash, restarts) in [(present, false), (json!("of a lower quota"), true)] {
+        world.pods[1].outdated = Some(json!({"metadata": {"annotations": {CONFIG_HASH: hash}}}));
+        assert_eq!(is_restart(&world.settle()), restarts);
+    }
+}

@@ -1,0 +1,239 @@
+//! Tests operations: their sources, their stages, and how they end.
+
+use super::*;
+use crate::etcd::{DEFRAGMENT, LEAD, RESTART};
+use crate::member::{Alarm, Task, TaskRequest, TaskResult};
+
+fn world() -> World {
+    at_rest(&three())
+}
+
+/// Lets every member do what it is asked to. Returns who was asked, in this order, and the task of the last one.
+fn carried_out(world: &mut World) -> (Vec<String>, Option<TaskRequest>) {
+    let (mut asked, mut last) = (Vec::new(), None);
+    while let [Step::RequestTask(pod, request)] = &world.settle()[..] {
+        let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
+        world.pods[at].task_requested = Some(request.occasion.clone());
+        assert_eq!(world.settle(), [], "one at a time");
+        let (occasion, message) = (request.occasion.clone(), "done".to_owned());
+        let kind = request.task.kind().to_owned();
+        of(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
+        assert!(matches!(&world.settle()[..], [Step::RevokeRequests(done)] if done.name == pod.name));
+        world.pods[at].task_requested = None;
+        asked.push(pod.name.clone());
+        last = Some(request.clone());
+    }
+    (asked, last)
+}
+
+fn annotate(world: &mut World, annotation: &str, value: &str) {
+    world.etcd.annotations.insert(annotation.to_owned(), value.to_owned());
+}
+
+#[test]
+fn databases_are_defragmented_on_schedule_and_on_request() {
+    let all = ["main-1", "main-2", "main-0"];
+    let mut world = world();
+    // It is 20:10.
+    for (schedule, is_due) in [("30 20 * * *", false), ("0 20 * * *", true), ("0 19 * * *", false)] {
+        world.etcd.spec.etcd.defragmentation_schedule = Some(schedule.to_owned());
+        let (asked, last) = carried_out(&mut world);
+        assert_eq!(asked, if is_due { &all[..] } else { &[] }, "{schedule}");
+        assert!(last.is_none_or(|last| last.task == Task::Defragment { seconds: 900 }));
+    }
+    for (time, is_due) in
+        [("2026-11-29T20:09:00Z", true), ("2026-11-29T19:09:00Z", false), ("2026-11-29T20:11:00Z", false)]
+    {
+        annotate(&mut world, DEFRAGMENT, time);
+        assert_eq!(carried_out(&mut world).0.len(), if is_due { 3 } else { 0 }, "{time}");
+    }
+    annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:30Z");
+    world.pods[1].is_ready = false;
+    assert_eq!(carried_out(&mut world).0, [""; 0], "a member is missing already");
+}
+
+#[test]
+fn full_databases_are_defragmented_before_a_person_is_asked() {
+    let mut world = world();
+    for pod in &mut world.pods {
+        of(pod).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(1) }];
+    }
+    world.etcd.status = world.decide().status;
+    assert!(
+        world.condition("Writable").2.contains("main-1 is asked to defragment"),
+        "{:?}",
+        world.condition("Writable")
+    );
+    assert_eq!(carried_out(&mut world).0, ["main-1", "main-2", "main-0"]);
+    assert!(
+        world.condition("Writable").2.contains("Raise spec.etcd.quota"),
+        "{:?}",
+        world.condition("Writable")
+    );
+    // A person has deleted keys, and doesn't wait for the next hour.
+    annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:00Z");
+    assert_eq!(carried_out(&mut world).0.len(), 3);
+}
+
+#[test]
+fn member_is_asked_to_lead() {
+    let mut world = world();
+    annotate(&mut world, LEAD, "main-2 2026-11-29T20:09:00Z");
+    let (asked, last) = carried_out(&mut world);
+    assert_eq!((asked, last.unwrap().task), (vec!["main-2".to_owned()], Task::Lead));
+}
+
+#[test]
+fn members_restart_on_request() {
+    let mut world = world();
+    let early: Timestamp = "2026-11-29T20:00:00Z".parse().unwrap();
+    world.pods.iter_mut().for_each(|pod| pod.created = Some(early));
+    annotate(&mut world, RESTART, "2026-11-29T20:05:00Z");
+    let steps = world.settle();
+    let [Step::ReplacePod { pod, because }] = &steps[..] else { panic!("{steps:?}") };
+    assert_eq!((pod.name.as_str(), *because), ("main-2", "a restart was requested"));
+    world.pods.iter_mut().for_each(|pod| pod.created = Some("2026-11-29T20:06:00Z".parse().unwrap()));
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.etcd.status.operations[0].state, "Succeeded");
+    // A time to come would restart them until then.
+    annotate(&mut world, RESTART, "2026-11-29T21:00:00Z");
+    assert_eq!(world.settle(), []);
+}
+
+#[test]
+fn unusable_requests_are_named() {
+    let mut world = world();
+    for (annotation, value) in
+        [(RESTART, "now"), (DEFRAGMENT, "yes"), (LEAD, "main-7 2026-11-29T20:09:00Z"), (LEAD, "main-1")]
+    {
+        annotate(&mut world, annotation, value);
+        let (status, _, message) = world.condition("Supported");
+        assert!(status == "False" && message.contains(annotation) && message.contains(value), "{message}");
+        world.etcd.annotations.clear();
+    }
+}
+
+#[test]
+fn operation_is_stored_before_any_member_is_asked() {
+    let mut world = world();
+    world.request("a", &json!({"defragment": {}}));
+    for _ in 0..2 {
+        // As with a CRD that drops the field.
+        let decided = world.reconcile_once().decision;
+        assert_eq!((decided.steps, decided.status.operations[0].state.as_str()), (vec![], "Pending"));
+    }
+    assert!(matches!(&world.settle()[..], [Step::RequestTask(..)]));
+    let stored = &world.etcd.status.operations[0];
+    assert_eq!(
+        (stored.member.as_deref(), stored.deadline.as_deref()),
+        (Some("main-1"), Some("2026-11-29T20:27:00Z"))
+    );
+    assert_eq!(world.etcd.status.phase.as_deref(), Some("Maintaining"));
+}
+
+#[test]
+fn impossible_request_is_rejected_at_once() {
+    let replace = json!({"replaceMember": {"member": "main-0"}});
+    for (replicas, config, why) in [
+        (3, json!({"lead": {"member": "main-3"}}), "is no member: main-0, main-1, main-2"),
+        (3, json!({"lead": {}}), "missing field `member`"),
+        (3, json!({"reboot": {}}), "write one of"),
+        (3, json!({"onDemandSnapshot": {"type": "full"}}), "isn't backed up"),
+        (0, json!({"restart": {}}), "is hibernated"),
+        (1, replace, "the only copy of the data"),
+    ] {
+        let mut world = World::new(&json!({"replicas": replicas}));
+        world.request("a", &config);
+        world.etcd.status = world.decide().status;
+        let (state, message) = world.operation("a");
+        assert!(state == "Rejected" && message.contains(why), "{config}: {state} {message}");
+    }
+}
+
+#[test]
+fn cancelled_operation_ends_after_the_member_at_work() {
+    let mut world = world();
+    world.request("a", &json!({"defragment": {}}));
+    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.more.tasks = Some(Vec::new());
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.operation("a").0, "InProgress");
+    let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
+    of(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
+    assert!(matches!(&world.settle()[..], [Step::RevokeRequests(_)]));
+    assert_eq!(world.operation("a").0, "Cancelled");
+}
+
+#[test]
+fn operation_fails_at_its_deadline_and_says_why() {
+    let mut world = world();
+    world.pods[2].is_ready = false;
+    annotate(&mut world, DEFRAGMENT, "2026-11-29T20:09:00Z");
+    world.request("a", &json!({"lead": {"member": "main-1"}}));
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.operation("a"), ("Pending", "waits: main-2 is not ready"));
+    world.pass(3600);
+    world.settle();
+    assert_eq!(
+        world.operation("a"),
+        ("Failed", "no progress until its deadline: waits: main-2 is not ready")
+    );
+    assert!(world.etcd.status.operations.iter().all(|operation| operation.state == "Failed"));
+}
+
+#[test]
+fn request_of_a_silent_member_is_revoked_at_the_deadline() {
+    let mut world = world();
+    world.request("a", &json!({"lead": {"member": "main-1"}}));
+    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    world.pods[1].task_requested = Some(request.occasion.clone());
+    world.pass(179);
+    assert_eq!(world.settle(), []);
+    world.pass(1);
+    assert!(matches!(&world.settle()[..], [Step::RevokeRequests(pod)] if pod.name == "main-1"));
+}
+
+#[test]
+fn history_is_short_and_forgets_nothing_that_would_repeat() {
+    let mut world = world();
+    annotate(&mut world, DEFRAGMENT, "2026-11-29T20:08:00Z");
+    assert_eq!(carried_out(&mut world).0.len(), 3);
+    world.pass(5);
+    (0..8).for_each(|number| world.request(&number.to_string(), &json!({"reboot": {}})));
+    world.settle();
+    assert_eq!(world.etcd.status.operations.len(), 9, "no task has its result yet");
+    world.more.tasks = Some(Vec::new());
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.etcd.status.operations.len(), 6);
+    assert_eq!(carried_out(&mut world).0, [""; 0]);
+}
+
+#[test]
+fn replacement_goes_on_once_the_removal_has_begun() {
+    let mut world = world();
+    world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
+    let [Step::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
+    assert_eq!((pod.name.as_str(), request.member), ("main-0", MemberId(1)));
+    world.pods[0].eviction_requested = Some(MemberId(1));
+    world.more.tasks = Some(Vec::new());
+    assert_eq!(world.settle(), []);
+    assert!(!world.operation("a").1.contains("kubectl delete"), "its data may still be needed");
+    of(&mut world.pods[0]).eviction = Some(crate::member::Eviction { member: MemberId(1), waiting: None });
+    assert_eq!(world.settle(), []);
+    let (state, message) = world.operation("a");
+    assert!(
+        state == "InProgress" && message.contains("kubectl delete pvc/main-main-1 pod/main-1"),
+        "{message}"
+    );
+}
+
+#[test]
+fn definition_of_tasks_has_every_kind_and_no_other() {
+    let definition: Value =
+        serde_saphyr::from_str(include_str!("../../../manifests/crd/etcdopstasks.yaml")).unwrap();
+    let spec = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    let kinds: Vec<&String> =
+        spec["properties"]["config"]["properties"].as_object().unwrap().keys().collect();
+    assert_eq!(kinds, crate::controller::operation_kinds().collect::<Vec<_>>());
+}

@@ -1,0 +1,145 @@
+//! `status.operations`: what was requested of a cluster once, how far that is, and its result.
+
+use super::fields::owned;
+use super::scalar::Text;
+use super::schema::{Count, Time};
+
+owned! {
+    /// One of `status.operations`.
+    pub struct Operation {
+        /// Identifies the operation: the UID of its EtcdOpsTask, or its occasion.
+        "id" => id: Text<'a>,
+        /// What is done, as in spec.config of an EtcdOpsTask.
+        "type" => kind: Text<'a>,
+        /// Its parameters, as JSON.
+        "parameters" => parameters: Text<'a>,
+        /// What has requested it: Task, Annotation, Schedule or Alarm.
+        "source" => source: Text<'a>,
+        /// Name of its EtcdOpsTask.
+        "task" => task: Text<'a>?,
+        /// Pending, InProgress, Succeeded, Failed, Rejected or Cancelled.
+        "state" => state: Text<'a>,
+        /// The stage that it has reached.
+        "stage" => stage: Text<'a>?,
+        /// The member that this stage is about.
+        "member" => member: Text<'a>?,
+        /// Id of the member that it removes from the cluster.
+        "memberID" => member_id: Text<'a>?,
+        /// What it does or waits for, or its result.
+        "message" => message: Text<'a>,
+        /// Why it hasn't succeeded, for programs.
+        "code" => code: Text<'a>?,
+        /// What the members have done.
+        "results" => results: [OperationResult],
+        /// How long it may wait without progress.
+        "timeoutSeconds" => timeout_seconds: Count,
+        /// When it was requested.
+        "requestedAt" => requested_at: Time,
+        /// When it began.
+        "startedAt" => started_at: Time?,
+        /// When it fails, unless it makes progress.
+        "deadline" => deadline: Time?,
+        /// When it ended.
+        "endedAt" => ended_at: Time?,
+    }
+}
+
+owned! {
+    /// One of an operation's `results`.
+    pub struct OperationResult {
+        /// The stage.
+        "stage" => stage: Text<'a>,
+        /// The member.
+        "member" => member: Text<'a>,
+        /// What it has done, or why it failed.
+        "message" => message: Text<'a>,
+        /// Whether it failed.
+        "failed" => failed: bool,
+    }
+}
+
+/// How far an operation is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum State {
+    Pending,
+    InProgress,
+    Succeeded,
+    Failed,
+    /// It was impossible, and never began.
+    Rejected,
+    Cancelled,
+}
+
+impl State {
+    const ALL: [Self; 6] =
+        [Self::Pending, Self::InProgress, Self::Succeeded, Self::Failed, Self::Rejected, Self::Cancelled];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Pending => "Pending",
+            Self::InProgress => "InProgress",
+            Self::Succeeded => "Succeeded",
+            Self::Failed => "Failed",
+            Self::Rejected => "Rejected",
+            Self::Cancelled => "Cancelled",
+        }
+    }
+
+    pub(crate) fn read(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|state| state.name() == name)
+    }
+
+    pub(crate) const fn is_active(self) -> bool {
+        matches!(self, Self::Pending | Self::InProgress)
+    }
+}
+
+/// What has requested an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Source {
+    Task,
+    Annotation,
+    Schedule,
+    Alarm,
+}
+
+impl Source {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Task => "Task",
+            Self::Annotation => "Annotation",
+            Self::Schedule => "Schedule",
+            Self::Alarm => "Alarm",
+        }
+    }
+}
+
+impl Operation {
+    /// Whether it is queued or running.
+    pub fn is_active(&self) -> bool {
+        self.ended_at.is_none()
+    }
+
+    pub(crate) fn is(&self, state: State) -> bool {
+        self.state == state.name()
+    }
+
+    pub(crate) fn is_from(&self, source: Source) -> bool {
+        self.source == source.name()
+    }
+
+    /// Names it in requests to members, which do nothing twice for one occasion.
+    pub(crate) fn occasion(&self) -> String {
+        self.task.as_ref().map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
+    }
+
+    /// Names it for a person.
+    pub(crate) fn title(&self) -> String {
+        format!("{} ({})", self.kind, self.task.as_ref().unwrap_or(&self.id))
+    }
+
+    /// Returns what members have done in a stage.
+    pub(crate) fn results_of(&self, stage: &str) -> impl Iterator<Item = &OperationResult> {
+        self.results.iter().filter(move |result| result.stage == stage)
+    }
+}
