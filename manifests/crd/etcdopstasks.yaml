@@ -90,6 +90,15 @@ spec:
                   restart:
                     description: Restarts the members one at a time, the leader last.
                     type: object
+                  compact:
+                    description: Drops the history of the keys.
+                    type: object
+                    properties:
+                      revision:
+                        description: "The oldest revision that stays. Default: the current one."
+                        type: integer
+                        format: int64
+                        minimum: 1
                   defragment:
                     description: Defragments the database of one member at a time, the leader's last.
                     type: object

@@ -20,9 +20,10 @@ use crate::pb::etcdserverpb::cluster_client::ClusterClient;
 use crate::pb::etcdserverpb::kv_client::KvClient;
 use crate::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::pb::etcdserverpb::{
-    AlarmAction, AlarmMember, AlarmRequest, AlarmType, DefragmentRequest, HashKvRequest, Member,
-    MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
-    RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
+    AlarmAction, AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, HashKvRequest,
+    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
+    MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse, StatusRequest,
+    StatusResponse,
 };
 
 /// Timeout for a connection and its handshake.
@@ -180,6 +181,13 @@ impl Endpoint {
     pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
         let mut client = MaintenanceClient::new(self.channel.clone());
         self.answer(time, client.defragment(bounded(DefragmentRequest {}, time))).await.map(drop)
+    }
+
+    /// Drops the history before a revision, in the whole cluster. Returns once this member has removed it from its database.
+    pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
+        let mut client = KvClient::new(self.channel.clone());
+        let request = self.as_user(bounded(CompactionRequest { revision, physical: true }, time)).await?;
+        self.answer(time, client.compact(request)).await.map(drop)
     }
 
     /// Adds a learner. Returns its id, and the member list that includes it.

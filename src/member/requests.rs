@@ -2,6 +2,7 @@
 //! back up at once.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU64;
 
 use aws_lc_rs::digest;
 use serde::{Deserialize, Serialize};
@@ -147,6 +148,11 @@ pub struct ActionRequest {
 #[serde(rename_all = "camelCase", rename_all_fields = "camelCase")]
 #[non_exhaustive]
 pub enum Action {
+    /// Drop the history of the cluster's keys.
+    Compact {
+        /// The oldest revision that stays. `None` for the current one.
+        revision: Option<NonZeroU64>,
+    },
     /// Check that the voters have the same keys.
     Compare {
         /// The member that isn't compared.
@@ -163,6 +169,7 @@ impl Action {
     /// Returns the name of this kind of task.
     pub const fn kind(&self) -> &'static str {
         match self {
+            Self::Compact { .. } => "compact",
             Self::Compare { .. } => "compare",
             Self::ClearCorruption => "clearCorruption",
             Self::Task(task) => task.kind(),

@@ -64,10 +64,14 @@ async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented
         fill(&shop).await;
 
         shop.etcdctl(&url, &["del", "k", "--prefix"]);
-        let status: Value =
-            serde_json::from_str(&shop.etcdctl(&url, &["endpoint", "status", "--write-out=json"])).unwrap();
-        let revision = status[0]["Status"]["header"]["revision"].to_string();
-        shop.etcdctl(&url, &["compact", &revision]);
+        let early = carried_out(&shop, 0, json!({"compact": {"revision": 1_000_000}})).await;
+        assert!(early.failed && early.message.contains("only at revision"), "{minor}: {early:?}");
+        shop.etcdctl(&url, &["get", "k0", "--rev=2", "--keys-only"]);
+        for said in ["is dropped", "dropped already"] {
+            let result = carried_out(&shop, 0, json!({"compact": {}})).await;
+            assert!(!result.failed && result.message.contains(said), "{minor}: {result:?}");
+        }
+        assert!(!shop.try_etcdctl(&url, &["get", "k0", "--rev=2"]).status.success(), "{minor}");
         // Each member removes the old revisions by itself, perhaps only after it was asked for the first time.
         let deadline = Instant::now() + SOON;
         let said = loop {
@@ -148,6 +152,8 @@ async fn damage(shop: &Shop, ordinal: u32, value: &str) {
         for place in places {
             file.write_all_at(b"X", place as u64).unwrap();
         }
+        // etcd answers from a cache until the next write.
+        shop.etcdctl(&shop.client_url(ordinal), &["put", "next", "write"]);
         if shop.etcdctl(&shop.client_url(ordinal), &["get", "key", "--print-value-only"]).starts_with('X') {
             return;
         }

@@ -637,7 +637,7 @@ impl Agent {
                 self.world.borrow_mut().end_defragmentation(self.site, self.ordinal, log);
                 true
             }
-            Action::Task(Task::Lead) => true,
+            Action::Task(Task::Lead) | Action::Compact { .. } => true,
             Action::Compare { without } => self.world.borrow().voters_agree(log.cluster, Some(without)),
             Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
             _ => panic!("the model doesn't know {task:?}"),

@@ -48,6 +48,7 @@ pub const CHANGES: &[Change] = &[
     RESTART,
     REPLACE,
     Change::Task("replaceMember", r#"{"member": "main-0", "newVolume": true}"#),
+    Change::Task("compact", "{}"),
     Change::Task("lead", r#"{"member": "main-2"}"#),
     Change::Task("onDemandSnapshot", r#"{"type": "full"}"#),
     Change::Update,

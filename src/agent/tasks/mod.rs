@@ -1,6 +1,7 @@
 //! Carries out what the controller asks a member to do once. The long part of a task runs in the background, so that the agent
 //! keeps reporting.
 
+mod compact;
 mod compare;
 mod defragment;
 
@@ -63,6 +64,9 @@ impl Agent {
         let work = match request.task {
             Action::Task(Task::Defragment { seconds }) => self.defragment(facts, own, status, seconds).await,
             Action::Task(Task::Lead) => self.lead(own).await.map(done),
+            Action::Compact { revision } => {
+                self.own_etcd().map(|own| compact::compact(own, revision).boxed())
+            }
             Action::Compare { without } => self.compare(without).await,
             Action::ClearCorruption => self.clear_corruption().await,
         };

@@ -4,6 +4,7 @@ mod cancel;
 mod submit;
 mod watch;
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use serde_json::json;
@@ -36,6 +37,21 @@ A database keeps its size on the disk when its keys are deleted. One member afte
 the other rewrites it, the leader last. A member that would gain little leaves it
 as it is. spec.etcd.defragmentationSchedule does the same regularly.")]
     Defragment(Common),
+    /// Drop the history of a cluster's keys
+    #[command(after_help = "\
+Examples:
+  etcd-warden compact main -n shop
+  etcd-warden compact main -n shop --revision 4200
+
+Current values stay. Clients can't read or watch from an earlier revision any
+more. The database keeps its size until it is defragmented.")]
+    Compact {
+        #[command(flatten)]
+        common: Common,
+        /// Oldest revision that stays [default: the current one]
+        #[arg(long, help_heading = REQUEST)]
+        revision: Option<NonZeroU64>,
+    },
     /// Let a certain member lead the cluster
     #[command(after_help = "\
 Examples:
@@ -105,6 +121,9 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
     let (common, kind, parameters) = match command {
         Command::Restart(common) => (common, "restart", json!({})),
         Command::Defragment(common) => (common, "defragment", json!({})),
+        Command::Compact { common, revision } => {
+            (common, "compact", revision.map_or_else(|| json!({}), |revision| json!({"revision": revision})))
+        }
         Command::Lead { common, member } => (common, "lead", json!({"member": member})),
         Command::ReplaceMember { common, member, new_volume } => {
             (common, "replaceMember", json!({"member": member, "newVolume": new_volume}))

@@ -71,6 +71,7 @@ fn operations_in_random_order_outlive_kills_and_lose_nothing() {
                 kinds = vec![
                     json!({"restart": {}}),
                     json!({"defragment": {}}),
+                    json!({"compact": {}}),
                     json!({"lead": member()}),
                     json!({"replaceMember": member()}),
                 ];

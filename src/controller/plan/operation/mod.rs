@@ -9,6 +9,7 @@
 //! | `sources` | which operations are requested now |
 //! | `progress` | the records: admission, stages, deadlines, cancellation, history |
 
+mod compact;
 mod defragment;
 mod kind;
 mod lead;
@@ -34,6 +35,7 @@ type Read = fn(&Value) -> serde_json::Result<Box<dyn Kind>>;
 
 /// Every kind of operation, by its name in `spec.config` of an `EtcdOpsTask`.
 const KINDS: &[(&str, Read)] = &[
+    (compact::NAME, read::<compact::Compact>),
     (defragment::NAME, read::<defragment::Defragment>),
     (lead::NAME, read::<lead::Lead>),
     (snapshot::NAME, read::<snapshot::Snapshot>),

@@ -1,0 +1,29 @@
+//! Drops the history of the cluster's keys.
+
+use std::num::NonZeroU64;
+use std::time::Duration;
+
+use super::Done;
+use crate::etcd_client::Endpoint;
+
+const TIME: Duration = Duration::from_mins(15);
+
+pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done {
+    // After a linearizable read, the member has applied all that is committed.
+    own.read().await.map_err(|fault| fault.to_string())?;
+    let status = own.status().await.map_err(|fault| fault.to_string())?;
+    let current = status.header.map_or(0, |header| header.revision);
+    let revision = revision.map_or(current, |revision| i64::try_from(revision.get()).unwrap_or(i64::MAX));
+    if revision > current {
+        return Err(format!("the cluster is only at revision {current}: nothing was changed"));
+    }
+    match own.compact(revision, TIME).await.map_err(|fault| fault.to_string()) {
+        Ok(()) => Ok(format!(
+            "the history before revision {revision} is dropped; defragment to give the space back"
+        )),
+        Err(fault) if fault.contains("has been compacted") => {
+            Ok(format!("the history before revision {revision} was dropped already"))
+        }
+        Err(fault) => Err(fault),
+    }
+}
