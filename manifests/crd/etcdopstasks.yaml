@@ -125,6 +125,53 @@ spec:
                       newVolume:
                         description: Whether it joins only after you have deleted its PVC and its pod.
                         type: boolean
+                  restore:
+                    description: Replaces the cluster by one that begins with its backup. The present data is set aside.
+                    type: object
+                    required: [moment]
+                    properties:
+                      moment:
+                        description: '"latest", a date and time, "revision NUMBER of CLUSTER", or "before INDEX of CLUSTER".'
+                        type: string
+                        minLength: 1
+                        maxLength: 100
+                      member:
+                        description: "The member that recovers the backup. Default: the one that the cluster needs least."
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                  recover:
+                    description: Replaces a cluster without a quorum by one that begins with the data of a surviving member.
+                    type: object
+                    properties:
+                      member:
+                        description: "That member. Default: the one with the newest log."
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                  revert:
+                    description: Replaces the cluster by one that begins with the data of a former cluster.
+                    type: object
+                    required: [cluster]
+                    properties:
+                      cluster:
+                        description: Its id, as in status.formerClusters of the Etcd.
+                        type: string
+                        pattern: ^[1-9a-f][0-9a-f]{0,15}$
+                      member:
+                        description: "The member whose copy is used. Default: the one with the newest log."
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                  discard:
+                    description: Deletes the data of a former cluster.
+                    type: object
+                    required: [cluster]
+                    properties:
+                      cluster:
+                        description: Its id, as in status.formerClusters of the Etcd.
+                        type: string
+                        pattern: ^[1-9a-f][0-9a-f]{0,15}$
                   onDemandSnapshot:
                     description: Takes a snapshot.
                     type: object

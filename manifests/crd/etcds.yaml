@@ -363,6 +363,9 @@ spec:
                         type: object
                         x-kubernetes-map-type: atomic
                     type: object
+                  verificationSchedule:
+                    description: "When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields, in UTC, such as \"0 3 * * *\". Only etcd-warden knows this field."
+                    type: string
                   volumeMounts:
                     description: >-
                       Mounts of spec.volumes in the container of the backup process, as in a pod's
@@ -2000,6 +2003,28 @@ spec:
                 - kind
                 - name
                 type: object
+              formerClusters:
+                description: >-
+                  The clusters that the present one has succeeded, by a restore or a recovery.
+                  The last one is the newest.
+                items:
+                  properties:
+                    discarded:
+                      description: Whether its data was discarded. Otherwise it is still in the members' volumes.
+                      type: boolean
+                    endedAt:
+                      description: When another cluster succeeded it.
+                      format: date-time
+                      type: string
+                    id:
+                      description: Its id.
+                      type: string
+                    members:
+                      description: How many members it had.
+                      format: int32
+                      type: integer
+                  type: object
+                type: array
               health:
                 description: "How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum), Provisioning, Halted (hibernated) or Unknown."
                 type: string
@@ -2134,6 +2159,9 @@ spec:
                 description: The operations that are queued or running, and the last ones that have ended.
                 items:
                   properties:
+                    clusterID:
+                      description: Id of the cluster that it prepares, which succeeds the present one.
+                      type: string
                     code:
                       description: Why it hasn't succeeded, for programs.
                       type: string
@@ -2160,6 +2188,10 @@ spec:
                     parameters:
                       description: Its parameters, as JSON.
                       type: string
+                    replicas:
+                      description: How many members run for that.
+                      format: int32
+                      type: integer
                     requestedAt:
                       description: When it was requested.
                       format: date-time
@@ -2216,7 +2248,7 @@ spec:
                 description: Whether the members use TLS for each other.
                 type: boolean
               phase:
-                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Hibernating, Hibernated or Deleting."
+                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting."
                 type: string
               ready:
                 description: Whether the cluster has a quorum, and all members are as the spec wants them.

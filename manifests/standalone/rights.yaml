@@ -81,6 +81,10 @@ rules:
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs: [get, list, watch, create, patch, delete]
+# The job that verifies an Etcd's backups.
+- apiGroups: [batch]
+  resources: [cronjobs]
+  verbs: [get, create, patch, delete]
 # Members get no right that the controller doesn't have itself: it has neither `escalate` nor `bind`.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings, roles]

@@ -70,6 +70,7 @@ impl Agent {
             v2,
             applied,
             task: None,
+            is_unconfirmed: facts.controller_view.is_err(),
         };
         let next = self.supervise(facts, run, stop).await;
         self.context.local.runs(None);

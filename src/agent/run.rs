@@ -24,8 +24,10 @@ use crate::agent::process::child::Binary;
 use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::ApiServer;
 use crate::agent::report::reporter::Reporter;
+use crate::agent::tasks::VolumeTask;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, RecordState};
+use crate::agent::volume::succession::{held, next_move};
 use crate::data_dir::wal;
 
 /// Longest time between two observations while a member waits. Each one sends requests to the API server and the
@@ -79,6 +81,7 @@ pub struct Agent {
     lock: Option<File>,
     /// End of the log when etcd last exited. The agent reads it only once, since a log may have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
+    pub(super) volume_task: VolumeTask,
 }
 
 /// What the agent observed before a decision, with the endpoints for its next step.
@@ -122,6 +125,7 @@ impl Agent {
             unanswered_since: None,
             lock: None,
             log_end: None,
+            volume_task: VolumeTask::default(),
         }
     }
 
@@ -177,6 +181,9 @@ impl Agent {
             Ok(observation) => observation,
             Err(blocked) => return Ok(blocked.into()),
         };
+        if let Some(next) = self.follow_succession(&observation.facts).await? {
+            return Ok(next);
+        }
         if let Some(next) = self.start_once_more(&observation, shutdown).await? {
             return Ok(next);
         }
@@ -191,6 +198,33 @@ impl Agent {
         }
         let (_, step) = self.last_decision.insert(decided).clone();
         self.act(step, observation, shutdown).await
+    }
+
+    /// Moves data if a new cluster has succeeded the member's, or helps to prepare one. Returns `None` if nothing is in the way
+    /// of the member's own next step.
+    async fn follow_succession(&mut self, facts: &Facts) -> io::Result<Option<Next>> {
+        let recorded = facts.controller_view().and_then(|view| view.formed);
+        if let Some(recorded) = recorded {
+            let former = match held(facts).filter(|held| *held != recorded) {
+                Some(_) => self.context.api.former_clusters().await,
+                None => Ok(Vec::new()),
+            };
+            let former = match former {
+                Ok(former) => former,
+                Err(fault) => return Ok(Some(Blocked::from(fault).into())),
+            };
+            if let Some(next) =
+                next_move(facts, &former, self.context.volume.prepared(recorded).data().exists())
+            {
+                tracing::info!(?next, cluster = %recorded, "a new cluster has succeeded the former one");
+                self.log_end = None;
+                return self.context.volume.make(next).map(|()| Some(Next::Now));
+            }
+        }
+        let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
+        let message = "etcd is stopped, since a new cluster begins with its data";
+        let stays_down = self.work_on_volume(facts, pod.as_ref(), false).await;
+        Ok(stays_down.then(|| Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SOONEST)))
     }
 
     /// Locks the volume. Returns why the agent must wait if another process uses the volume: Kubernetes replaces a pod

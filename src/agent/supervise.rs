@@ -65,6 +65,8 @@ pub(super) struct Run {
     pub(super) v2: Watched,
     /// The task that runs in the background.
     pub(super) task: Option<Running>,
+    /// Whether the API server has yet to confirm that its cluster is the present one.
+    pub(super) is_unconfirmed: bool,
 }
 
 /// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
@@ -92,8 +94,8 @@ impl Applied {
 enum Outcome {
     /// Check again after this time.
     Again(Duration),
-    /// The member has left the cluster, so etcd must stop.
-    Left,
+    /// etcd must stop: the member has left the cluster, or a new cluster succeeds that.
+    Stop,
     /// The join has failed for this reason, and the member was removed again.
     Failed(Blocked),
 }
@@ -132,7 +134,7 @@ impl Agent {
             });
             wait = match outcome {
                 Outcome::Again(wait) => wait,
-                Outcome::Left => {
+                Outcome::Stop => {
                     run.child.stop(GRACE).await?;
                     return Ok(Next::Now);
                 }
@@ -193,7 +195,14 @@ impl Agent {
             self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, message))).await;
             return Ok(Outcome::Again(BUSY));
         }
-        let status = self.context.local.status().await;
+        // If the API server doesn't answer, there is no request to carry out.
+        let (pod, status) = tokio::join!(self.context.api.own_pod(), self.context.local.status());
+        let pod = pod.ok();
+        if self.work_on_volume(facts, pod.as_ref(), true).await
+            || pod.is_some() && self.is_succeeded(run).await
+        {
+            return Ok(Outcome::Stop);
+        }
         // This must follow the request: an etcd that answers has written its log.
         self.record_ids(&mut run.record)?;
         if let Some(reporter) = &mut self.reporter {
@@ -215,10 +224,8 @@ impl Agent {
             report.committed = committed;
             report.quota_used = quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
         }
-        // If the API server doesn't answer, there is no request to carry out.
-        let pod = self.context.api.own_pod().await.ok();
         if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? {
-            return Ok(Outcome::Left);
+            return Ok(Outcome::Stop);
         }
         if status.is_learner {
             return self.supervise_learner(run, &status).await;
@@ -232,7 +239,18 @@ impl Agent {
             }
         }
         let outcome = self.supervise_voter(&status).await;
-        Ok(if evicts || run.task.is_some() { Outcome::Again(BUSY) } else { outcome })
+        let is_busy = evicts || run.task.is_some() || self.volume_task.is_running();
+        Ok(if is_busy { Outcome::Again(BUSY) } else { outcome })
+    }
+
+    /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
+    async fn is_succeeded(&self, run: &mut Run) -> bool {
+        let Some(cluster) = run.record.membership.cluster().filter(|_| run.is_unconfirmed) else {
+            return false;
+        };
+        let former = self.context.api.former_clusters().await;
+        run.is_unconfirmed = former.is_err();
+        former.is_ok_and(|former| former.contains(&cluster))
     }
 
     /// Records the ids of a newly formed cluster and its member, as soon as there is a log that holds them.

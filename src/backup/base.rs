@@ -93,7 +93,7 @@ impl Recovery<'_> {
 }
 
 /// Checks that there is space for a database of this size. There are two copies of it at a time.
-fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
+pub(super) fn check_space(scratch: &Path, database: u64) -> Result<(), ReplayError> {
     let needed = database.saturating_mul(2);
     // If the system doesn't know its free space, the recovery may still succeed.
     let Ok(statistics) = rustix::fs::statvfs(scratch) else { return Ok(()) };

@@ -97,6 +97,11 @@ impl Catalog {
         }
     }
 
+    /// Returns the newest timeline that one of a new, empty cluster would hide.
+    pub(crate) fn overshadowed_by(&self, history: &History) -> Option<&History> {
+        self.histories.iter().rfind(|other| history.overshadows(other))
+    }
+
     /// Returns the timeline in a directory.
     pub(crate) fn find(&self, directory: ClusterId) -> Option<&History> {
         self.histories.iter().find(|history| history.directory() == directory)

@@ -1,7 +1,7 @@
 //! A database that moves forward through a timeline's WAL.
 
 use std::collections::VecDeque;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use super::error::RecoveryError;
@@ -16,6 +16,7 @@ use super::request::is_replayed;
 use super::snapshot::Fingerprint;
 use super::store::{Prefetch, Store};
 use super::timeline::Target;
+use super::tools::Tools;
 use crate::data_dir::database;
 use crate::etcd_client::endpoint::KeyHash;
 use crate::pb::backuppb::Mark;
@@ -27,21 +28,26 @@ pub(super) const AHEAD: u64 = 16 * 1024 * 1024;
 
 /// A database in the scratch directory. etcd runs on it from the first request on.
 pub(super) struct Database<'r> {
-    recovery: &'r Recovery<'r>,
+    tools: &'r Tools,
+    scratch: &'r Path,
     file: PathBuf,
     replica: Option<Replica>,
 }
 
 impl<'r> Database<'r> {
     pub(super) const fn new(recovery: &'r Recovery<'r>, file: PathBuf) -> Self {
-        Self { recovery, file, replica: None }
+        Self::in_scratch(recovery.tools, recovery.scratch, file)
+    }
+
+    pub(super) const fn in_scratch(tools: &'r Tools, scratch: &'r Path, file: PathBuf) -> Self {
+        Self { tools, scratch, file, replica: None }
     }
 
     async fn replica(&mut self) -> Result<&mut Replica, ReplayError> {
         let replica = if let Some(replica) = self.replica.take() {
             replica
         } else {
-            let replica = Replica::start(self.recovery.tools, &self.file, &self.data()).await?;
+            let replica = Replica::start(self.tools, &self.file, &self.data()).await?;
             // The data directory has a copy.
             fs::remove_file(&self.file)
                 .map_err(|cause| ReplayError::Write { path: self.file.clone(), cause })?;
@@ -51,7 +57,7 @@ impl<'r> Database<'r> {
     }
 
     fn data(&self) -> PathBuf {
-        self.recovery.scratch.join("replay")
+        self.scratch.join("replay")
     }
 
     pub(super) async fn apply(&mut self, request: Vec<u8>) -> Result<(), ReplayError> {
@@ -133,6 +139,7 @@ impl Wal {
 
 /// A database, and the WAL that follows it.
 pub(super) struct Cursor<'r> {
+    recovery: &'r Recovery<'r>,
     database: Database<'r>,
     /// The last entry that the database contains.
     pub(super) index: u64,
@@ -150,6 +157,7 @@ impl<'r> Cursor<'r> {
     pub(super) fn new(recovery: &'r Recovery<'r>, base: Recovered, wal: Wal) -> Self {
         let database = Database::new(recovery, base.database);
         Self {
+            recovery,
             database,
             index: base.index,
             wal,
@@ -203,7 +211,7 @@ impl<'r> Cursor<'r> {
     }
 
     async fn read_part(&mut self) -> Result<(), ReplayError> {
-        let recovery = self.database.recovery;
+        let recovery = self.recovery;
         (recovery.progress)(Progress::Log(self.index, self.wal.last));
         let part = self.wal.parts.pop_front().ok_or(ReplayError::Missing(self.index + 1))?;
         let content = parse_part(recovery.cluster, &part, &self.wal.fetched.next().await?)?;

@@ -73,7 +73,7 @@ impl History {
     }
 
     /// Returns the lowest and the highest index that any object has. `None` if there are only notes.
-    pub(super) fn indices(&self) -> Option<(u64, u64)> {
+    pub(crate) fn indices(&self) -> Option<(u64, u64)> {
         let fulls = self.described().map(|full| (full.at_least, full.at_least));
         let parts = self.timeline.parts.iter().map(|part| (part.first.saturating_sub(1), part.last));
         fulls.chain(parts).reduce(|one, other| (one.0.min(other.0), one.1.max(other.1)))
@@ -83,6 +83,15 @@ impl History {
     pub(crate) fn end(&self) -> Option<Timestamp> {
         let parts = self.timeline.parts.iter().map(|part| part.until);
         self.described().map(|full| full.taken).chain(parts).max()
+    }
+
+    /// Whether it is of a cluster that began empty, after the end of another cluster's timeline that nothing has replaced.
+    pub(crate) fn overshadows(&self, other: &Self) -> bool {
+        // A request adds one revision at most. A restored cluster begins with a new log, and with its revisions.
+        let began_empty =
+            self.described().all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
+        let is_earlier = other.end().is_some() && other.end() <= self.end();
+        began_empty && is_earlier && other.id.cluster != self.id.cluster && other.replaced().is_none()
     }
 
     /// Returns when another timeline took its place, unless it went on afterwards.

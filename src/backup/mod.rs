@@ -23,6 +23,7 @@
 //! | `recover` | carries a plan out | |
 //! | `replay`, `base`, `cursor` | its steps: download a snapshot, and replay the WAL | |
 //! | `replica`, `tools` | the etcd that applies the WAL, and etcdutl | |
+//! | `salvage` | recovers from a member's data directory instead of a store | |
 //! | `restore` | creates the data directory of the new cluster | |
 //! | `verify` | recovers everything, and compares it with the cluster's hashes | |
 //!
@@ -50,6 +51,7 @@ pub mod report;
 pub mod request;
 mod restore;
 pub mod retention;
+pub(crate) mod salvage;
 pub mod ship;
 pub mod snapshot;
 pub mod store;

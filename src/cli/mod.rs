@@ -18,7 +18,6 @@ mod man;
 mod operation;
 mod output;
 mod readiness;
-mod restore;
 mod rules;
 mod serve;
 mod signals;
@@ -81,8 +80,6 @@ enum Command {
     Audit(Box<audit::Args>),
     /// Back up an etcd, and recover it as it was at any moment
     Backup(Box<backup::Args>),
-    /// Replace a cluster by one that begins with a backup
-    Restore(restore::Args),
     #[command(flatten)]
     Operation(operation::Command),
     /// Print the custom resource definition
@@ -164,7 +161,6 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Lint(args) => lint::run(&args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),
-        Command::Restore(args) => restore::run(args),
         Command::Operation(command) => operation::run(command),
         Command::Crd(args) => crd::run(&args),
         Command::Explain(args) => explain::run(&args),

@@ -105,7 +105,9 @@ impl Named {
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
         let overview = Overview::of(&etcd, &pods, events.as_deref());
-        Ok(Some(Summary { overview, operations: etcd.status.operations }))
+        let former_clusters =
+            etcd.status.former_clusters.into_iter().filter(|former| !former.discarded).collect();
+        Ok(Some(Summary { overview, operations: etcd.status.operations, former_clusters }))
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.

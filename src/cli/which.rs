@@ -147,12 +147,6 @@ pub(super) fn failed(error: CallError) -> Failure {
     Failure::Failed(escaped(&error.to_person()))
 }
 
-/// Returns the message of a condition, or an empty text.
-pub(super) fn message(object: &DynamicObject, condition: &str) -> String {
-    let found = Etcd::read(object).ok().and_then(|etcd| etcd.status.condition(condition).cloned());
-    found.map(|condition| condition.message).unwrap_or_default()
-}
-
 /// Prints what has changed since the last look.
 pub(super) fn tell(told: &mut String, now: &str) -> Result<(), Failure> {
     if now.is_empty() || told == now {

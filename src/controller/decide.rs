@@ -1,7 +1,7 @@
 //! The decision about an Etcd, as one pure function: facts in; status, steps and events out.
 
 use super::observe::{Facts, MoreFacts, Observed};
-use super::plan::{Plan, PodRequest, Step};
+use super::plan::{JobWrite, Plan, PodRequest, Step};
 use super::render::Installation;
 use super::status::{EtcdEvent, events, status};
 use crate::etcd::{Operation, OwnedStatus};
@@ -22,11 +22,13 @@ impl Decision {
     /// read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
         // A watch may not have brought the last request of an operation yet.
-        let goes_on =
-            |id: &String| self.status.operations.iter().any(|after| after.id == *id && after.is_active());
-        let ends = |operation: &Operation| operation.is_active() && !goes_on(&operation.id);
+        let stays = |before: &Operation| {
+            let mut same = self.status.operations.iter().filter(|after| after.id == before.id);
+            same.any(|after| after.is_active() && after.stage == before.stage)
+        };
+        let moves_on = |operation: &Operation| operation.is_active() && !stays(operation);
         self.status.bootstrap_attempt != before.bootstrap_attempt
-            || before.operations.iter().any(ends)
+            || before.operations.iter().any(moves_on)
             || self.steps.iter().any(Step::is_irreversible)
     }
 }
@@ -41,6 +43,7 @@ pub struct Reconciliation {
     pub requests: Vec<PodRequest>,
     /// Whether time alone can change the decision soon.
     pub has_deadline: bool,
+    pub(super) verification: Option<JobWrite>,
 }
 
 impl Reconciliation {
@@ -74,17 +77,19 @@ pub(super) fn reconcile_for(
 ) -> Reconciliation {
     if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
         let decision = Decision { status: facts.etcd.status.clone(), steps: Vec::new(), events: Vec::new() };
-        return Reconciliation { decision, requests: Vec::new(), has_deadline: false };
+        return Reconciliation { decision, requests: Vec::new(), has_deadline: false, verification: None };
     }
     Observed::with(facts, installation, |observed| {
         let plan = Plan::new(observed, more);
         let status = status(observed, &plan);
         let events = events(observed, &status, &plan);
-        let has_deadline = plan.holds_evictions || plan.operations.active().next().is_some();
+        let has_deadline =
+            plan.holds_evictions || plan.verification.is_running || plan.operations.active().next().is_some();
         Reconciliation {
             decision: Decision { status, steps: plan.steps, events },
             requests: plan.requests,
             has_deadline,
+            verification: plan.verification.write,
         }
     })
 }

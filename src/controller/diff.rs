@@ -16,7 +16,11 @@ const WHOLE: &[&str] = &["/rules", "/subjects"];
 
 /// Returns a rendered object with the hash of itself.
 pub(super) fn marked(rendered: &Rendered) -> Value {
-    let mut object = rendered.object.clone();
+    with_hash(rendered.object.clone())
+}
+
+/// Does the same for any object.
+pub(super) fn with_hash(mut object: Value) -> Value {
     let hash = hash(&object);
     if let Some(annotations) = object.pointer_mut("/metadata/annotations") {
         annotations[APPLIED] = hash.into();

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crc_fast::{CrcAlgorithm, Digest};
 use prost::Message;
 
-use crate::member::{ClusterId, MemberId};
+use crate::member::{ClusterId, LastEntry, MemberId};
 
 use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 
@@ -109,6 +109,33 @@ pub fn end(data: &Path) -> Result<Option<End>, WalError> {
         }
     }
     Ok(Some(end))
+}
+
+/// Returns the last entry of the log in a data directory, or `None` if it has none.
+pub(crate) fn last_entry(data: &Path) -> Result<Option<LastEntry>, WalError> {
+    for file in files(data)?.unwrap_or_default().iter().rev() {
+        let (mut reader, mut last) = (BufReader::new(open(file)?), None);
+        while let Ok(record) = record(&mut reader, ENTRY_MAX) {
+            let data = record.data.as_slice();
+            match record.r#type {
+                ENTRY if let Ok(Entry { term, index, .. }) = Entry::decode(data) => {
+                    last = Some(LastEntry { term, index });
+                }
+                // A snapshot of its own entries is older than the first one of this file, or than one that was read.
+                SNAPSHOT
+                    if let Ok(Snapshot { term, index }) = Snapshot::decode(data)
+                        && index >= first_index(file) =>
+                {
+                    last = last.max(Some(LastEntry { term, index }));
+                }
+                _ => {}
+            }
+        }
+        if last.is_some() {
+            return Ok(last);
+        }
+    }
+    Ok(None)
 }
 
 /// Returns the index of the first entry that a log file can hold, which its name contains.

@@ -30,6 +30,10 @@ resource! {
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
         #[validate(custom(function = "checks::schedules"))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
+        /// When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields,
+        /// in UTC, such as "0 3 * * *". Only etcd-warden knows this field.
+        #[validate(custom(function = "checks::schedules"))]
+        "verificationSchedule" => verification_schedule: Text<'a>?,
         /// Which snapshots to keep: "LimitBased" keeps the newest ones (maxBackupsLimitBasedGC),
         /// "Exponential" keeps fewer of the older ones.
         #[validate(custom(function = "checks::garbage_collection_policy"))]

@@ -44,7 +44,7 @@ pub use names::{
     is_rfc1123_subdomain,
 };
 pub use object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
-pub use operation::{Operation, OperationResult};
+pub use operation::{FormerCluster, Operation, OperationResult};
 pub use raw::Raw;
 pub use release::{Minor, NoRelease, Release};
 pub use scalar::{Int32, Int64, IntOrText, StringMap, Text};

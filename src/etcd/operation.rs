@@ -25,6 +25,10 @@ owned! {
         "member" => member: Text<'a>?,
         /// Id of the member that it removes from the cluster.
         "memberID" => member_id: Text<'a>?,
+        /// Id of the cluster that it prepares, which succeeds the present one.
+        "clusterID" => cluster_id: Text<'a>?,
+        /// How many members run for that.
+        "replicas" => replicas: Count?,
         /// What it does or waits for, or its result.
         "message" => message: Text<'a>,
         /// Why it hasn't succeeded, for programs.
@@ -55,6 +59,20 @@ owned! {
         "message" => message: Text<'a>,
         /// Whether it failed.
         "failed" => failed: bool,
+    }
+}
+
+owned! {
+    /// One of `status.formerClusters`.
+    pub struct FormerCluster {
+        /// Its id.
+        "id" => id: Text<'a>,
+        /// How many members it had.
+        "members" => members: Count,
+        /// When another cluster succeeded it.
+        "endedAt" => ended_at: Time,
+        /// Whether its data was discarded. Otherwise it is still in the members' volumes.
+        "discarded" => discarded: bool,
     }
 }
 

@@ -1,7 +1,7 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
 
 use super::fields::{owned, resource};
-use super::operation::Operation;
+use super::operation::{FormerCluster, Operation};
 use super::scalar::{Int32, Int64, Text};
 use super::schema::{Count, Time};
 use super::source_member::SourceMember;
@@ -46,7 +46,7 @@ resource! {
         "lastOperation" => last_operation: LastOperation?,
         /// The last errors of the controller. Empty once they are fixed.
         "lastErrors" => last_errors: [LastError],
-        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining,
+        /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring,
         /// Hibernating, Hibernated or Deleting.
         "phase" => phase: Text<'a>?,
         /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum), Provisioning,
@@ -61,6 +61,8 @@ resource! {
         "bootstrapVolumes" => bootstrap_volumes: [Text<'a>],
         /// The operations that are queued or running, and the last ones that have ended.
         "operations" => operations: [Operation],
+        /// The clusters that the present one has succeeded, by a restore or a recovery. The last one is the newest.
+        "formerClusters" => former_clusters: [FormerCluster],
     }
 }
 

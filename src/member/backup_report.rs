@@ -1,8 +1,12 @@
 //! Defines what the backup of a member reports, in an annotation on the member's pod.
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::member::TaskResult;
+use crate::member::{ClusterId, TaskResult};
+
+/// How a fault begins with which the backup goes on.
+const OVERSHADOWS: &str = "this cluster began empty, and the store has the backups of cluster ";
 
 /// How far the backup of a cluster is, as one member's backup process knows it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,4 +27,24 @@ pub struct BackupReport {
     /// The result of the last snapshot that was requested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested: Option<TaskResult>,
+}
+
+impl BackupReport {
+    /// Returns the fault of a cluster that began empty over another one's backups.
+    pub(crate) fn overshadows(other: ClusterId, until: Timestamp) -> String {
+        format!(
+            "{OVERSHADOWS}{other}, until {until:.0}. They stay. To go on with them, restore with --cluster {other}. If they \
+             aren't needed, back up to another prefix"
+        )
+    }
+
+    /// Returns that fault, if it has it.
+    pub(crate) fn notice(&self) -> Option<&str> {
+        self.fault.as_deref().filter(|fault| fault.starts_with(OVERSHADOWS))
+    }
+
+    /// Returns any other one.
+    pub(crate) fn failure(&self) -> Option<&str> {
+        self.fault.as_deref().filter(|_| self.notice().is_none())
+    }
 }

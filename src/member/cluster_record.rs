@@ -1,5 +1,5 @@
-//! Records that a cluster was formed or joined, in the ConfigMap `<name>-cluster`. The controller creates it once. It
-//! is immutable and never applied again.
+//! Records that a cluster was formed or joined, in the ConfigMap `<name>-cluster`. It is immutable. The controller
+//! replaces it only when a new cluster succeeds this one, while no member runs.
 
 use crate::member::id::ClusterId;
 use std::collections::BTreeMap;

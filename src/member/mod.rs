@@ -4,7 +4,7 @@
 //! |---|---|---|---|
 //! | controller | agent | ConfigMap `<name>-config`, key [`Config::KEY`] | [`Config`]: how the member runs, and which cluster it joins |
 //! | controller | agent | ConfigMap `<name>-config`, key [`Starts::KEY`] | [`Starts`]: how often etcd was started, as observed |
-//! | controller | agent | ConfigMap `<name>-cluster`, immutable | [`ClusterRecord`]: which cluster was formed or joined |
+//! | controller | agent | ConfigMap `<name>-cluster`, immutable | [`ClusterRecord`]: which cluster was formed or joined, and [`FORMER_CLUSTERS`] |
 //! | controller | agent | annotation [`BOOTSTRAP_PERMIT`] on the member's pod | [`BootstrapPermit`]: how to bootstrap a cluster |
 //! | controller | agent | annotation [`REMOVAL_REQUEST`] on the member's pod | [`RemovalRequest`]: which member to remove |
 //! | controller | agent | annotation [`EVICTION_REQUEST`] on another member's pod | [`EvictionRequest`]: which other member to remove |
@@ -24,6 +24,7 @@ mod id;
 mod report;
 mod requests;
 mod starts;
+pub(crate) mod succession;
 
 pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;
@@ -38,6 +39,7 @@ pub use requests::{
     Task, TaskRequest,
 };
 pub use starts::{SeenStarts, Starts};
+pub use succession::{FORMER_CLUSTERS, LastEntry, Preparation};
 
 /// Returns how many votes are a quorum of this many voters.
 pub const fn quorum(voters: usize) -> usize {

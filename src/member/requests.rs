@@ -8,6 +8,7 @@ use aws_lc_rs::digest;
 use serde::{Deserialize, Serialize};
 
 use crate::member::id::{ClusterId, MemberId};
+use crate::member::succession::Preparation;
 
 /// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants it to all pods, and each pod
 /// uses it once.
@@ -160,6 +161,18 @@ pub enum Action {
     },
     /// Clear the alarm `CORRUPT`, if all voters have the same keys.
     ClearCorruption,
+    /// Say where the log of a cluster ends in the volume.
+    Inspect {
+        /// The present cluster, or a former one.
+        cluster: ClusterId,
+    },
+    /// Create the data of a new cluster.
+    Prepare(Box<Preparation>),
+    /// Delete what the volume has of a former cluster.
+    Discard {
+        /// That cluster.
+        cluster: ClusterId,
+    },
     /// What agents of all releases can do.
     #[serde(untagged)]
     Task(Task),
@@ -172,8 +185,16 @@ impl Action {
             Self::Compact { .. } => "compact",
             Self::Compare { .. } => "compare",
             Self::ClearCorruption => "clearCorruption",
+            Self::Inspect { .. } => "inspect",
+            Self::Prepare(_) => "prepare",
+            Self::Discard { .. } => "discard",
             Self::Task(task) => task.kind(),
         }
+    }
+
+    /// Whether it only needs the volume, and is also carried out while etcd doesn't run.
+    pub const fn is_about_volume(&self) -> bool {
+        matches!(self, Self::Inspect { .. } | Self::Prepare(_) | Self::Discard { .. })
     }
 }
 

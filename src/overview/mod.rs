@@ -19,7 +19,7 @@ use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
 use crate::controller::{self, Etcd, Pod};
-use crate::etcd::{LastError, Operation, OwnedCondition};
+use crate::etcd::{FormerCluster, LastError, Operation, OwnedCondition};
 
 pub use members::{Member, Of, Votes};
 pub use text::{Ages, Line, Mark, lines};
@@ -68,6 +68,9 @@ pub(crate) struct Summary {
     pub(crate) overview: Overview,
     /// The operations in its status.
     pub(crate) operations: Vec<Operation>,
+    /// The former clusters whose data is kept.
+    #[serde(rename = "formerClusters")]
+    pub(crate) former_clusters: Vec<FormerCluster>,
 }
 
 /// One event.

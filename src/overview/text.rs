@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{Event, Member, Of, Overview, Summary, Votes};
 use crate::controller::SEE_STATUS;
 use crate::etcd::operation::State;
-use crate::etcd::{Operation, OwnedCondition};
+use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
 use crate::text::{escaped, shortened, size};
 
@@ -52,21 +52,30 @@ pub enum Ages {
 
 /// Formats the whole overview.
 pub fn lines(overview: &Overview, ages: Ages) -> Vec<Line> {
-    with_operations(overview, &[], ages)
+    with_operations(overview, &[], &[], ages)
 }
 
 impl Summary {
     /// Formats all of it.
     pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
-        with_operations(&self.overview, &self.operations, ages)
+        with_operations(&self.overview, &self.operations, &self.former_clusters, ages)
     }
 }
 
-fn with_operations(overview: &Overview, all: &[Operation], ages: Ages) -> Vec<Line> {
+fn with_operations(
+    overview: &Overview,
+    all: &[Operation],
+    former: &[FormerCluster],
+    ages: Ages,
+) -> Vec<Line> {
+    let kept = |former: &FormerCluster| {
+        line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
+    };
     let parts = [
         head(overview),
         members(overview, ages),
         titled("operations", all.iter().map(|one| operation(one, ages))),
+        titled("former data, for etcd-warden revert or discard", former.iter().map(kept)),
         conditions(overview, ages),
         errors(overview, ages),
         advice(overview),

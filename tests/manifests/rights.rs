@@ -138,6 +138,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", "", "serviceaccounts", None, keep),
         ("cluster", "", "services", None, keep),
         ("cluster", "apps", "statefulsets", None, keep),
+        ("cluster", "batch", "cronjobs", None, &["get", "create", "patch", "delete"]),
         ("cluster", "policy", "poddisruptionbudgets", None, keep),
         ("cluster", rbac, "rolebindings", None, keep),
         ("cluster", rbac, "roles", None, keep),

@@ -46,6 +46,8 @@ pub struct Agent {
     report: Option<Report>,
     unanswered_since: Option<Duration>,
     began: Instant,
+    /// The last request for a task that only needs the volume.
+    volume_task: Option<ActionRequest>,
 }
 
 /// The agent's own pod, as it was read last.
@@ -79,6 +81,7 @@ pub async fn run(world: Shared, site: usize, ordinal: u32) {
         report: None,
         unanswered_since: None,
         began: Instant::now(),
+        volume_task: None,
     };
     loop {
         let blocked = agent.reconcile().await;
@@ -96,6 +99,13 @@ impl Agent {
             Err(blocked) => return Some(blocked),
         };
         self.prepare_report(&facts);
+        if self.world.borrow_mut().follow_succession(self.site, &self.volume, &facts) {
+            self.report = None;
+            return None;
+        }
+        if self.work_on_volume(&facts, false) {
+            return Some(Blocked::new(WaitReason::Restoring, "etcd is stopped"));
+        }
         if let Some(first) = self.first_start.take() {
             match first.is_repeated(&facts) {
                 Ok(true) => return self.start_joiner(&facts, first).await,
@@ -154,6 +164,28 @@ impl Agent {
             Step::Add => return self.add(&facts).await,
         }
         None
+    }
+
+    /// Carries out a task that only needs the volume. Returns whether etcd must not run.
+    fn work_on_volume(&mut self, facts: &Facts, etcd_runs: bool) -> bool {
+        let world = &mut *self.world.borrow_mut();
+        let Some(pod) = world.sites[self.site].pods.get(&self.ordinal) else { return false };
+        let request = pod.task_request.clone().filter(|request| request.task.is_about_volume());
+        let before = std::mem::replace(&mut self.volume_task, request.clone());
+        if before != request && before.is_some_and(|before| matches!(before.task, Action::Prepare(_))) {
+            world.abandon_preparation(&self.volume);
+        }
+        let Some(ActionRequest { occasion, task, .. }) = request else { return false };
+        let own = world.volumes[&self.volume].log.map(|log| log.cluster);
+        let stops_etcd = matches!(&task, Action::Prepare(new) if new.from.is_some() && new.from == own);
+        let report = self.report.as_mut().unwrap();
+        if report.result_of(&occasion).is_none() && !(stops_etcd && etcd_runs) {
+            let done = world.work_on_volume(&self.volume, facts, &task);
+            world.event(format!("{}: {} for {occasion}: {done:?}", self.volume, task.kind()));
+            let (kind, failed) = (task.kind().to_owned(), done.is_none());
+            report.tasks = vec![TaskResult { kind, occasion, message: done.unwrap_or_default(), failed }];
+        }
+        stops_etcd
     }
 
     /// Whether an entry in the member list is another one than it was when the facts were observed.
@@ -533,16 +565,20 @@ impl Agent {
             self.event(&format!("etcd ends at once: {fault}"));
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
         }
-        self.supervise(record).await
+        self.supervise(facts, record).await
     }
 
     /// Watches etcd until it ends.
-    async fn supervise(&mut self, mut record: Record) -> Option<Blocked> {
+    async fn supervise(&mut self, facts: &Facts, mut record: Record) -> Option<Blocked> {
         let (mut promotion, mut promoted) = (PromotionCheck::default(), None);
         loop {
             pause().await;
             if !self.world.borrow().running.contains_key(&self.volume) {
                 return Some(Blocked::new(WaitReason::EtcdCrashLooping, "etcd has ended"));
+            }
+            if self.work_on_volume(facts, true) {
+                self.world.borrow_mut().stop(&self.volume);
+                return None;
             }
             let log = self.log()?;
             if matches!(record.membership, MembershipState::Bootstrapping { .. }) {
@@ -649,7 +685,7 @@ impl Agent {
     async fn supervise_voter(&mut self, log: Log) {
         if let Ok(pod) = self.own_pod().await {
             self.evict(pod.eviction_request);
-            if let Some(request) = pod.task_request {
+            if let Some(request) = pod.task_request.filter(|request| !request.task.is_about_volume()) {
                 self.carry_out(log, request).await;
             }
         }

@@ -1,6 +1,7 @@
 //! The controller in the model. It makes the product's own decision, based on what its watches have delivered. Its
 //! writes may fail.
 
+use std::borrow::Cow;
 use std::cell::Cell;
 use std::rc::Rc;
 use std::time::Duration;
@@ -128,6 +129,17 @@ impl Controller {
             }
         }
         let (related_etcds, neighbours) = self.related_etcds();
+        let mut etcd = Cow::Borrowed(&own.etcd);
+        if world.lacks("other_voters") && !own.tasks.is_empty() {
+            let status = &mut etcd.to_mut().status;
+            status.other_voters.clear();
+            status.bootstrap_with_existing_cluster.iter_mut().for_each(|source| source.members.clear());
+            for pod in &mut pods {
+                if let ReportState::Current(report) = &mut pod.report_state {
+                    report.members.retain(|member| member.name.starts_with(&own.etcd.name));
+                }
+            }
+        }
         let mut more = MoreFacts::default();
         more.neighbours = if world.lacks("neighbours") { Vec::new() } else { neighbours };
         more.tasks = Some(
@@ -137,7 +149,7 @@ impl Controller {
                 .collect(),
         );
         let facts = Facts {
-            etcd: &own.etcd,
+            etcd: &etcd,
             objects: &own.objects,
             pods: &pods,
             last_reports: &last_reports,
@@ -302,7 +314,11 @@ fn take(world: &mut World, site: usize, step: &Step) -> bool {
         world.violation(format!("a request for {} reaches the pod that has replaced it", seen.name));
     }
     let site = &world.sites[site];
-    if matches!(step, Step::RemoveFinalizer | Step::Delete { .. }) && !site.etcd.is_terminating {
+    let switches =
+        site.etcd.status.operations.iter().any(|operation| operation.stage.as_deref() == Some("Switch"));
+    let is_expected =
+        site.etcd.is_terminating || switches && matches!(step, Step::Delete { kind: Kind::ConfigMap, .. });
+    if matches!(step, Step::RemoveFinalizer | Step::Delete { .. }) && !is_expected {
         world.violation(format!("{step:?} for an Etcd that nobody deletes"));
     }
     true

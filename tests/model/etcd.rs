@@ -425,7 +425,7 @@ fn is_valid(members: &[Member], entry: &Entry) -> bool {
 }
 
 /// Returns the first entries of a cluster that a permit bootstraps.
-fn initial(permit: &BootstrapPermit) -> Cluster {
+pub fn initial(permit: &BootstrapPermit) -> Cluster {
     let mut cluster = Cluster::default();
     for entry in permit.initial_cluster.split(',') {
         let (name, url) = entry.split_once('=').unwrap();

@@ -19,6 +19,8 @@ mod person;
 #[cfg(test)]
 mod run;
 #[cfg(test)]
+mod succession;
+#[cfg(test)]
 mod upkeep;
 #[cfg(test)]
 mod world;
@@ -30,7 +32,7 @@ mod tests {
     use std::time::Instant;
 
     use super::choices::Choices;
-    use super::pairs::{CHANGES, Change, DEFRAGMENT, Pair, RESTART};
+    use super::pairs::{CHANGES, Change, DEFRAGMENT, Pair, RESTART, RESTORE};
     use super::run::{Run, may_hit};
     use super::world::{Scenario, Wish};
 
@@ -225,7 +227,7 @@ mod tests {
 
     #[test]
     fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
-        try_pairs(TWO_ETCDS, &[DEFRAGMENT, RESTART, Change::Update, Change::Drain]);
+        try_pairs(TWO_ETCDS, &[DEFRAGMENT, RESTART, RESTORE, Change::Update, Change::Drain]);
     }
 
     /// Takes away what the gate knows or does, one thing at a time.
@@ -235,6 +237,7 @@ mod tests {
             ("open_requests", BOOTSTRAP, [DEFRAGMENT, Change::Update], "two voters are away"),
             ("held_evictions", BOOTSTRAP, [DEFRAGMENT, Change::Drain], "two voters are away"),
             ("neighbours", TWO_ETCDS, [DEFRAGMENT, Change::Drain], "two voters are away"),
+            ("other_voters", one(3, 1, None), [RESTORE, Change::Update], "there are 2 clusters"),
             ("remedy", BOOTSTRAP, [Change::Fill, Change::LoseDisk], "never comes about"),
         ] {
             let pairs: Vec<Pair> = (0..30).map(|seed| Pair { scenario, changes, seed: 2 * seed }).collect();

@@ -40,6 +40,12 @@ pub enum Change {
 
 pub const DEFRAGMENT: Change = Change::Task("defragment", "{}");
 pub const RESTART: Change = Change::Task("restart", "{}");
+pub const RESTORE: Change = Change::Task("restore", r#"{"moment": "latest"}"#);
+/// Two disks are lost first.
+const RECOVER: Change = Change::Task("recover", "{}");
+/// These two are about the cluster that an earlier restore has replaced.
+const REVERT: Change = Change::Task("revert", "{}");
+const DISCARD: Change = Change::Task("discard", "{}");
 const REPLACE: Change = Change::Task("replaceMember", r#"{"member": "main-1"}"#);
 
 /// All changes. A test checks that no kind of operation is missing.
@@ -51,6 +57,10 @@ pub const CHANGES: &[Change] = &[
     Change::Task("compact", "{}"),
     Change::Task("lead", r#"{"member": "main-2"}"#),
     Change::Task("onDemandSnapshot", r#"{"type": "full"}"#),
+    RESTORE,
+    RECOVER,
+    REVERT,
+    DISCARD,
     Change::Update,
     Change::Resize,
     Change::ScaleIn,
@@ -98,6 +108,10 @@ impl Pair {
             site.etcd.spec.backup.store = serde_json::from_value(store).unwrap();
         }
         assert!(settle(&mut run), "no cluster is formed");
+        if self.changes.iter().any(|change| [REVERT, DISCARD].contains(change)) {
+            RESTORE.happen(&mut run.world.borrow_mut(), 0);
+            assert!(settle(&mut run), "no cluster is restored");
+        }
         run.world.borrow_mut().history.clear();
 
         let (crashes, last) = (!self.seed.is_multiple_of(2), self.scenario.etcds.len() - 1);
@@ -138,9 +152,34 @@ impl Pair {
         };
         let can_complete = world.must_complete() && !world.has_alarm(CORRUPT);
         let must_succeed = can_complete && !self.changes.iter().any(may_hinder);
+        // A new cluster ends what the former one was doing. Only these can hinder that itself.
+        let has = |changes: &[Change]| self.changes.iter().any(|change| changes.contains(change));
+        let is_superseded = |task: &&Value| task["status"].to_string().contains("has stopped the cluster");
+        let is_hindered = has(&[Change::Delete, Change::LoseDisk, DISCARD])
+            || has(&[RECOVER]) && has(&[RESTORE, REVERT, Change::Hibernate, Change::ScaleIn])
+            || has(&[REVERT]) && has(&[Change::ScaleIn])
+            || self.changes == [RECOVER; 2]
+            || self.scenario.sources > 0;
+        let must_succeed =
+            |task: &&Value| match task["spec"]["config"].as_object().and_then(|kinds| kinds.keys().next()) {
+                Some(kind) if ["restore", "recover", "revert"].contains(&kind.as_str()) => !is_hindered,
+                _ => must_succeed && self.changes != [DISCARD; 2],
+            };
         let failed =
             sites().flat_map(|site| &site.tasks).filter(|task| task["status"]["state"] != "Succeeded");
-        found.extend(failed.filter(|_| must_succeed).map(|task| format!("doesn't succeed: {task}")));
+        found.extend(
+            failed
+                .filter(|task| must_succeed(task) && !is_superseded(task))
+                .map(|task| format!("doesn't succeed: {task}")),
+        );
+        found.extend(
+            world
+                .upkeep
+                .recoveries
+                .iter()
+                .filter(|_| !is_hindered)
+                .map(|_| "the quorum is never shown as lost".to_owned()),
+        );
         let statuses: Vec<String> = sites().map(|site| json!(site.etcd.status).to_string()).collect();
         if can_complete && !is_done(world) {
             world.describe();
@@ -210,12 +249,21 @@ impl Change {
         };
         match self {
             Self::Task(kind, parameters) => {
-                let parameters: Value = serde_json::from_str(parameters).unwrap();
+                let mut parameters: Value = serde_json::from_str(parameters).unwrap();
+                if [REVERT, DISCARD].contains(&self) {
+                    parameters["cluster"] = site.etcd.status.former_clusters[0].id.as_str().into();
+                }
                 if kind == "replaceMember" {
                     world.upkeep.replaced.insert(parameters["member"].as_str().unwrap().to_owned());
                 }
                 let (name, created) = (format!("task-{number}"), format!("{time:.0}"));
-                site.tasks.push(json!({
+                let mut tasks = &mut site.tasks;
+                if self == RECOVER {
+                    world.damaged.extend([1, 2].iter().filter_map(|ordinal| site.claims.remove(ordinal)));
+                    site.pods.retain(|ordinal, _| *ordinal == 0);
+                    tasks = &mut world.upkeep.recoveries;
+                }
+                tasks.push(json!({
                     "apiVersion": "v", "kind": "EtcdOpsTask", "metadata": {"name": name, "uid": name, "creationTimestamp": created},
                     "spec": {"etcdName": site.etcd.name, "config": {kind: parameters}},
                 }));

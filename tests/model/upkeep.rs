@@ -9,6 +9,7 @@ use etcd_warden::member::{Alarm, BackupReport, ClusterId, MemberId, TaskResult};
 use serde_json::{Value, json};
 
 use super::etcd::Log;
+use super::succession::Successor;
 use super::world::World;
 
 pub const NOSPACE: &str = "NOSPACE";
@@ -28,6 +29,10 @@ pub struct Upkeep {
     pub wakes: BTreeMap<usize, u32>,
     /// The members that a person has asked to replace.
     pub replaced: BTreeSet<String>,
+    /// The clusters that are prepared, until they accept a write.
+    pub successors: BTreeMap<ClusterId, Successor>,
+    /// The tasks that a person creates once the loss of the quorum shows.
+    pub recoveries: Vec<Value>,
     /// The voters that are away on purpose.
     away: BTreeMap<Place, Away>,
 }
@@ -148,6 +153,12 @@ impl World {
         self.take_snapshots(site);
         self.end_tasks(site);
         let kubernetes = &mut self.sites[site];
+        if kubernetes.etcd.status.condition("Ready").is_some_and(|ready| ready.reason == "QuorumLost")
+            && let Some(task) = self.upkeep.recoveries.pop()
+        {
+            kubernetes.tasks.push(task);
+            kubernetes.next();
+        }
         if kubernetes.pods.is_empty()
             && let Some(replicas) = self.upkeep.wakes.remove(&site)
         {

@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use super::choices::Choices;
 use super::etcd::{Cluster, Entry, Log, Member};
 use super::kubernetes::Kubernetes;
+use super::succession::Aside;
 use super::upkeep::Upkeep;
 
 pub type Shared = Rc<RefCell<World>>;
@@ -25,11 +26,12 @@ const SOURCE: ClusterId = ClusterId(0x50);
 pub struct Volume {
     pub log: Option<Log>,
     pub record: RecordState,
+    pub aside: Aside,
 }
 
 impl Volume {
-    pub const fn empty() -> Self {
-        Self { log: None, record: RecordState::None }
+    pub fn empty() -> Self {
+        Self { log: None, record: RecordState::None, aside: Aside::default() }
     }
 
     fn starts(&self) -> u64 {
@@ -234,6 +236,10 @@ impl World {
     pub fn write(&mut self) {
         for cluster in self.clusters.keys().copied().collect::<Vec<_>>() {
             if self.leader(cluster).is_some() && self.commit(cluster, Entry::Write) {
+                // If a former one accepts a write again, there are two.
+                if self.check_successor(cluster) {
+                    self.served.clear();
+                }
                 self.served.insert(cluster);
             }
         }

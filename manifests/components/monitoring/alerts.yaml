@@ -193,8 +193,8 @@ spec:
       annotations:
         summary: "etcd clusters whose backups are no longer proved: {{ $value }}"
         description: >-
-          The job that recovers their backups and compares them has not succeeded for eight days. The condition BackupVerified of
-          each Etcd says when it last did: kubectl get etcds -A -o yaml.
+          The job that recovers their backups and compares them has failed, or has not run for eight days. The condition BackupVerified of
+          each Etcd says which: kubectl get etcds -A -o yaml.
     # The metric is a number of Etcds: this also fires if different Etcds are in the phase one after the other.
     - alert: EtcdWardenEtcdStuck
       expr: max by (phase) (etcd_warden_etcds{job="etcd-warden",phase=~"Bootstrapping|Joining|Scaling|Updating|Deleting"}) > 0

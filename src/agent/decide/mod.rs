@@ -583,7 +583,7 @@ fn unreachable(facts: &Facts) -> Option<Step> {
         || wait(unseen.why, unseen.message.clone()),
         |seen| {
             let remedy =
-                "it joins again once the others have a quorum; if most volumes are lost, restore a backup";
+                "it joins again once the others have a quorum; if most volumes are lost, run etcd-warden recover, or restore a backup";
             let message = format!(
                 "{}; {} is empty, where member {} was: {remedy}",
                 unseen.message,

@@ -16,5 +16,5 @@ pub mod leave;
 pub mod preflight;
 pub mod promotion;
 pub mod reach;
-mod restore;
+pub(super) mod restore;
 pub mod stall;

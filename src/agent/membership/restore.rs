@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::run::{Agent, Next};
-use crate::backup::recover::Prepared;
+use crate::backup::recover::{Outcome, Prepared};
 use crate::backup::replay::{Progress, Recovered};
 use crate::backup::store::{Credentials, Location, Store};
 use crate::backup::tools::{Member, Tools};
@@ -75,24 +75,36 @@ async fn recover_in(
     member: &Member,
     progress: &watch::Sender<Option<Progress>>,
 ) -> Result<PathBuf, Box<dyn Error + Send + Sync>> {
-    let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
-    let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
-    let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
     let report = |now| {
         progress.send_replace(Some(now));
     };
+    let (outcome, _) = recover_backup(scratch, request, &tools, &report).await?;
+    let directory = scratch.join("member");
+    outcome.restore(&tools, &directory, member).await?;
+    Ok(directory)
+}
+
+/// Recovers the database of a backup in an empty directory. Also returns which state that is, for a person.
+pub(in crate::agent) async fn recover_backup(
+    scratch: &Path,
+    request: &RestoreRequest,
+    tools: &Tools,
+    progress: &(dyn Fn(Progress) + Sync),
+) -> Result<(Outcome, String), Box<dyn Error + Send + Sync>> {
+    let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
+    let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
+    let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
     let prepared = Prepared::read(&store, request.moment.parse()?, false).await?;
-    let outcome = prepared.recover(&store, &tools, scratch, &report).await?;
+    let outcome = prepared.recover(&store, tools, scratch, progress).await?;
     for damage in &outcome.skipped {
         tracing::warn!(%damage, "an older snapshot was used instead");
     }
-    let directory = scratch.join("member");
-    let starts_at = outcome.restore(&tools, &directory, member).await?;
     let (cluster, time) = (prepared.history().map(|history| history.id.to_string()), outcome.time.from);
     let Recovered { index, revision, .. } = outcome.recovered;
-    tracing::info!(cluster, %time, index, revision, starts_at, "the backup is recovered");
-    Ok(directory)
+    tracing::info!(cluster, %time, index, revision, "the backup is recovered");
+    let cluster = cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
+    Ok((outcome, format!("the backup{cluster} at {time:.0}")))
 }
 
 fn shown(progress: Option<Progress>) -> String {

@@ -6,8 +6,9 @@ use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use serde_json::json;
 
 use crate::kubernetes::{CallError, Target};
+use crate::member::succession::read_former;
 use crate::member::{
-    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterRecord, Config, EVICTION_REQUEST,
+    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
     EvictionRequest, MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
     TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
 };
@@ -107,6 +108,13 @@ impl ApiServer {
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         let read = |map: ConfigMap| ClusterRecord::read(map.data.as_ref());
         map.map(read).transpose().map_err(|fault| content("configmap", &name, fault))
+    }
+
+    /// Reads the clusters that the recorded one has succeeded.
+    pub(crate) async fn former_clusters(&self) -> Result<Vec<ClusterId>, ApiFault> {
+        let name = ClusterRecord::name(&self.identity.etcd);
+        let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
+        Ok(read_former(map.as_ref().and_then(|map| map.data.as_ref())))
     }
 
     /// Reads this agent's own pod.

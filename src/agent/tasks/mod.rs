@@ -4,6 +4,7 @@
 mod compact;
 mod compare;
 mod defragment;
+mod volume;
 
 use std::future::{pending, ready};
 
@@ -18,6 +19,7 @@ use crate::etcd_client::Endpoint;
 use crate::member::{Action, ActionRequest, MemberId, Task, TaskResult};
 use crate::pb::etcdserverpb::StatusResponse;
 use crate::text::shortened;
+pub(super) use volume::VolumeTask;
 
 /// Longest result, in characters. A report has room for three.
 const RESULT_MAX: usize = 300;
@@ -35,6 +37,16 @@ pub(super) struct Running {
 }
 
 impl Running {
+    fn begin(request: ActionRequest, work: Work) -> Self {
+        Self { request, work: AbortOnDropHandle::new(tokio::spawn(work)) }
+    }
+
+    /// Abandons it, and returns once its programs are killed.
+    async fn abort(self) {
+        self.work.abort();
+        drop(self.work.await);
+    }
+
     pub(super) const fn kind(&self) -> &'static str {
         self.request.task.kind()
     }
@@ -50,7 +62,7 @@ impl Running {
 }
 
 impl Agent {
-    /// Begins a task. Returns `None` if it was done for this occasion already.
+    /// Begins a task. Returns `None` if it was done for this occasion already, or only needs the volume.
     pub(super) async fn begin_task(
         &mut self,
         facts: &Facts,
@@ -69,9 +81,10 @@ impl Agent {
             }
             Action::Compare { without } => self.compare(without).await,
             Action::ClearCorruption => self.clear_corruption().await,
+            Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => return None,
         };
         let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());
-        Some(Running { request: request.clone(), work: AbortOnDropHandle::new(tokio::spawn(work)) })
+        Some(Running::begin(request.clone(), work))
     }
 
     /// Completes a task, and puts its result into the next report.

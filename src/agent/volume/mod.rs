@@ -3,11 +3,13 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `record` | the history of the volume |
+//! | `succession` | the data of a prepared cluster, and of former ones |
 //! | `v2_store` | whether the next minor of etcd can read the log |
 //! | `access` | whether the volume can be written |
 
 pub mod access;
 pub mod record;
+pub mod succession;
 pub mod v2_store;
 
 use std::fs::{self, File, TryLockError};
@@ -134,15 +136,20 @@ impl Volume {
         self.root.join(format!("{RECOVERY}-{}", sha256(format::encode(permit).as_bytes())))
     }
 
-    /// Turns a recovered data directory into the member's. It is complete on the disk before it gets its name.
+    /// Turns a recovered data directory into the member's.
     pub fn adopt(&self, recovered: &Path) -> io::Result<()> {
+        self.complete(recovered, &self.data())?;
+        self.end_recovery()
+    }
+
+    /// Gives a directory its name, once it is complete on the disk.
+    pub(in crate::agent) fn complete(&self, directory: &Path, name: &Path) -> io::Result<()> {
         #[cfg(target_os = "linux")]
         rustix::fs::syncfs(File::open(&self.root)?)?;
         #[cfg(not(target_os = "linux"))]
         rustix::fs::sync();
-        fs::rename(recovered, self.data())?;
-        sync_parent(&self.data())?;
-        self.end_recovery()
+        fs::rename(directory, name)?;
+        sync_parent(name)
     }
 
     /// Deletes everything that recoveries have left.

@@ -140,6 +140,10 @@ impl RecordFile {
         Self { path: volume.join("etcd-warden.json") }
     }
 
+    pub(super) fn path(&self) -> &Path {
+        &self.path
+    }
+
     /// Reads the record.
     pub fn read(&self) -> RecordState {
         let unreadable = |fault: String| RecordState::Unreadable(format!("{}: {fault}", self.path.display()));

@@ -41,6 +41,10 @@ pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<
         };
     };
     let chosen = match target {
+        Target::Latest if let (None, Some(other)) = (cluster, catalog.overshadowed_by(newest)) => {
+            let until = other.end().unwrap_or_default();
+            return Err(Refusal::Overshadowed { newest: newest.id, other: other.id, until });
+        }
         Target::Latest if cluster.is_none() => find_successor(&histories, newest),
         _ => choose_timeline(&histories, newest, target),
     };

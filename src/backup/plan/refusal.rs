@@ -25,6 +25,13 @@ pub(crate) enum Refusal {
         flags = .id.flags()
     )]
     NoSuccessor { id: TimelineId, at: Timestamp },
+    /// The newest timeline is of a cluster that began empty, perhaps by mistake.
+    #[error(
+        "the newest backups are of cluster {newest}, which began empty. The store also has those of cluster {other}, until \
+         {until:.0}: give {} for those, or {} for the newest. In an annotation, write \"latest of ID\"",
+        .other.flags(), .newest.flags()
+    )]
+    Overshadowed { newest: TimelineId, other: TimelineId, until: Timestamp },
     /// Later objects show that the chain to the newest state is broken.
     #[error(
         "entry {missing} is missing in the store, so nothing after {until:.0} can be recovered: to accept the loss of \

@@ -134,6 +134,17 @@ fn replaced_timeline_is_never_the_newest_state() {
 }
 
 #[test]
+fn cluster_that_began_empty_hides_no_other_one() {
+    let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
+    refuses(&names, Target::Latest, "which began empty");
+    assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
+    assert_eq!(planned(&names, Target::Latest, Some(RECOVERED.selector())), Ok((Some(RECOVERED), vec![8])));
+    let restored = Full { at_least: 8, at_most: 8, revision: 1 << 40, taken: at(300) };
+    names[2] = vec![restored.name(RECOVERED.directory()), restored.snapshot_name()];
+    assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![8])));
+}
+
+#[test]
 fn newer_backups_of_etcd_druid_win() {
     let druid =
         ["v2/Full-00000000-00000060-300.gz", "v2/Incr-00000061-00000070-320.gz"].map(str::to_owned).to_vec();

@@ -41,7 +41,9 @@ impl Link {
         self.report(catalog.find(directory));
         for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
             let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
-            if other.replaced().is_none() && (is_earlier || other.end() <= Some(full.taken)) {
+            // Only a timeline that was replaced ever expires.
+            let is_kept = catalog.find(directory).is_none_or(|own| own.overshadows(other));
+            if !is_kept && other.replaced().is_none() && (is_earlier || other.end() <= Some(full.taken)) {
                 let at = next_second(other.end().unwrap_or(full.taken).max(now_in_seconds()));
                 store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
             }

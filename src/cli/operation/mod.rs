@@ -1,7 +1,9 @@
 //! The commands that request an operation, and `cancel`. The controller carries it out, so they can end at any time.
 
 mod cancel;
+mod restore;
 mod submit;
+mod succession;
 mod watch;
 
 use std::num::NonZeroU64;
@@ -10,9 +12,11 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::values::duration;
-use super::which::EtcdArgs;
+use super::which::{EtcdArgs, Named};
 use super::{Failure, run_until_done};
+use crate::controller::Etcd;
 use crate::controller::operation::Request;
+use crate::member::ClusterId;
 
 const REQUEST: &str = "Request";
 const WAITING: &str = "Waiting";
@@ -20,6 +24,51 @@ const WAITING: &str = "Waiting";
 /// The commands.
 #[derive(Debug, clap::Subcommand)]
 pub(super) enum Command {
+    /// Go back to a backup, in the same pods and volumes
+    #[command(after_help = "\
+Examples:
+  etcd-warden restore main -n shop --at 14:05
+  etcd-warden restore main -n shop --before 812345
+
+`backup log` finds the request before which to restore. docs/recover.md has the whole procedure.")]
+    Restore(restore::Args),
+    /// Go on from a surviving member, after the quorum is lost for good
+    #[command(after_help = "\
+Examples:
+  etcd-warden recover main -n shop --dry-run
+  etcd-warden recover main -n shop
+
+It shows what each member and the backup have, and asks. docs/recover.md helps to decide.")]
+    Recover {
+        #[command(flatten)]
+        confirmed: Confirmed,
+        /// Member whose data is used [default: the one with the newest log]
+        #[arg(long, value_name = "MEMBER", help_heading = REQUEST)]
+        from: Option<String>,
+    },
+    /// Return to the data from before a restore or a recovery
+    #[command(after_help = "\
+Examples:
+  etcd-warden revert main -n shop")]
+    Revert {
+        #[command(flatten)]
+        confirmed: Confirmed,
+        /// Id of the former cluster [default: the only one]
+        cluster: Option<ClusterId>,
+        /// Member whose copy is used [default: the one with the newest log]
+        #[arg(long, value_name = "MEMBER", help_heading = REQUEST)]
+        from: Option<String>,
+    },
+    /// Delete the data from before a restore or a recovery
+    #[command(after_help = "\
+Examples:
+  etcd-warden discard main -n shop")]
+    Discard {
+        #[command(flatten)]
+        confirmed: Confirmed,
+        /// Id of the former cluster [default: the only one]
+        cluster: Option<ClusterId>,
+    },
     /// Restart the members of a cluster, one after the other
     #[command(after_help = "\
 Examples:
@@ -106,6 +155,24 @@ pub(super) struct Common {
     wait: Wait,
 }
 
+impl Common {
+    async fn connect(&self) -> Result<(Named, Etcd), Failure> {
+        let named = self.etcd.connect().await?;
+        let etcd = named.etcd().await?;
+        Ok((named, etcd))
+    }
+}
+
+/// The flags of a command that asks before it gives up data.
+#[derive(Debug, clap::Args)]
+pub(super) struct Confirmed {
+    #[command(flatten)]
+    common: Common,
+    /// Doesn't ask first
+    #[arg(long, help_heading = REQUEST)]
+    yes: bool,
+}
+
 /// The flags for how long a command waits.
 #[derive(Debug, clap::Args)]
 pub(super) struct Wait {
@@ -128,9 +195,22 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::ReplaceMember { common, member, new_volume } => {
             (common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
         }
+        Command::Restore(args) => return run_until_done(restore::restore(args)),
+        Command::Recover { confirmed, from } => {
+            return run_until_done(succession::recover(&confirmed, from.as_deref()));
+        }
+        Command::Revert { confirmed, cluster, from } => {
+            return run_until_done(succession::revert(&confirmed, cluster, from.as_deref()));
+        }
+        Command::Discard { confirmed, cluster } => {
+            return run_until_done(succession::discard(&confirmed, cluster));
+        }
         Command::Cancel { etcd, operation, wait } => {
             return run_until_done(cancel::cancel(&etcd, operation.as_deref(), &wait));
         }
     };
-    run_until_done(submit::submit(&common, &Request::new(kind, parameters)))
+    run_until_done(async {
+        let (named, etcd) = common.connect().await?;
+        submit::submit(&named, &etcd, &common, &Request::new(kind, parameters)).await
+    })
 }

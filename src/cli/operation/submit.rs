@@ -16,41 +16,59 @@ use crate::etcd::operation::State;
 use crate::kubernetes::{CallError, Target};
 use crate::text::escaped;
 
-pub(super) async fn submit(common: &Common, request: &Request) -> Result<(), Failure> {
-    let named = common.etcd.connect().await?;
-    let etcd = named.etcd().await?;
+/// Checks what the controller would reject at once. Returns what would happen.
+pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
     if !etcd.has_finalizer() {
         let name = &etcd.name;
         return Err(Failure::Failed(format!(
             "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name}"
         )));
     }
-    let effect = request.admit(&etcd).map_err(|fault| {
+    request.admit(etcd).map_err(|fault| {
         let message = escaped(&fault.message);
         if fault.code == NO_MEMBER { Failure::Usage(message) } else { Failure::Failed(message) }
-    })?;
-    let submitted = match create_task(&named, request, common.dry_run).await {
-        Ok(task) => Submitted::Task(Box::new(task)),
+    })
+}
+
+/// Also checks that the API server would accept the request.
+pub(super) async fn check(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
+    admit(etcd, request)?;
+    store(named, request, true).await.map(drop)
+}
+
+async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
+    match create_task(named, request, dry_run).await {
+        Ok(task) => Ok(Submitted::Task(Box::new(task))),
         // A user may have no permission for tasks, and etcd-druid's definition of them has only snapshots.
         Err(error) if error.is_final() => match annotation_of(&request.kind) {
-            Some(annotation) => annotate(&named, request, annotation, common.dry_run).await?,
+            Some(annotation) => annotate(named, request, annotation, dry_run).await,
             None if error.is_not_found() => {
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
-                return Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))));
+                Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
             }
-            None => return Err(failed(error)),
+            None => Err(failed(error)),
         },
-        Err(error) => return Err(failed(error)),
-    };
+        Err(error) => Err(failed(error)),
+    }
+}
+
+pub(super) async fn submit(
+    named: &Named,
+    etcd: &Etcd,
+    common: &Common,
+    request: &Request,
+) -> Result<(), Failure> {
+    let effect = admit(etcd, request)?;
+    let submitted = store(named, request, common.dry_run).await?;
     if common.dry_run {
-        return print_as_is(dry_run(&etcd, &effect).as_bytes());
+        return print_as_is(dry_run(etcd, &effect).as_bytes());
     }
     print_as_is(format!("{submitted}: {}\n", escaped(&effect)).as_bytes())?;
     if common.wait.no_wait {
         return Ok(());
     }
     let (state, message) =
-        watch(&named, &etcd, |operation| submitted.is(operation), Some(&submitted), &common.wait).await?;
+        watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), &common.wait).await?;
     if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{submitted}: {message}"))) }
 }
 

@@ -107,6 +107,11 @@ impl Reconciler {
         let tasks = self.ops_tasks_of(etcd);
         let known = |task: &OpsTask| (task.name.clone(), task.known());
         let ops_tasks = tasks.as_ref().map(|tasks| tasks.iter().map(known).collect());
+        let (verification, verification_fault) = self
+            .verification(etcd)
+            .await
+            .map_or_else(|error| (None, Some(error.to_string())), |job| (job, None));
+        let neighbours = neighbours.into_iter().flatten().collect();
         Ok(Collected {
             objects,
             pods,
@@ -115,7 +120,7 @@ impl Reconciler {
             namespace_ends,
             definition_ends,
             ops_tasks,
-            more: MoreFacts { tasks, neighbours: neighbours.into_iter().flatten().collect() },
+            more: MoreFacts { tasks, neighbours, verification, verification_fault },
         })
     }
 

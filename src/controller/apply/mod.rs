@@ -20,6 +20,7 @@ mod recorder;
 mod related_etcds;
 mod requests;
 mod unreadable;
+mod verification;
 mod watches;
 
 use std::sync::Arc;

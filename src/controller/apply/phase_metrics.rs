@@ -75,7 +75,7 @@ impl PhaseMetrics {
         );
         registry.register(
             "etcd_warden_etcds_backup_not_verified",
-            "Etcds whose condition BackupVerified is False: their backups were proved once, but not in the last eight days",
+            "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
             self.not_verified.clone(),
         );
     }

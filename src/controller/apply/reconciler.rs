@@ -1,6 +1,7 @@
 //! Reconciles one Etcd: observes, decides, and applies the decision.
 
 use std::collections::HashMap;
+use std::mem::take;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -73,11 +74,17 @@ struct Memory {
     backoff: Backoff,
     /// What failed when the last decision was applied.
     failures: Vec<Problem>,
+    /// Why the job that verifies backups wasn't written then.
+    verification_fault: Option<String>,
 }
 
 impl Default for Memory {
     fn default() -> Self {
-        Self { backoff: Backoff::new(Duration::from_secs(1), BACKOFF_MAX), failures: Vec::new() }
+        Self {
+            backoff: Backoff::new(Duration::from_secs(1), BACKOFF_MAX),
+            failures: Vec::new(),
+            verification_fault: None,
+        }
     }
 }
 
@@ -119,12 +126,18 @@ impl Reconciler {
         }
 
         let failures = self.apply(&etcd, &decided).await?;
+        let verification_fault = match &decided.verification {
+            Some(write) => self.write_verification(&etcd, write).await.err().map(|error| error.to_string()),
+            None => None,
+        };
         // A volume that can't grow is no reason to hurry: a person has to change the spec or the storage class.
         let urgent = failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
         let messages: Vec<String> = urgent.map(|problem| problem.message.clone()).collect();
         let has_failures = !messages.is_empty();
         let is_news = self.remember(&etcd.namespace, &etcd.name, |memory| {
-            std::mem::replace(&mut memory.failures, failures.clone()) != failures
+            let before = (take(&mut memory.failures), take(&mut memory.verification_fault));
+            (memory.failures, memory.verification_fault) = (failures.clone(), verification_fault.clone());
+            before != (failures, verification_fault)
         });
         if has_failures && !is_news {
             return Err(ReconcileError::Steps(messages.join("; ")));
@@ -190,7 +203,10 @@ impl Reconciler {
         failures: &[Problem],
         is_fresh: bool,
     ) -> Result<Reconciliation, ReconcileError> {
-        let collected = self.collect(etcd, is_fresh).await?;
+        let mut collected = self.collect(etcd, is_fresh).await?;
+        let unwritten =
+            self.remember(&etcd.namespace, &etcd.name, |memory| memory.verification_fault.clone());
+        collected.more.verification_fault = collected.more.verification_fault.take().or(unwritten);
         let sets = self.watches.objects.get(&Kind::StatefulSet).map(Store::state).unwrap_or_default();
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))

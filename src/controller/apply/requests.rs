@@ -1,7 +1,6 @@
 //! Applies a decision: the status, the events, and each step as a request.
 
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference, PersistentVolumeClaim, Pod as KubernetesPod};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Api;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy};
 use kube::core::DynamicObject;
@@ -16,9 +15,9 @@ use crate::controller::etcd::{Etcd, without_nulls};
 use crate::controller::kind::Kind;
 use crate::controller::observe::REVISION;
 use crate::controller::ops_task::{TASKS, full_snapshot, ops_tasks};
-use crate::controller::plan::{Step, VersionedRef};
+use crate::controller::plan::{Step, VersionedRef, record_object};
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{BELONGS_TO, MANAGER, common_labels, with};
+use crate::controller::render::{MANAGER, with};
 use crate::controller::status::EtcdEvent;
 use crate::etcd::{ALLOW_QUORUM_LOSS, DEFINITION, GROUP, KIND, LEAVE_FINALIZER, OwnedStatus, VERSION};
 use crate::kubernetes::{CallError, Target, causes};
@@ -261,8 +260,9 @@ impl Reconciler {
 
     async fn record_cluster(&self, etcd: &Etcd, cluster: ClusterId) -> Result<(), CallError> {
         let name = ClusterRecord::name(&etcd.name);
-        let record = record(etcd, &name, cluster);
         let target = Target::in_namespace("create", "configmaps", &etcd.namespace, &name);
+        let record = serde_json::from_value(record_object(etcd, cluster));
+        let record: ConfigMap = record.map_err(|_| target.clone().odd("the record is no ConfigMap"))?;
         let api: Api<ConfigMap> = Api::namespaced(self.client.clone(), &etcd.namespace);
         target.call(api.create(&PostParams::default(), &record)).await.map(drop)
     }
@@ -330,23 +330,6 @@ fn pod_of(etcd: &Etcd, member: &str) -> ObjectReference {
         name: Some(format!("{}-{ordinal}", etcd.name)),
         namespace: Some(etcd.namespace.clone()),
         ..ObjectReference::default()
-    }
-}
-
-fn record(etcd: &Etcd, name: &str, cluster: ClusterId) -> ConfigMap {
-    let labels = common_labels(&etcd.name)
-        .into_iter()
-        .filter_map(|(key, value)| Some((key, value.as_str()?.to_owned())));
-    ConfigMap {
-        metadata: ObjectMeta {
-            name: Some(name.to_owned()),
-            labels: Some(labels.collect()),
-            annotations: Some([(BELONGS_TO.to_owned(), etcd.uid.clone())].into()),
-            ..ObjectMeta::default()
-        },
-        immutable: Some(true),
-        data: Some(ClusterRecord { cluster }.data()),
-        ..ConfigMap::default()
     }
 }
 

@@ -71,6 +71,10 @@ pub struct MoreFacts {
     pub tasks: Option<Vec<OpsTask>>,
     /// More about each of the related Etcds.
     pub neighbours: Vec<Neighbour>,
+    /// The `CronJob` with the name of the one that verifies its backups.
+    pub(in crate::controller) verification: Option<Value>,
+    /// Why that can't be read or written.
+    pub(in crate::controller) verification_fault: Option<String>,
 }
 
 impl<'a> Facts<'a> {

@@ -12,6 +12,7 @@
 //! | `size` | how many pods are needed for now |
 //! | `retained_image` | an etcd image that stays until every member can run the next one |
 //! | `snapshot_first` | the full snapshot that is taken before a hibernation or an update |
+//! | `succession` | a new cluster that succeeds the present one |
 
 pub(in crate::controller) mod absence;
 mod claim;
@@ -23,6 +24,7 @@ mod related_etcd;
 mod retained_image;
 mod size;
 mod snapshot_first;
+pub(in crate::controller) mod succession;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -43,6 +45,7 @@ pub use related_etcd::{Neighbour, RelatedEtcd};
 use retained_image::RetainedImage;
 use snapshot_first::Change;
 pub(in crate::controller) use snapshot_first::SnapshotFirst;
+use succession::{PREPARE, SWITCH, Succession};
 
 /// The alarm about a database that has reached its quota.
 pub(in crate::controller) const NOSPACE: &str = "NOSPACE";
@@ -58,6 +61,10 @@ pub(in crate::controller) struct Observed<'a> {
     pub(in crate::controller) wanted: u32,
     /// The recorded cluster: none before there is one, and an error if the record can't be read.
     pub(in crate::controller) record: Option<Result<ClusterRecord, String>>,
+    /// The operation by which a new cluster succeeds the present one.
+    pub(in crate::controller) succession: Option<Succession<'a>>,
+    /// Whether that cluster has just been recorded, so that nothing counts which is known about members.
+    pub(in crate::controller) is_new: bool,
     /// Whether etcd was ever started for a member, by the reports of all pods, also of those that are gone.
     pub(in crate::controller) has_started: bool,
     /// Whether there are, or were, members of this Etcd.
@@ -91,10 +98,12 @@ impl<'a> Observed<'a> {
         installation: &Installation,
         then: impl FnOnce(&Observed<'_>) -> T,
     ) -> T {
-        let first = SnapshotFirst::of(facts);
+        let held = Succession::of(facts.etcd).and_then(|succession| succession.pods(facts.etcd));
+        let first = SnapshotFirst::of(facts).filter(|_| held.is_none());
         let wanted = facts.etcd.spec.replicas;
         let (needed, wanted) = match first.as_ref().filter(|first| first.is_awaited).map(|first| first.change)
         {
+            _ if let Some(pods) = held => (pods, pods),
             Some(Change::Hibernation(pods)) => (pods, pods),
             _ => match size::needed_pods(facts) {
                 // Until the cluster is recorded, its quorum may need every member that has begun it.
@@ -116,9 +125,14 @@ impl<'a> Observed<'a> {
         wanted: u32,
         snapshot_first: Option<SnapshotFirst>,
     ) -> Self {
-        let (record, starts) = (read_record(facts), starts(facts));
+        let (record, succession) = (read_record(facts), Succession::of(facts.etcd));
+        let is_new = succession.is_some_and(|succession| {
+            let recorded = record.as_ref().and_then(|record| Some(record.as_ref().ok()?.cluster.to_string()));
+            succession.is_at(&[SWITCH]) && recorded == succession.operation.cluster_id
+        });
+        let starts = if is_new { Starts::default() } else { starts(facts) };
         let has_started = starts.has_any();
-        let has_members = record.is_some() || has_started || shows_members(facts);
+        let has_members = record.is_some() || succession.is_some() || has_started || shows_members(facts);
         let (frozen, unreadable_config) = match frozen(facts, has_members) {
             Ok(frozen) => (frozen, None),
             Err(fault) => (None, Some(fault)),
@@ -141,7 +155,10 @@ impl<'a> Observed<'a> {
             },
             related_members: members_elsewhere.collect(),
             starts,
-            restores: !has_members && facts.etcd.annotations.contains_key(RESTORE),
+            restores: !has_members && facts.etcd.annotations.contains_key(RESTORE)
+                || succession.is_some_and(|succession| {
+                    succession.is_at(&[PREPARE]) && succession.operation.kind == "restore"
+                }),
             remaining: (wanted < facts.etcd.spec.replicas).then_some(wanted),
             departed,
         };
@@ -151,6 +168,8 @@ impl<'a> Observed<'a> {
             installation,
             wanted,
             record,
+            succession,
+            is_new,
             has_started,
             has_members,
             unreadable_config,

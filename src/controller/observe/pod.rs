@@ -182,7 +182,7 @@ impl Pod {
     /// Whether its backup process can take a snapshot with everything that was written until now. A member without a quorum may
     /// lack what was written since it lost it.
     pub fn can_take_snapshot(&self) -> bool {
-        self.proves_quorum() && self.backup.as_ref().is_some_and(|backup| backup.fault.is_none())
+        self.proves_quorum() && self.backup.as_ref().is_some_and(|backup| backup.failure().is_none())
     }
 
     /// Whether its container, its agent or its etcd isn't up yet, without any sign of trouble.

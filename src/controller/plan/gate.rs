@@ -10,6 +10,7 @@ use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::is_being_resized;
 use super::step::{PodRequest, Step};
 use crate::controller::observe::absence::{Absence, Cause, absences};
+use crate::controller::observe::succession::JOIN;
 use crate::controller::observe::{Neighbour, Observed};
 use crate::controller::render::Hold;
 use crate::member::format::encode;
@@ -116,6 +117,10 @@ impl<'g> Gate<'g> {
 
     /// Checks that the cluster can bear a proposal now. The error names an absent member.
     fn check(&self, proposal: &Proposal<'_>) -> Result<(), String> {
+        let exclusive = self.observed.succession.filter(|succession| !succession.is_at(&[JOIN]));
+        if let Some(succession) = exclusive.filter(|_| proposal.priority != Priority::Succession) {
+            return Err(format!("{} comes first", succession.operation.title()));
+        }
         // A remedy never waits for a member that waits for it.
         let awaits_it =
             |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);

@@ -5,10 +5,12 @@
 //! | `step` | one write, as a value |
 //! | `objects` | which objects have to be applied |
 //! | `bootstrap` | who may form a cluster, and when |
+//! | `record` | which cluster is recorded as the Etcd's |
 //! | `gate`, `proposal` | which disruption is next: planners propose, and the gate grants one |
 //! | `rollout`, `restart` | which pod is replaced next |
 //! | `resize` | whether it can get its CPU and memory while it runs |
 //! | `volumes` | which volume grows next |
+//! | `verification` | the job that verifies backups |
 //! | `departure` | which member leaves a cluster that goes on |
 //! | `operation` | what was requested once, with a file for each kind |
 //! | `revocation` | which requests to members are of no use any more |
@@ -21,29 +23,31 @@ mod gate;
 mod objects;
 pub(crate) mod operation;
 mod proposal;
+mod record;
 mod resize;
 mod restart;
 mod revocation;
 mod rollout;
 mod step;
+mod verification;
 mod volumes;
 
-use std::collections::BTreeSet;
-
 use super::kind::Kind;
-use super::observe::{Join, MoreFacts, Observed, Pod, clusters};
+use super::observe::{MoreFacts, Observed};
 use super::problem::{Problem, ProblemCode};
 use super::render::config;
-use crate::member::{ClusterId, ClusterRecord, Config};
+use crate::member::{ClusterRecord, Config};
 
 pub(super) use bootstrap::{BootstrapPlan, incomplete_bootstrap};
 pub(super) use deletion::DeletionPlan;
 pub(super) use departure::DeparturePlan;
 use gate::Gate;
 pub(super) use operation::Operations;
+pub(super) use record::{former_clusters, record_object};
 pub(super) use restart::current_revision;
 pub(super) use rollout::RolloutPlan;
 pub use step::{PodRequest, Step, VersionedRef};
+pub(super) use verification::{JobWrite, VERIFICATION_SCHEDULED, VerificationPlan};
 pub(super) use volumes::GrowthPlan;
 
 /// What is to be done about an Etcd.
@@ -63,6 +67,8 @@ pub(super) struct Plan<'a> {
     pub(super) departure: DeparturePlan<'a>,
     /// What was requested once.
     pub(super) operations: Operations<'a>,
+    /// Whether backups are verified by a schedule.
+    pub(super) verification: VerificationPlan,
     /// Whether evictions are held back.
     pub(super) holds_evictions: bool,
     /// What comes next in the deletion of the Etcd; absent while it isn't deleted.
@@ -85,7 +91,10 @@ impl<'a> Plan<'a> {
         let mut plan = if observed.etcd.is_terminating {
             Self::to_delete(observed, &gate, operations)
         } else {
-            Self::to_run(observed, &gate, operations)
+            Self {
+                verification: verification::plan(observed, more),
+                ..Self::to_run(observed, &gate, operations)
+            }
         };
         plan.requests.append(&mut plan.operations.requests);
         plan.requests.extend(revocation::of_snapshots(observed, &plan.operations));
@@ -110,6 +119,7 @@ impl<'a> Plan<'a> {
             growth: GrowthPlan::default(),
             departure: DeparturePlan::Done,
             operations,
+            verification: VerificationPlan::default(),
             holds_evictions: false,
             deletion: Some(deletion),
             orphaned_members: deletion::orphaned_members(observed),
@@ -141,8 +151,8 @@ impl<'a> Plan<'a> {
         let is_set_current = config.is_some() && !steps.iter().any(applies_set);
 
         // An Etcd that hibernates has used the permission. It must not find it again when it wakes up.
-        if observed.etcd.allows_quorum_loss() && observed.etcd.spec.replicas == 0 && observed.pods.is_empty()
-        {
+        let is_hibernated = observed.etcd.spec.replicas == 0 && observed.succession.is_none();
+        if observed.etcd.allows_quorum_loss() && is_hibernated && observed.pods.is_empty() {
             steps.push(Step::ClearQuorumLossPermission);
         }
 
@@ -151,7 +161,7 @@ impl<'a> Plan<'a> {
             _ => BootstrapPlan::Waits(Vec::new()),
         };
         steps.extend(bootstrap.steps());
-        steps.extend(cluster_to_record(observed).map(Step::RecordCluster));
+        steps.extend(record::steps(observed));
 
         let mut plan = Self {
             steps,
@@ -161,6 +171,7 @@ impl<'a> Plan<'a> {
             growth: volumes::plan(observed),
             departure: DeparturePlan::Done,
             operations,
+            verification: VerificationPlan::default(),
             holds_evictions: false,
             deletion: None,
             orphaned_members: None,
@@ -217,25 +228,4 @@ impl<'a> Plan<'a> {
         self.steps.append(&mut verdict.steps);
         self.requests.append(&mut verdict.requests);
     }
-}
-
-/// Returns the cluster that is to be recorded: once a quorum of it, or the completed join, is proved.
-fn cluster_to_record(observed: &Observed<'_>) -> Option<ClusterId> {
-    if observed.record.is_some() {
-        return None;
-    }
-    if let Some(join) = observed.join.as_ref().filter(|_| !observed.is_joined()) {
-        return match join {
-            Join::Complete(cluster) => Some(*cluster),
-            Join::Waits { .. } => None,
-        };
-    }
-    let reports = || observed.pods.iter().filter_map(Pod::report);
-    let ids: BTreeSet<ClusterId> = reports().flat_map(clusters).collect();
-    // Only a cluster with quorum returns a linearizable list.
-    let has_quorum = observed.pods.iter().any(|pod| {
-        pod.is_voter()
-            && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
-    });
-    ids.first().copied().filter(|_| has_quorum && ids.len() == 1)
 }

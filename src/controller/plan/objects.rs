@@ -1,6 +1,6 @@
 //! The objects of an Etcd: which of them have to be applied.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::step::Step;
 use crate::controller::diff::{difference, marked};
@@ -52,7 +52,7 @@ fn without_hold(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
     // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
     // reason to restart the members: they keep the access until they change for another reason.
     let present = RenderInputs {
-        restores: inputs.restores || can_restore(live),
+        restores: inputs.restores || can_restore(live) && all_can_restore(observed),
         source_endpoints: inputs.source_endpoints.as_ref().and_then(|_| source_endpoints(live)),
         ..inputs.clone()
     };
@@ -66,6 +66,12 @@ fn without_hold(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
         }
     }
     rendered(inputs)
+}
+
+/// Whether there are to be pods, and none would have to restart for access to the backup.
+fn all_can_restore(observed: &Observed<'_>) -> bool {
+    let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
+    observed.etcd.spec.replicas > 0 && outdated.all(|pod| can_restore(&json!({"spec": {"template": pod}})))
 }
 
 /// Whether the members needn't restart.

@@ -26,6 +26,8 @@ impl<'a> Proposal<'a> {
 /// The table of priorities, from the highest. A proposal that has to wait keeps no other one waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Priority {
+    /// Prepares a cluster that succeeds this one. Nothing else is granted until that has started.
+    Succession,
     /// Restarts a member that is down already.
     Repair,
     /// Makes room in a full database. It doesn't wait for members that can't join until then.

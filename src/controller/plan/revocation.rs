@@ -20,8 +20,8 @@ pub(super) fn of_members(
             helpless.is_none_or(|helpless| is_evicting(observed, helpless, id)) || operations.removes(id)
         });
         // A container that starts again would repeat a task that is done.
-        let task =
-            pod.task_requested.as_ref().map(|_| pod.open_task().is_some_and(|task| operations.awaits(task)));
+        let is_awaited = pod.open_task().is_some_and(|task| operations.awaits(task));
+        let task = pod.task_requested.as_ref().map(|task| is_awaited || operations.is_preparing(task));
         let are_needed = [removal, eviction, task];
         if task == Some(false) && are_needed.contains(&Some(true)) {
             requests.push(revoke(pod, TASK_REQUEST));

@@ -20,12 +20,12 @@ use crate::moment::Moment;
 /// Name of the container, the same as etcd-druid's.
 const CONTAINER: &str = "backup-restore";
 /// Where the credentials are mounted.
-const CREDENTIALS: &str = "/var/etcd/backup-credentials";
+pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
 /// Where a directory of the node is mounted, if that is the store.
 const DIRECTORY: &str = "/var/etcd/backups";
 /// The directory of the node that has the buckets of the provider `Local`, the same as etcd-druid's.
 pub(super) const NODE_DIRECTORY: &str = "/etc/gardener/local-backupbuckets";
-const CREDENTIALS_VOLUME: &str = "backup-credentials";
+pub(super) const CREDENTIALS_VOLUME: &str = "backup-credentials";
 const DIRECTORY_VOLUME: &str = "backups";
 /// Where requests for snapshots are mounted.
 const REQUESTS: &str = "/var/etcd/backup-requests";
@@ -124,9 +124,20 @@ pub(in crate::controller) fn restore_request(etcd: &Etcd) -> Result<Option<Resto
     if let Err(error) = moment.parse::<Moment>() {
         return Err(format!("its annotation {RESTORE} is {moment:?}: {error}"));
     }
-    let BackupStore { url, endpoint_url, secret } = store_with_prefix(etcd, restored_prefix)?;
-    let credentials = secret.map(|_| CREDENTIALS.to_owned());
-    Ok(Some(RestoreRequest { store: url, endpoint_url, credentials, moment: moment.clone() }))
+    Ok(Some(store_with_prefix(etcd, restored_prefix)?.request(moment)))
+}
+
+impl BackupStore {
+    /// Returns the request to a member for a moment in it.
+    pub(in crate::controller) fn request(self, moment: &str) -> RestoreRequest {
+        let credentials = self.secret.map(|_| CREDENTIALS.to_owned());
+        RestoreRequest {
+            store: self.url,
+            endpoint_url: self.endpoint_url,
+            credentials,
+            moment: moment.to_owned(),
+        }
+    }
 }
 
 /// Returns what the container of etcd mounts in order to begin with a backup.

@@ -19,6 +19,7 @@ mod role_binding;
 mod service_account;
 mod stateful_set;
 mod tls;
+mod verification;
 mod volumes;
 
 use serde_json::{Map, Value, json};
@@ -39,6 +40,7 @@ pub(super) use members_service::members_service;
 pub(super) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
+pub(super) use verification::{verification, verification_name};
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = "etcd-warden";

@@ -46,7 +46,7 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
     Ok(optional.into_iter().fold(spec, |spec, (name, value)| with(spec, name, value)))
 }
 
-fn pod_security(root: bool) -> Value {
+pub(super) fn pod_security(root: bool) -> Value {
     let seccomp = json!({"type": "RuntimeDefault"});
     if root {
         return json!({"runAsUser": 0, "runAsGroup": 0, "runAsNonRoot": false, "seccompProfile": seccomp});
@@ -69,7 +69,7 @@ pub(super) fn container_security(root: bool) -> Value {
 }
 
 /// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
-fn copy(render: Render<'_>) -> Value {
+pub(super) fn copy(render: Render<'_>) -> Value {
     json!({
         "name": "copy-agent",
         "image": render.settings.agent_image,
@@ -81,10 +81,13 @@ fn copy(render: Render<'_>) -> Value {
     })
 }
 
+/// Returns the image of etcd.
+pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
+    render.inputs.image.as_deref().or_else(|| render.settings.image(render.etcd)).ok_or(RenderError::NoImage)
+}
+
 fn container(render: Render<'_>) -> Result<Value, RenderError> {
-    let wanted = &render.etcd.spec.etcd;
-    let retained_image = render.inputs.image.as_deref();
-    let image = retained_image.or_else(|| render.settings.image(render.etcd)).ok_or(RenderError::NoImage)?;
+    let (wanted, image) = (&render.etcd.spec.etcd, image(render)?);
     Ok(json!({
         "name": CONTAINER,
         "image": image,

@@ -11,7 +11,8 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
 use crate::controller::observe::{Join, Observed, Pod, clusters};
 use crate::controller::plan::{
-    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, current_revision, incomplete_bootstrap,
+    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, VERIFICATION_SCHEDULED, current_revision,
+    incomplete_bootstrap,
 };
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Destination;
@@ -35,7 +36,7 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 type Check = fn(&Observed<'_>, &Plan<'_>) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of others are left as they are.
-const CONDITIONS: [(&str, Check); 14] = [
+const CONDITIONS: [(&str, Check); 15] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
     ("BackupReady", backup_ready),
@@ -49,6 +50,7 @@ const CONDITIONS: [(&str, Check); 14] = [
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
     (SOURCES_LEFT, sources_left),
     ("Supported", supported),
+    (VERIFICATION_SCHEDULED, verification_scheduled),
     ("Writable", writable),
 ];
 
@@ -90,15 +92,20 @@ enum Reason {
     NotQuorate,
     NotQuorateYet,
     NotReported,
+    NotScheduled,
     NotSupported,
     ObjectsBeingDeleted,
+    OtherBackupsFound,
     Quorate,
     QuorumLost,
+    Restoring,
     ScalingIn,
     ScalingOut,
+    Scheduled,
     SourceMembersRemoved,
     StatefulSetNotFound,
     Terminating,
+    VerificationFailed,
     VolumeUnreadable,
     VolumesMounted,
 }
@@ -119,6 +126,7 @@ impl Reason {
             | Self::NoScaleOperation
             | Self::ObjectsBeingDeleted
             | Self::Quorate
+            | Self::Scheduled
             | Self::SourceMembersRemoved
             | Self::VolumesMounted => "True",
             Self::BackupFailed
@@ -134,10 +142,14 @@ impl Reason {
             | Self::NothingInProgress
             | Self::NotAllMembersReady
             | Self::NotAllMembersUpdated
+            | Self::NotScheduled
             | Self::NotSupported
+            | Self::OtherBackupsFound
             | Self::QuorumLost
+            | Self::Restoring
             | Self::ScalingIn
             | Self::ScalingOut
+            | Self::VerificationFailed
             | Self::VolumeUnreadable => "False",
             Self::Hibernated
             | Self::NoClusterIDDetected
@@ -195,8 +207,12 @@ fn condition(kind: &str, found: &Finding, before: Option<&OwnedCondition>, now: 
 /// reports otherwise itself proves nothing, even if its node hasn't noticed yet.
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 fn ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    if let Some(operation) = observed.succession.filter(|it| it.is_between_clusters()).map(|it| it.operation)
+    {
+        return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
+    }
     if observed.etcd.spec.replicas == 0 {
-        return Some(hibernated());
+        return Some(stopped(observed));
     }
     let ready = observed.pods.iter().filter(|pod| pod.proves_quorum()).count();
     let lacks_voters = missing_quorum(observed).filter(|_| ready > 0 && !observed.etcd.is_terminating);
@@ -240,7 +256,7 @@ fn dead_voters(observed: &Observed<'_>) -> String {
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     if observed.etcd.spec.replicas == 0 {
-        return Some(hibernated());
+        return Some(stopped(observed));
     }
     let voters = || observed.pods.iter().filter(|pod| pod.is_voter());
     let alarms: BTreeSet<&Alarm> =
@@ -283,8 +299,14 @@ fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     })
 }
 
-fn hibernated() -> Finding {
-    finding(Reason::Hibernated, "hibernated: spec.replicas is 0")
+/// Says why there are no pods.
+fn stopped(observed: &Observed<'_>) -> Finding {
+    match observed.succession {
+        Some(succession) => {
+            finding(Reason::NotQuorate, format!("{} has stopped the members", succession.operation.title()))
+        }
+        None => finding(Reason::Hibernated, "hibernated: spec.replicas is 0"),
+    }
 }
 
 fn no_cluster_yet(observed: &Observed<'_>, plan: &Plan<'_>) -> String {
@@ -316,7 +338,7 @@ fn waits(observed: &Observed<'_>) -> String {
 fn all_members_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     let wanted = observed.etcd.spec.replicas;
     if wanted == 0 {
-        return Some(hibernated());
+        return Some(stopped(observed));
     }
     if !observed.has_members && observed.pods.iter().all(|pod| !pod.is_ready) {
         return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(observed, plan)));
@@ -391,7 +413,7 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
         Destination::Store(..) if let Some(why) = &observed.installation.refused_store => {
             return Some(finding(Reason::NotSupported, format!("no backups are taken: {why}")));
         }
-        Destination::Store(..) if observed.etcd.spec.replicas == 0 => return Some(hibernated()),
+        Destination::Store(..) if observed.etcd.spec.replicas == 0 => return Some(stopped(observed)),
         Destination::Store(..) => {}
     }
     let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
@@ -400,14 +422,18 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
             Some((report.until.as_ref()?.parse::<Timestamp>().ok()?, report.from.as_deref()?))
         })
         .max();
-    let fault = reports().find_map(|report| report.fault.as_deref());
+    let fault = reports().find_map(|report| report.failure());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
     // The report of a pod that isn't ready may be old.
-    let works = |pod: &Pod| pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.fault.is_none());
+    let works =
+        |pod: &Pod| pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none());
     let has_failed = fault.is_some() && !observed.pods.iter().any(works);
     let due = |until: Timestamp| next_backup(&observed.etcd.spec.backup, until);
     let is_late = |until: Timestamp| observed.now.duration_since(due(until)) > BACKUP_LATE;
     Some(match newest {
+        _ if let Some(notice) = reports().find_map(|report| report.notice()) => {
+            finding(Reason::OtherBackupsFound, notice)
+        }
         Some((until, _)) if is_late(until) => {
             let message = format!("nothing after {until:.0} can be recovered{because}");
             finding(Reason::BackupFailed, message)
@@ -426,13 +452,35 @@ fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
     })
 }
 
-/// Only where the backup was ever proved: a person who has set that up expects it to go on.
-fn backup_verified(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
+fn verification_scheduled(_: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    Some(match plan.verification.scheduled.as_ref()? {
+        Ok(name) => finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")),
+        Err(why) => finding(Reason::NotScheduled, why),
+    })
+}
+
+/// Only where the backup was ever proved, or its job has failed: a person who has set that up expects it to go on.
+fn backup_verified(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     let times = observed
         .pods
         .iter()
         .filter_map(|pod| pod.backup.as_ref()?.verified.as_ref()?.parse::<Timestamp>().ok());
-    let verified = times.max()?;
+    let (verified, etcd) = (times.max(), observed.etcd);
+    if let Some(began) = plan.verification.failed.filter(|began| verified < Some(*began)) {
+        let message = format!(
+            "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/part-of={},\
+             app.kubernetes.io/component=backup-verification",
+            etcd.namespace, etcd.name
+        );
+        return Some(finding(Reason::VerificationFailed, message));
+    }
+    // A failure stands until the next run has ended.
+    let before =
+        etcd.status.condition("BackupVerified").filter(|before| before.reason == "VerificationFailed");
+    if let Some(before) = before.filter(|_| plan.verification.is_running) {
+        return Some(finding(Reason::VerificationFailed, &before.message));
+    }
+    let verified = verified?;
     Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
         let message = format!(
             "the backup was last recovered and compared at {verified:.0}: look at the job that runs etcd-warden backup verify"
@@ -470,7 +518,7 @@ fn next_backup(backup: &OwnedBackup, until: Timestamp) -> Timestamp {
 fn data_volumes_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
     let wanted = observed.etcd.spec.replicas;
     if wanted == 0 {
-        return Some(hibernated());
+        return Some(stopped(observed));
     }
     let unreadable = observed.pods.iter().find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
@@ -558,7 +606,7 @@ fn scale_operation_complete(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<
         return None;
     }
     if observed.etcd.spec.replicas == 0 {
-        return Some(hibernated());
+        return Some(stopped(observed));
     }
     let (wanted, present) = (observed.wanted, observed.etcd.spec.replicas);
     let next = match &plan.departure {

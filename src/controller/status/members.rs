@@ -46,6 +46,9 @@ fn member(
         return None;
     }
     let (status, reason) = match (pod, report) {
+        _ if observed.etcd.spec.replicas == 0 && observed.succession.is_some() => {
+            ("Unknown", "Restoring".to_owned())
+        }
         _ if observed.etcd.spec.replicas == 0 => ("Unknown", "Hibernated".to_owned()),
         (None, _) => ("Unknown", "NoPod".to_owned()),
         (Some(_), None) => ("Unknown", "NoReport".to_owned()),

@@ -21,7 +21,7 @@ use serde_json::Value;
 
 use super::observe::Observed;
 use super::observe::membership::other_voters;
-use super::plan::{BootstrapPlan, Plan, current_revision};
+use super::plan::{BootstrapPlan, Plan, current_revision, former_clusters};
 use super::render::selector;
 use crate::etcd::{BOOTSTRAPPED, CrossVersionRef, OwnedSnapshot, OwnedStatus};
 
@@ -41,7 +41,8 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     let etcd = observed.etcd;
     let mut status = etcd.status.clone();
     status.conditions = conditions::conditions(observed, plan);
-    status.members = members::members(observed);
+    status.members = if observed.is_new { Vec::new() } else { members::members(observed) };
+    status.former_clusters = former_clusters(observed, &plan.operations);
     status.other_voters = other_voters(observed);
     status.operations.clone_from(&plan.operations.records);
     status.last_errors = last_operation::last_errors(observed, plan);
@@ -82,7 +83,9 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     let all = ["Ready", "AllMembersReady", "AllMembersUpdated", "Writable"];
     // Members can have a quorum a moment before their cluster is recorded.
     let is_new = status.phase.as_deref() == Some(phase::BOOTSTRAPPING);
-    status.ready = Some(is_current && !is_new && all.iter().all(|kind| status.is_true(kind)));
+    status.ready = Some(
+        is_current && !is_new && observed.succession.is_none() && all.iter().all(|kind| status.is_true(kind)),
+    );
     status
 }
 

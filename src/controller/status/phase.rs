@@ -16,8 +16,9 @@ pub(super) struct PhaseInputs<'a> {
 type Phase = (&'static str, fn(&PhaseInputs<'_>) -> bool);
 
 /// The phases; the first that applies counts.
-const PHASES: [Phase; 8] = [
+const PHASES: [Phase; 9] = [
     ("Deleting", |inputs| inputs.observed.etcd.is_terminating),
+    ("Restoring", |inputs| inputs.observed.succession.is_some()),
     ("Hibernating", |inputs| inputs.observed.etcd.spec.replicas == 0 && !inputs.observed.pods.is_empty()),
     ("Hibernated", |inputs| inputs.observed.etcd.spec.replicas == 0),
     ("Joining", |inputs| inputs.observed.join.is_some() && !inputs.is_joined),

@@ -185,6 +185,29 @@ impl Schedule {
             .find(|time| *time > after)
     }
 
+    /// Writes it for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
+    pub(crate) fn for_kubernetes(&self) -> String {
+        let [minutes, hours, days, months, weekdays] = self.numbers;
+        let field = |numbers: u64, all: std::ops::RangeInclusive<u32>, may_be_any: bool| {
+            let contained: Vec<String> = all
+                .clone()
+                .filter(|number| numbers & (1 << number) != 0)
+                .map(|number| number.to_string())
+                .collect();
+            if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
+        };
+        let weekdays = weekdays & 0x7e | weekdays >> 7 & 1;
+        let is_and = !self.is_either_day;
+        [
+            field(minutes, 0..=59, true),
+            field(hours, 0..=23, true),
+            field(days, 1..=31, is_and),
+            field(months, 1..=12, true),
+            field(weekdays, 0..=6, is_and),
+        ]
+        .join(" ")
+    }
+
     fn contains_day(&self, date: Date) -> bool {
         let [_, _, days, months, weekdays] = self.numbers;
         let day = days & (1 << date.day()) != 0;
@@ -216,6 +239,15 @@ pub fn schedules(text: &Field<Text<'_>>) -> Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn kubernetes_gets_the_same_times_in_its_own_syntax() {
+        for (text, written) in
+            [("0 3 * * *", "0 3 * * *"), ("*/30 3 * * 6-7", "0,30 3 * * 0,6"), ("5 1 1 2 1", "5 1 1 2 1")]
+        {
+            assert_eq!(Schedule::read(text).unwrap().for_kubernetes(), written);
+        }
+    }
 
     #[test]
     fn valid_schedules_are_parsed() {

@@ -195,6 +195,7 @@ pub const BOUNDS: &[Bound] = &[
     always("spec.backup.store.secretRef", Atomic),
     always("spec.backup.snapshotCompaction.resources.claims", MapOf(&["name"])),
     full("spec.backup.fullSnapshotSchedule", PERIOD),
+    full("spec.backup.verificationSchedule", PERIOD),
     rule("spec.backup.garbageCollectionPolicy", "enums", Words(words::GARBAGE_COLLECTION_POLICY)),
     full("spec.backup.garbageCollectionPeriod", PERIOD),
     full("spec.backup.deltaSnapshotPeriod", PERIOD),

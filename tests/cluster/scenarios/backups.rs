@@ -1,13 +1,13 @@
 //! Backups to a real object store, and a cluster that is recovered as `docs/back-up.md` and `docs/recover.md` say.
 
-use std::process::Command;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::harness::{
-    Etcd, IMAGE_3_6, IMAGE_WITHOUT, Installed, Namespace, Output, Writer, eventually, spec,
-};
+use super::upkeep::asked;
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, spec};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -50,10 +50,6 @@ fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
         ("secretAccessKey: REPLACE", "secretAccessKey: hidden-key".to_owned()),
         ("stringData:", format!("stringData:\n  endpoint: {address}")),
         ("gcr.io/etcd-development/etcd:v3.6.16", IMAGE_3_6.to_owned()),
-        ("image: etcd-warden:0.1.0", format!("image: {IMAGE_WITHOUT}")),
-        // A bed's volumes belong to root.
-        ("runAsNonRoot: true", "runAsNonRoot: false".to_owned()),
-        ("runAsUser: 65532", "runAsUser: 0".to_owned()),
     ];
     let adapted = |block: &str| {
         changes.iter().fold(block.to_owned(), |text, (from, to)| {
@@ -64,8 +60,20 @@ fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
     blocks.map(adapted).collect()
 }
 
+/// Starts a store, and returns the spec of an Etcd that is backed up to it.
+pub(super) fn backed_up(shop: &Namespace<'_>) -> Value {
+    let [secret, ..] = &documented(shop, &store(shop))[..] else { panic!("no Secret") };
+    shop.apply(secret);
+    let mut wanted = spec(3, IMAGE_3_6);
+    let store = json!({
+        "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
+    });
+    wanted["backup"] = json!({"store": store, "deltaSnapshotPeriod": "5s"});
+    wanted
+}
+
 /// Removes the proxies that tests set, since a store may be behind one.
-fn without_proxy(mut command: Command) -> Command {
+pub(super) fn without_proxy(mut command: Command) -> Command {
     for name in ["HTTP_PROXY", "http_proxy", "ALL_PROXY"] {
         command.env_remove(name);
     }
@@ -133,7 +141,7 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let address = store(&shop);
-    let [secret, check, task, recovered] = documented(&shop, &address).try_into().unwrap();
+    let [secret, task, recovered] = documented(&shop, &address).try_into().unwrap();
     shop.apply(&secret);
     let backup = json!({
         "store": {
@@ -151,12 +159,13 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     let writer = Writer::start(&shop, "http://main-client:2379", None);
     main.etcdctl(0, &["put", "color", "blue"]).ok();
     snapshots_are_taken_on_request(&shop, &main, &task);
-    shop.apply(&check);
+    main.change(&json!({"backup": {"verificationSchedule": "0 3 * * 7"}}));
+    main.until("VerificationScheduled", "True", "main-verify");
     let mut number = 0;
     eventually(SOON, "the backup is proved", || {
         number += 1;
         let name = format!("check-{number}");
-        shop.kubectl(&["create", "job", "--from=cronjob/main-backup-check", &name]).attempt()?;
+        shop.kubectl(&["create", "job", "--from=cronjob/main-verify", &name]).attempt()?;
         let job = format!("job/{name}");
         shop.kubectl(&["wait", "--for=condition=Complete", "--timeout=60s", &job]).attempt()?;
         let logs = shop.kubectl(&["logs", &job]).attempt()?;
@@ -202,33 +211,51 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
     });
     assert_eq!(keys(""), 0);
     let seen = revision(&main);
-    let directory = tempfile::tempdir().unwrap();
-    let arguments =
-        ["restore", "main", "--namespace", &shop.name, "--before", &index, "--cluster", &cluster, "--yes"];
-    let restored = without_proxy(main.program(&arguments)).current_dir(directory.path()).output().unwrap();
-    let said = String::from_utf8_lossy(&restored.stdout).into_owned();
-    assert!(restored.status.success(), "{said}{}", String::from_utf8_lossy(&restored.stderr));
-    for words in [
-        "goes back to the moment before request",
-        "The present data stays in these claims: main-main-0, ",
-        "The cluster runs again",
-    ] {
-        assert!(said.contains(words), "{said}");
-    }
-    println!("{said}");
+    let moment = ["--before", &index, "--cluster", &cluster];
+    restore_under_gitops(&main, &manifest, &moment);
     assert_eq!((main.get(2, "color").as_str(), keys("written/")), ("red", written));
     assert!(revision(&main) > seen, "the second recovery has lowered the revision");
     main.until("BackupReady", "True", "every second from ");
-    assert!(main.object()["metadata"]["annotations"]["etcd-warden.dev/restore"].is_null());
 
     // Nothing was destroyed: what was there before can come back, too.
-    let files = std::fs::read_dir(directory.path()).unwrap().map(|file| file.unwrap().path());
-    let former = files.into_iter().find(|path| path.to_str().unwrap().ends_with("-former.json")).unwrap();
-    main.delete();
-    main.until_gone();
-    shop.kubectl(&["create", "--filename", former.to_str().unwrap()]).ok();
-    main.until_ready();
-    assert_eq!(keys(""), 0);
+    let seen = revision(&main);
+    let said = asked(&main, &["revert", "main", "--yes"]);
+    println!("{said}");
+    assert_eq!(keys(""), 0, "{said}");
+    assert!(revision(&main) > seen, "the way back has lowered the revision");
+}
+
+/// Restores a moment while the manifest is applied every second, and kills the command.
+fn restore_under_gitops(main: &Etcd<'_>, manifest: &Value, moment: &[&str]) {
+    let lasting = || {
+        let columns = "--output=jsonpath={.items[*].metadata.uid} {.items[*].spec.clusterIP}";
+        let objects = main.shop.kubectl(&["get", "etcds,services,serviceaccounts,pvc", columns]).ok();
+        (objects, main.object()["metadata"]["generation"].clone())
+    };
+    let before = lasting();
+    let mut command = without_proxy(
+        main.program(&[&["restore", "main", "--yes", "--namespace", &main.shop.name], moment].concat()),
+    );
+    let mut command = command.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(command.stdout.take().unwrap()).lines().map(Result::unwrap);
+    assert!(lines.any(|line| line.contains("goes back to the moment before request")));
+    assert!(lines.any(|line| line.starts_with("EtcdOpsTask ")));
+    command.kill().unwrap();
+    command.wait().unwrap();
+    let deadline = Instant::now() + 2 * SOON;
+    let operation = loop {
+        main.shop.apply(&manifest.to_string());
+        let operations = main.object()["status"]["operations"].as_array().cloned().unwrap_or_default();
+        match operations.into_iter().find(|operation| operation["type"] == "restore") {
+            Some(operation) if !operation["endedAt"].is_null() => break operation,
+            other => assert!(Instant::now() < deadline, "{other:?}"),
+        }
+        std::thread::sleep(Duration::from_secs(1));
+    };
+    assert_eq!(operation["state"], "Succeeded", "{operation}");
+    assert_eq!(lasting(), before);
+    let mounts = main.pod(1)["spec"]["containers"][0]["volumeMounts"].to_string();
+    assert!(!mounts.contains("credentials"), "etcd's container keeps its access to the store: {mounts}");
 }
 
 #[test]
@@ -238,14 +265,7 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     const PERIOD: Duration = Duration::from_secs(5 + 5);
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let address = store(&shop);
-    let [secret, ..] = &documented(&shop, &address)[..] else { panic!("no Secret") };
-    shop.apply(secret);
-    let mut wanted = spec(3, IMAGE_3_6);
-    let store = json!({
-        "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
-    });
-    wanted["backup"] = json!({"store": store, "deltaSnapshotPeriod": "5s"});
+    let wanted = backed_up(&shop);
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
@@ -337,4 +357,32 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
     assert_eq!(restarts, ["0"; 6].join(" "));
     apply(secret, "secret=right");
     main.until("BackupReady", "True", "every second from ");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_scheduled_verification_shows_a_damaged_backup() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = json!(1);
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until("BackupReady", "True", "every second from ");
+    let damage = "for file in /data/backups/shop/main/v2/Full-*; do printf damaged | dd of=$file bs=1 seek=99 conv=notrunc; done";
+    shop.exec("s3", &["sh", "-c", damage]).ok();
+    main.change(&json!({"backup": {"verificationSchedule": "* * * * *"}}));
+    let mut looks = 0;
+    let message = eventually(2 * SOON, "a run has failed", || {
+        // An idle Etcd is reconciled only every ten minutes.
+        looks += 1;
+        shop.kubectl(&["annotate", "etcd", "main", "--overwrite", &format!("looks={}", looks / 10)]).ok();
+        let (status, message) = main.condition("BackupVerified");
+        (status == "False").then_some(message)
+    });
+    let command: Vec<&str> = message.split_once("kubectl ").unwrap().1.split(' ').collect();
+    eventually(SOON, "its log says why", || shop.kubectl(&command).stdout.contains("is damaged"));
+    main.change(&json!({"backup": {"verificationSchedule": null}}));
+    eventually(SOON, "the CronJob is gone", || {
+        shop.kubectl(&["get", "cronjobs", "--output=name"]).ok().is_empty()
+    });
 }

@@ -86,6 +86,10 @@ fn more_targets_than_sources_wait_for_a_source_that_comes_later_and_never_form_a
 
     c2.until_joined();
     assert_eq!(c2.voters(0), ["c2-0", "c2-1", "c2-2", "src-0"]);
+    assert!(
+        super::operations::refused(&c2, &["restore", "c2", "--yes"])
+            .contains("shares its cluster with src-0")
+    );
     for ordinal in 0..3 {
         assert_eq!(c2.members(ordinal), source.members());
         let log = shop.kubectl(&["logs", &format!("c2-{ordinal}"), "--container=etcd"]).ok();

@@ -35,6 +35,7 @@ mod releases;
 mod removal;
 mod sizes;
 mod status;
+mod succession;
 mod under_load;
 mod upgrade;
 mod upkeep;

@@ -47,24 +47,35 @@ fn until_at_most_active(shop: &Namespace<'_>, count: usize) {
 }
 
 /// Runs a subcommand that must fail, and returns its error.
-fn refused(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
+pub(super) fn refused(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
     Output::of(&mut etcd.program(&[arguments, &["--namespace", &etcd.shop.name]].concat()), "").rejected()
 }
 
-/// `OPERATIONS=50` sets their number.
+/// `OPERATIONS=50` sets their number. The long form spreads them over four clusters.
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
 fn operations_in_random_order_outlive_kills_and_lose_nothing() {
     // The kills would delay other scenarios.
-    let installed = Installed::start_with_controller();
+    let installed = &Installed::start_with_controller();
+    let (usual, clusters) = if is_long() { (200, 4) } else { (5, 1) };
+    let (count, seed) = (std::env::var("OPERATIONS").map_or(usual, |text| text.parse().unwrap()), seed());
+    std::thread::scope(|threads| {
+        for number in 0..clusters {
+            // Each of them kills the controllers, too.
+            let respite = [15_000, 45_000].map(|milliseconds| milliseconds * clusters.min(2));
+            threads
+                .spawn(move || operate_at_random(installed, count / clusters, seed + number as u64, respite));
+        }
+    });
+}
+
+fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [usize; 2]) {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
     let writer = Writer::start(&shop, "http://main-client:2379", None);
-    let usual = if is_long() { 200 } else { 5 };
-    let (count, seed) = (std::env::var("OPERATIONS").map_or(usual, |text| text.parse().unwrap()), seed());
     let (mut dice, mut kinds, began) = (Dice(seed), Vec::new(), Instant::now());
-    while_killing(&installed, &main, seed, [15_000, 45_000], || {
+    while_killing(installed, &main, seed, respite, || {
         for number in 0..count {
             if kinds.is_empty() {
                 let mut member = || json!({"member": main.pod_name(u32::try_from(dice.below(3)).unwrap())});

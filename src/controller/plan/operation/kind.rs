@@ -5,7 +5,7 @@ use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::proposal::Proposal;
 use crate::controller::plan::step::PodRequest;
 use crate::etcd::{Operation, OperationResult};
-use crate::member::MemberId;
+use crate::member::{ClusterId, MemberId};
 
 /// Code of a request for a member that the Etcd doesn't have.
 pub(crate) const NO_MEMBER: &str = "ERR_NO_SUCH_MEMBER";
@@ -18,6 +18,11 @@ pub(super) const MEMBER_FAILED: &str = "ERR_MEMBER_FAILED";
 pub(super) trait Kind {
     /// Says what will happen, for a person.
     fn describe(&self) -> String;
+
+    /// Whether a new cluster succeeds the present one by it. Such an operation wakes a hibernated Etcd.
+    fn is_succession(&self) -> bool {
+        false
+    }
 
     /// Checks that it is possible. This is repeated for as long as it can be cancelled.
     fn admit(&self, _etcd: &Etcd) -> Result<(), Fault> {
@@ -61,6 +66,10 @@ pub(super) struct Stage {
     pub(super) member: Option<String>,
     /// The id that it removes from the cluster.
     pub(super) removes: Option<MemberId>,
+    /// The cluster that it prepares.
+    pub(super) prepares: Option<ClusterId>,
+    /// How many members run for that.
+    pub(super) replicas: Option<u32>,
     /// How long it may take, if not as long as the operation may wait.
     pub(super) seconds: Option<u64>,
     /// What happens in it.
@@ -69,7 +78,7 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) const fn new(name: &'static str, member: Option<String>, message: String) -> Self {
-        Self { name, member, removes: None, seconds: None, message }
+        Self { name, member, removes: None, prepares: None, replicas: None, seconds: None, message }
     }
 
     pub(super) fn within(self, seconds: u64) -> Self {
@@ -93,16 +102,16 @@ impl Fault {
 
 /// Checks what every kind needs, and what this one does.
 pub(super) fn admit(kind: &dyn Kind, etcd: &Etcd) -> Result<(), Fault> {
-    check_running(etcd)?;
+    check_running(kind, etcd)?;
     kind.admit(etcd)
 }
 
 /// Checks that an Etcd is meant to have running members.
-pub(super) fn check_running(etcd: &Etcd) -> Result<(), Fault> {
+pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd) -> Result<(), Fault> {
     if etcd.is_terminating {
         return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
-    if etcd.spec.replicas == 0 {
+    if etcd.spec.replicas == 0 && !kind.is_succession() {
         let message = format!("{} is hibernated, and has no members now: set its spec.replicas", etcd.name);
         return Err(Fault::new(NOT_READY, message));
     }

@@ -8,16 +8,22 @@
 //! | `kind` | what a kind has to decide |
 //! | `sources` | which operations are requested now |
 //! | `progress` | the records: admission, stages, deadlines, cancellation, history |
+//! | `succession` | the stages that `restore`, `recover` and `revert` share |
 
 mod compact;
 mod defragment;
+mod discard;
 mod kind;
 mod lead;
 mod progress;
+mod recover;
 mod replace_member;
 mod restart;
+mod restore;
+mod revert;
 mod snapshot;
 mod sources;
+mod succession;
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -37,10 +43,14 @@ type Read = fn(&Value) -> serde_json::Result<Box<dyn Kind>>;
 const KINDS: &[(&str, Read)] = &[
     (compact::NAME, read::<compact::Compact>),
     (defragment::NAME, read::<defragment::Defragment>),
+    (discard::NAME, read::<discard::Discard>),
     (lead::NAME, read::<lead::Lead>),
     (snapshot::NAME, read::<snapshot::Snapshot>),
+    (recover::NAME, read::<recover::Recover>),
     (replace_member::NAME, read::<replace_member::ReplaceMember>),
     (restart::NAME, read::<restart::Restart>),
+    (restore::NAME, read::<restore::Restore>),
+    (revert::NAME, read::<revert::Revert>),
 ];
 
 fn read<K: Kind + DeserializeOwned + 'static>(parameters: &Value) -> serde_json::Result<Box<dyn Kind>> {

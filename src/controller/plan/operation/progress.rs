@@ -4,7 +4,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::kind::{Fault, Kind, Next, Stage, admit, check_running};
 use super::sources::{Requested, is_withdrawn, requested};
-use super::{Request, defragment, restart, snapshot};
+use super::{Request, defragment, discard, restart, snapshot};
+use crate::controller::observe::succession::{STOP, SWITCH, Succession};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::plan::proposal::Proposal;
@@ -84,7 +85,9 @@ impl<'a> Operations<'a> {
                 format!("{queued} such operations are queued already: wait for them, or cancel some");
             Fault::new("ERR_QUEUE_FULL", message)
         });
-        if let Some(fault) = new.request.admit(observed.etcd).err().or(full) {
+        // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
+        let is_stopped = observed.succession.is_some_and(|succession| succession.is_at(&[STOP, SWITCH]));
+        if let Some(fault) = new.request.admit(observed.etcd).err().filter(|_| !is_stopped).or(full) {
             operation.fail(State::Rejected, &fault, observed.now);
         }
         operation
@@ -96,6 +99,15 @@ impl<'a> Operations<'a> {
             Ok(kind) => kind,
             Err(fault) => return operation.fail(State::Failed, &fault, now),
         };
+        let stops =
+            |other: &Succession<'_>| other.is_at(&[STOP, SWITCH]) && other.operation.id != operation.id;
+        if let Some(other) = observed.succession.filter(stops).map(|other| other.operation.title()) {
+            if operation.is(State::InProgress) {
+                let fault = Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
+                return operation.fail(State::Failed, &fault, now);
+            }
+            return operation.say(&format!("waits: {other} comes first"));
+        }
         let next = loop {
             match kind.next(observed, operation, &self.records) {
                 Next::Note(result) => operation.note(result, now),
@@ -108,11 +120,14 @@ impl<'a> Operations<'a> {
             Next::Waits(wait) => wait.clone(),
             Next::Note(_) | Next::Enter(..) | Next::Propose(..) => operation.message.clone(),
         };
-        let is_late =
-            operation.deadline.as_ref().and_then(|time| time.parse().ok()).is_none_or(|time| now >= time);
+        let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
+        // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
+        let has_moved_on = kind.committed(operation).is_some()
+            && matches!(&next, Next::Enter(stage, _) if operation.stage.as_deref() != Some(stage.name));
+        let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
         if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation, is_withdrawn) {
             // A member that is at work counts as absent only while its request stands.
-            if is_late || !is_at_work(observed, operation) {
+            if is_late || kind.is_succession() || !is_at_work(observed, operation) {
                 return operation.fail(state, &fault, now);
             }
             return operation.say(&format!("{}, and ends after this: {wait}", fault.message));
@@ -179,6 +194,20 @@ impl<'a> Operations<'a> {
         owner.map_or_else(|| self.active().next().is_some(), Operation::is_active)
     }
 
+    /// Whether an operation may still use what a member has prepared on this occasion.
+    pub(in crate::controller::plan) fn is_preparing(&self, occasion: &str) -> bool {
+        self.active().any(|operation| operation.cluster_id.is_some() && operation.occasion() == occasion)
+    }
+
+    /// Whether all members have deleted their data of a former cluster.
+    pub(in crate::controller::plan) fn has_discarded(&self, cluster: &str) -> bool {
+        let mut done = self.records.iter().filter(|operation| operation.is(State::Succeeded));
+        done.any(|operation| {
+            operation.kind == discard::NAME
+                && Request::of(operation).parameters.get("cluster").is_some_and(|id| id == cluster)
+        })
+    }
+
     /// Whether an operation removes the member with this id.
     pub(in crate::controller::plan) fn removes(&self, id: MemberId) -> bool {
         self.active().any(|operation| operation.member_id == Some(id.to_string()))
@@ -210,7 +239,7 @@ fn reason_to_stop(
     is_withdrawn: bool,
 ) -> Option<(State, Fault)> {
     if kind.committed(operation).is_some() {
-        return check_running(observed.etcd).err().map(|fault| (State::Failed, fault));
+        return check_running(kind, observed.etcd).err().map(|fault| (State::Failed, fault));
     }
     if is_withdrawn {
         return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled".to_owned())));
@@ -254,6 +283,8 @@ impl Operation {
         self.started_at.get_or_insert_with(|| time(now));
         (self.stage, self.member) = (Some(stage.name.to_owned()), stage.member.clone());
         self.member_id = stage.removes.map(|id| id.to_string()).or_else(|| self.member_id.take());
+        self.cluster_id = stage.prepares.map(|id| id.to_string()).or_else(|| self.cluster_id.take());
+        self.replicas = stage.replicas.or(self.replicas);
         self.say(&stage.message);
     }
 

@@ -74,8 +74,7 @@ impl Kind for Snapshot {
     }
 
     fn expired(&self, observed: &Observed<'_>, _: &str) -> Fault {
-        let fault =
-            observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.fault.as_ref()?)));
+        let fault = observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
         let because = fault.map_or_else(String::new, |(pod, fault)| format!(": {pod}: {fault}"));
         let name = &observed.etcd.name;
         Fault::new(FAILED, format!("no member of {name} has taken it within {} s{because}", self.time()))

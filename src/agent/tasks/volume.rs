@@ -1,0 +1,166 @@
+//! The tasks that only need the volume: they run next to etcd or without it. They prepare the data of a new cluster, and inspect
+//! and discard those of others.
+
+use std::error::Error;
+use std::fs;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use tokio::time::timeout;
+
+use super::{Done, Running, Work};
+use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::membership::restore::recover_backup;
+use crate::agent::report::api::OwnPod;
+use crate::agent::run::Agent;
+use crate::agent::volume::Volume;
+use crate::agent::volume::record::{MembershipState, Record};
+use crate::agent::volume::succession::held;
+use crate::backup::replay::Recovered;
+use crate::backup::salvage::salvage;
+use crate::backup::tools::{Member, Tools};
+use crate::data_dir::wal;
+use crate::member::{Action, ActionRequest, ClusterId, Preparation};
+
+/// The result of a task that takes no longer is part of the next report.
+const SHORT: Duration = Duration::from_millis(500);
+
+/// The request that the pod had last, and its work until that is done.
+#[derive(Default)]
+pub(in crate::agent) struct VolumeTask {
+    request: Option<ActionRequest>,
+    running: Option<Running>,
+}
+
+impl VolumeTask {
+    pub(in crate::agent) const fn is_running(&self) -> bool {
+        self.running.is_some()
+    }
+}
+
+impl Agent {
+    /// Begins, ends or abandons a task. `pod` is `None` if the API server doesn't answer. Returns whether etcd must not run: a
+    /// write that it accepted after its data was copied would be missing in the new cluster.
+    pub(in crate::agent) async fn work_on_volume(
+        &mut self,
+        facts: &Facts,
+        pod: Option<&OwnPod>,
+        etcd_runs: bool,
+    ) -> bool {
+        if let Some(pod) = pod {
+            let request = pod.action_request().filter(|request| request.task.is_about_volume());
+            if request != self.volume_task.request.as_ref() {
+                self.abandon_volume_task().await;
+                self.volume_task.request = request.cloned();
+            }
+        }
+        let Some(request) = self.volume_task.request.clone() else { return false };
+        let stops_etcd =
+            matches!(&request.task, Action::Prepare(new) if new.from.is_some() && new.from == held(facts));
+        let is_done = self
+            .reporter
+            .as_mut()
+            .is_none_or(|reporter| reporter.report().result_of(&request.occasion).is_some());
+        if !(is_done || self.volume_task.is_running() || stops_etcd && etcd_runs) {
+            let work = self.volume_work(facts, &request.task);
+            self.volume_task.running = Some(Running::begin(request, work));
+        }
+        if self.volume_task.is_running()
+            && let Ok((request, done)) = timeout(SHORT, Running::end(&mut self.volume_task.running)).await
+        {
+            self.end_task(facts, request, done).await;
+        }
+        stops_etcd
+    }
+
+    /// A request stays on its pod for as long as its operation may use the prepared data.
+    async fn abandon_volume_task(&mut self) {
+        if let Some(running) = self.volume_task.running.take() {
+            running.abort().await;
+        }
+        let Some(Action::Prepare(_)) = self.volume_task.request.take().map(|request| request.task) else {
+            return;
+        };
+        if let Err(error) = self.context.volume.end_recovery() {
+            tracing::warn!(%error, "the prepared data can't be deleted");
+        }
+    }
+
+    fn volume_work(&self, facts: &Facts, action: &Action) -> Work {
+        let volume = self.context.volume.clone();
+        match action.clone() {
+            Action::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
+            Action::Discard { cluster } => blocking(move || discard(&volume, cluster)),
+            Action::Prepare(new) => {
+                let facts = facts.clone();
+                async move { prepare(&volume, &facts, &new).await.map_err(|error| error.to_string()) }.boxed()
+            }
+            other => blocking(move || Err(format!("the task {} needs etcd", other.kind()))),
+        }
+    }
+}
+
+fn blocking(work: impl FnOnce() -> Done + Send + 'static) -> Work {
+    tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.to_string()))).boxed()
+}
+
+/// Returns where a volume has the data of a cluster.
+fn data_of(volume: &Volume, cluster: ClusterId) -> Result<Volume, String> {
+    let has_it = |place: &Volume| matches!(place.observe(), Data::Log { cluster: of, .. } if of == cluster);
+    let found = [volume.clone(), volume.former(cluster)].into_iter().find(has_it);
+    found.ok_or_else(|| format!("has no readable data of cluster {cluster}"))
+}
+
+fn inspect(volume: &Volume, cluster: ClusterId) -> Done {
+    let last = wal::last_entry(&data_of(volume, cluster)?.data()).map_err(|error| error.to_string())?;
+    last.map(|last| last.to_string()).ok_or_else(|| "its log is empty".to_owned())
+}
+
+fn discard(volume: &Volume, cluster: ClusterId) -> Done {
+    let deleted = volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
+    deleted.map_err(|error| format!("can't delete the data of cluster {cluster}: {error}"))?;
+    Ok(format!("has no data of cluster {cluster} any more"))
+}
+
+async fn prepare(
+    volume: &Volume,
+    facts: &Facts,
+    new: &Preparation,
+) -> Result<String, Box<dyn Error + Send + Sync>> {
+    let permit = &new.permit;
+    let (id, cluster) =
+        permit.member(&facts.name()).zip(permit.cluster()).ok_or("the request is for another member")?;
+    let prepared = volume.prepared(cluster);
+    // The controller may count on them already.
+    if prepared.data().exists() {
+        return Ok(format!("has prepared cluster {cluster}"));
+    }
+    let scratch = volume.scratch()?;
+    let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
+    let (outcome, origin) = match (&permit.restore, new.from) {
+        (Some(backup), _) => recover_backup(&scratch, backup, &tools, &|_| ()).await?,
+        (None, Some(from)) => (
+            salvage(&data_of(volume, from)?.data(), &tools, &scratch).await?,
+            format!("its data of cluster {from}"),
+        ),
+        (None, None) => return Err("the request names no data".into()),
+    };
+    let urls = facts.config.peer_urls(facts.ordinal).join(",");
+    let member = Member::restored(&facts.name(), permit.initial_cluster.clone(), urls, permit.token.clone());
+    let draft = Volume::new(&scratch.join("member"));
+    outcome.restore(&tools, &draft.data(), &member).await?;
+    if draft.observe() != (Data::Log { member: id, cluster }) {
+        return Err(format!("etcdutl has created another member than {id} of cluster {cluster}").into());
+    }
+    let record = facts.next_record(MembershipState::Running { id, cluster });
+    draft.record().write(&Record {
+        starts: 0,
+        given_up: None,
+        release: Some(tools.release.to_string()),
+        ..record
+    })?;
+    volume.complete(draft.root(), prepared.root())?;
+    fs::remove_dir_all(&scratch)?;
+    let Recovered { index, revision, .. } = outcome.recovered;
+    Ok(format!("has prepared cluster {cluster} from {origin}: entry {index}, revision {revision}"))
+}

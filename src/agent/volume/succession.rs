@@ -1,0 +1,109 @@
+//! The data of other clusters than the present one. Each has a directory in the volume, which is laid out like the volume.
+//!
+//! | directory | what is in it |
+//! |---|---|
+//! | `recovery-ID` | a prepared cluster, until it is recorded |
+//! | `former-ID` | a cluster that another one has succeeded. It never runs again, and stays until a person discards it |
+
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use jiff::Timestamp;
+
+use super::record::{RecordState, sync_parent};
+use super::{RECOVERY, Volume};
+use crate::agent::decide::facts::{Data, Facts};
+use crate::member::ClusterId;
+
+/// What has to be moved before a member can belong to the recorded cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Move {
+    /// Data and record are set aside, as those of this former cluster.
+    Retire(ClusterId),
+    /// The prepared data and their record take their place.
+    Adopt(ClusterId),
+}
+
+/// The name for data that doesn't show its cluster.
+const UNKNOWN: ClusterId = ClusterId(0);
+
+/// Returns the cluster that the volume's member belongs to, by its log or else by its record.
+pub(in crate::agent) fn held(facts: &Facts) -> Option<ClusterId> {
+    match facts.data {
+        Data::Log { cluster, .. } => Some(cluster),
+        Data::None | Data::Half | Data::Unreadable(_) => facts.record()?.membership.cluster(),
+    }
+}
+
+/// Decides the next move. `former` are the clusters that the recorded one has succeeded, and `is_prepared` says whether the
+/// volume has prepared data of the recorded one. Data of any other cluster stays, unless it is in the way of those.
+pub fn next_move(facts: &Facts, former: &[ClusterId], is_prepared: bool) -> Option<Move> {
+    let recorded = facts.controller_view()?.formed?;
+    let has_no_data = facts.data == Data::None;
+    match held(facts) {
+        // The record is moved before the data.
+        Some(held) if held == recorded => (is_prepared && has_no_data).then_some(Move::Adopt(recorded)),
+        Some(held) if former.contains(&held) => Some(Move::Retire(held)),
+        _ if !is_prepared => None,
+        None if has_no_data && facts.record == RecordState::None => Some(Move::Adopt(recorded)),
+        held => Some(Move::Retire(held.unwrap_or(UNKNOWN))),
+    }
+}
+
+impl Volume {
+    pub(in crate::agent) fn prepared(&self, cluster: ClusterId) -> Self {
+        Self::new(&self.root.join(format!("{RECOVERY}-{cluster}")))
+    }
+
+    pub(in crate::agent) fn former(&self, cluster: ClusterId) -> Self {
+        Self::new(&self.root.join(format!("former-{cluster}")))
+    }
+
+    /// Makes a move. If it is interrupted, the same one is decided again.
+    pub(in crate::agent) fn make(&self, next: Move) -> io::Result<()> {
+        match next {
+            Move::Retire(cluster) => {
+                let former = self.former(cluster);
+                // It was put back by hand, as a copy.
+                if former.data().exists() && self.observe() != Data::None {
+                    fs::rename(
+                        &former.root,
+                        former.root.with_extension(Timestamp::now().as_second().to_string()),
+                    )?;
+                }
+                fs::create_dir_all(&former.root)?;
+                if self.observe() != Data::None {
+                    rename(&self.data(), &former.data())?;
+                }
+                rename(self.record().path(), former.record().path())
+            }
+            Move::Adopt(cluster) => {
+                let prepared = self.prepared(cluster);
+                rename(prepared.record().path(), self.record().path())?;
+                self.adopt(&prepared.data())
+            }
+        }
+    }
+
+    /// Lists the directories of a former cluster, and those of recoveries that were never used.
+    pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
+        let former = [cluster, UNKNOWN].map(|cluster| self.former(cluster).root);
+        let is_of_recovery =
+            |path: &Path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(RECOVERY));
+        let all =
+            fs::read_dir(&self.root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<PathBuf>>>()?;
+        Ok(all
+            .into_iter()
+            .filter(|path| former.contains(&path.with_extension("")) || is_of_recovery(path))
+            .collect())
+    }
+}
+
+/// Renames something if it exists, so that a power failure can't undo that.
+fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    match fs::rename(from, to) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        renamed => renamed.and_then(|()| sync_parent(to)).and_then(|()| sync_parent(from)),
+    }
+}

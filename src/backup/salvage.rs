@@ -1,0 +1,85 @@
+//! Recovers everything that the data directory of a stopped member has, and leaves that directory as it is.
+//!
+//! Entries count even if the member doesn't know that they are committed: the leader may have acknowledged them. etcd's own
+//! `--force-new-cluster` drops those.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use jiff::Timestamp;
+use prost::Message as _;
+
+use super::base::check_space;
+use super::cursor::Database;
+use super::recover::Outcome;
+use super::replay::{Recovered, ReplayError};
+use super::request::is_replayed;
+use super::timeline::Period;
+use super::tools::Tools;
+use crate::data_dir::database;
+use crate::data_dir::follower::{FollowError, Follower};
+use crate::data_dir::wal;
+use crate::pb::etcdserverpb::{AlarmMember, AlarmType};
+
+/// How much of the log is in memory at once, in bytes.
+const AT_ONCE: usize = 4 << 20;
+
+/// Why a data directory can't be recovered.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SalvageError {
+    #[error(transparent)]
+    Replay(#[from] ReplayError),
+    #[error(transparent)]
+    Log(#[from] FollowError),
+    #[error("its log is damaged after entry {read}, and goes on to entry {last}")]
+    Damaged { read: u64, last: u64 },
+    #[error("the alarm CORRUPT was raised about its data")]
+    Corrupt,
+}
+
+/// Recovers the data directory `data` in `scratch`, an empty directory.
+pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Result<Outcome, SalvageError> {
+    let file = copy(data.join("member/snap/db"), scratch).await?;
+    let own = wal::read(data).map_err(ReplayError::from)?.map(|(member, _)| member.0);
+    let alarms = database::alarms(&file).map_err(ReplayError::from)?;
+    let mut alarms = alarms.iter().filter_map(|alarm| AlarmMember::decode(alarm.as_slice()).ok());
+    // etcd names no member if it can't tell which one differs.
+    if alarms
+        .any(|alarm| alarm.alarm() == AlarmType::Corrupt && [own, Some(0)].contains(&Some(alarm.member_id)))
+    {
+        return Err(SalvageError::Corrupt);
+    }
+    let applied = database::position(&file).map_err(ReplayError::from)?.index;
+    let (mut log, mut database) =
+        (Follower::new(data, applied + 1), Database::in_scratch(tools, scratch, file));
+    while let entries = log.entries(u64::MAX, AT_ONCE)?
+        && !entries.is_empty()
+    {
+        for entry in entries.into_iter().filter(is_replayed) {
+            database.apply(entry.data).await?;
+        }
+    }
+    // The last record may be torn, and was never acknowledged then.
+    let (read, end) = (log.next() - 1, wal::end(data).map_err(ReplayError::from)?.unwrap_or_default());
+    if read < end.committed.max(end.last.saturating_sub(1)) {
+        return Err(SalvageError::Damaged { read, last: end.last });
+    }
+    let (database, revision) = database.finish().await?;
+    let (recovered, now) = (Recovered { database, index: read, revision }, Timestamp::now());
+    Ok(Outcome {
+        recovered,
+        time: Period { from: now, until: now },
+        skipped: Vec::new(),
+        highest_revision: revision,
+    })
+}
+
+async fn copy(database: PathBuf, scratch: &Path) -> Result<PathBuf, ReplayError> {
+    check_space(scratch, fs::metadata(&database).map_or(0, |file| file.len()))?;
+    let path = scratch.join("db");
+    tokio::task::spawn_blocking(move || match fs::copy(database, &path) {
+        Ok(_) => Ok(path),
+        Err(cause) => Err(ReplayError::Write { path, cause }),
+    })
+    .await?
+}

@@ -1,0 +1,84 @@
+//! `restore`: checks that the store has a moment, and requests a new cluster that begins with it.
+
+use serde_json::json;
+
+use super::Confirmed;
+use super::succession::{STOPS, request, with_member};
+use crate::backup::moment::Moment;
+use crate::backup::recover::Prepared;
+use crate::backup::timeline::Target as Wanted;
+use crate::cli::Failure;
+use crate::cli::backup::{MomentArgs, describe_plan};
+use crate::cli::which::Named;
+use crate::controller::Etcd;
+use crate::controller::operation::Request;
+
+/// The flags of `restore`.
+#[derive(Debug, clap::Args)]
+pub(in crate::cli) struct Args {
+    #[command(flatten)]
+    confirmed: Confirmed,
+    #[command(flatten)]
+    moment: MomentArgs,
+    /// Doesn't look for the backup from here first. For a store that this machine can't reach
+    #[arg(long, help_heading = super::REQUEST)]
+    unchecked: bool,
+    /// Member that recovers the backup [default: the one that the cluster needs least]
+    #[arg(long, help_heading = super::REQUEST)]
+    member: Option<String>,
+}
+
+pub(super) async fn restore(args: Args) -> Result<(), Failure> {
+    let (named, etcd) = args.confirmed.common.connect().await?;
+    let of = |moment: Moment| {
+        Request::new("restore", with_member(json!({"moment": moment.to_string()}), args.member.as_deref()))
+    };
+    let mut moment = args.moment.moment();
+    super::submit::admit(&etcd, &of(Moment { target: Wanted::Latest, ..moment }))?;
+    let prepared = if args.unchecked { None } else { check(&named, &etcd, moment).await? };
+    let history = prepared.as_ref().and_then(Prepared::history);
+    if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
+        // A recovered cluster counts its own, so that the number alone would soon mean another one.
+        let cluster = history.map(|history| history.id.directory()).filter(|_| moment.cluster.is_none());
+        let cluster = cluster.or(moment.cluster);
+        moment.cluster = Some(cluster.ok_or_else(|| {
+            Failure::Usage(
+                "--before and --revision need the --cluster that backup log shows, since the store isn't checked"
+                    .to_owned(),
+            )
+        })?);
+    }
+    let until = history.and_then(|history| history.timeline.newest());
+    let newest = until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
+    let warning = format!(
+        "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n{STOPS}{}",
+        named.namespace,
+        named.name,
+        shown(moment),
+        prepared.as_ref().map(describe_plan).unwrap_or_default()
+    );
+    request(&named, &etcd, &args.confirmed, &of(moment), &warning).await
+}
+
+/// Checks that the store of an Etcd has the backup. Returns the plan, if the store can be seen from here.
+async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prepared>, Failure> {
+    let Some(store) = named.store(etcd).await? else { return Ok(None) };
+    let checked = async {
+        let prepared = Prepared::read(&store, moment, false).await?;
+        prepared.check_revision(&store).await.map(|()| Some(prepared))
+    };
+    checked.await.map_err(|error| {
+        Failure::Failed(format!(
+            "{error}\nNothing was changed. If only this machine can't reach the store, add --unchecked"
+        ))
+    })
+}
+
+fn shown(moment: Moment) -> String {
+    match moment.target {
+        Wanted::Latest => "the newest backup".to_owned(),
+        Wanted::Time(time) => format!("{time:.0}"),
+        Wanted::Before(index) => format!("the moment before request {index}"),
+        Wanted::Revision(revision) => format!("revision {revision}"),
+    }
+}

@@ -1,0 +1,196 @@
+//! `recover`, `revert` and `discard`, and what they share with `restore`: they say what is given up, and ask.
+
+use std::io::{self, IsTerminal as _};
+
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use serde_json::{Value, json};
+
+use super::Confirmed;
+use super::submit::{admit, check, submit};
+use crate::backup::moment::Moment;
+use crate::backup::recover::Prepared;
+use crate::backup::timeline::Target;
+use crate::cli::Failure;
+use crate::cli::output::print_as_is;
+use crate::cli::which::{Named, failed};
+use crate::controller::Etcd;
+use crate::controller::operation::Request;
+use crate::controller::render::backup_store;
+use crate::etcd::FormerCluster;
+use crate::member::{ClusterId, MEMBER_REPORT, Report, Volume};
+use crate::text::escaped;
+
+/// What every succession does to the running cluster.
+pub(super) const STOPS: &str = "\
+- Once the new cluster is prepared, all members stop, and clients get no answer until it has started.
+- The present data stays in the members' volumes, until you discard it.
+";
+
+pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value {
+    if let (Some(fields), Some(member)) = (parameters.as_object_mut(), member) {
+        fields.insert("member".to_owned(), member.into());
+    }
+    parameters
+}
+
+/// Prints a warning, asks, and requests the operation.
+pub(super) async fn request(
+    named: &Named,
+    etcd: &Etcd,
+    flags: &Confirmed,
+    request: &Request,
+    warning: &str,
+) -> Result<(), Failure> {
+    check(named, etcd, request).await?;
+    print_as_is(warning.as_bytes())?;
+    if !flags.yes && !flags.common.dry_run {
+        confirm(&named.name)?;
+    }
+    submit(named, etcd, &flags.common, request).await?;
+    if flags.common.dry_run || flags.common.wait.no_wait || request.kind == "discard" {
+        return Ok(());
+    }
+    let Some(former) = named.etcd().await?.status.former_clusters.pop() else { return Ok(()) };
+    let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
+    let advice = format!(
+        "To return to the former data:\n  etcd-warden revert {which}\nOnce you don't need it any more:\n  etcd-warden discard {which}\n"
+    );
+    print_as_is(advice.as_bytes())
+}
+
+pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(), Failure> {
+    let (named, etcd) = flags.common.connect().await?;
+    let recovery = Request::new("recover", with_member(json!({}), from));
+    admit(&etcd, &recovery)?;
+    let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
+    for ordinal in 0..etcd.spec.replicas {
+        lines.push(format!("  {}: {}", etcd.member(ordinal), survivor(&named, ordinal).await?));
+    }
+    lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
+    lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
+    lines.push(
+        "- Writes that this member never received are lost. If the others may return, wait for them."
+            .to_owned(),
+    );
+    let warning: String = lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
+    request(&named, &etcd, flags, &recovery, &warning).await
+}
+
+/// Says what a member has, by its last report.
+async fn survivor(named: &Named, ordinal: u32) -> Result<String, Failure> {
+    let (pods, name) = (
+        Api::<Pod>::namespaced(named.cluster.client.clone(), &named.namespace),
+        format!("{}-{ordinal}", named.name),
+    );
+    let target = crate::kubernetes::Target::in_namespace("get", "pods", &named.namespace, &name);
+    let Some(pod) = target.call(pods.get_opt(&name)).await.map_err(failed)? else {
+        return Ok("has no pod".to_owned());
+    };
+    let report = pod.metadata.annotations.as_ref().and_then(|all| Report::read(all.get(MEMBER_REPORT)?).ok());
+    Ok(match report.map(|report| (report.volume, report.committed)) {
+        None => "has not reported".to_owned(),
+        Some((Volume::Empty, _)) => "its volume is empty".to_owned(),
+        Some((Volume::Unreadable(why), _)) => format!("its data can't be read: {why}"),
+        Some((Volume::Data { cluster, .. }, Some(index))) => {
+            format!("data of cluster {cluster}, up to entry {index} or later")
+        }
+        Some((Volume::Data { cluster, .. }, None)) => format!("data of cluster {cluster}"),
+    })
+}
+
+/// Says how far the backup goes. A recovery doesn't depend on it.
+async fn backup(named: &Named, etcd: &Etcd) -> String {
+    if backup_store(etcd).is_err() {
+        return "there is none".to_owned();
+    }
+    let unseen = |why: &dyn std::fmt::Display| format!("can't be read from here: {why}");
+    let store = match named.store(etcd).await {
+        Ok(Some(store)) => store,
+        Ok(None) => return unseen(&"it is on the nodes"),
+        Err(failure) => return unseen(&failure),
+    };
+    let read = Prepared::read(&store, Moment { target: Target::Latest, cluster: None }, false);
+    match tokio::time::timeout(std::time::Duration::from_secs(15), read).await {
+        Err(_) => unseen(&"the store doesn't answer"),
+        Ok(Err(error)) => unseen(&error),
+        Ok(Ok(prepared)) => match prepared
+            .history()
+            .and_then(|history| Some((history.id, history.indices()?.1, history.timeline.newest()?)))
+        {
+            Some((cluster, last, time)) => {
+                format!("cluster {cluster}, up to entry {last} at {time:.0}; etcd-warden restore uses that")
+            }
+            None => "one of etcd-druid; etcd-warden restore uses that".to_owned(),
+        },
+    }
+}
+
+pub(super) async fn revert(
+    flags: &Confirmed,
+    cluster: Option<ClusterId>,
+    from: Option<&str>,
+) -> Result<(), Failure> {
+    let (named, etcd) = flags.common.connect().await?;
+    let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
+    let warning = format!(
+        "Etcd {}/{} returns to the data of cluster {id}, as it was at {}.\n\
+         - What was written since then is not in the new cluster.\n{STOPS}",
+        named.namespace,
+        named.name,
+        escaped(ended_at)
+    );
+    request(
+        &named,
+        &etcd,
+        flags,
+        &Request::new("revert", with_member(json!({"cluster": id}), from)),
+        &warning,
+    )
+    .await
+}
+
+pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Result<(), Failure> {
+    let (named, etcd) = flags.common.connect().await?;
+    let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
+    let warning = format!(
+        "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its backups stay.\n",
+        escaped(ended_at),
+        named.namespace,
+        named.name
+    );
+    request(&named, &etcd, flags, &Request::new("discard", json!({"cluster": id})), &warning).await
+}
+
+/// Returns the former cluster with this id, or the only one.
+fn former(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Failure> {
+    let kept: Vec<&FormerCluster> =
+        etcd.status.former_clusters.iter().filter(|former| !former.discarded).collect();
+    let is_meant = |former: &&&FormerCluster| {
+        cluster.map_or(kept.len() == 1, |cluster| former.id == cluster.to_string())
+    };
+    kept.iter().find(is_meant).copied().ok_or_else(|| {
+        let all: Vec<String> =
+            kept.iter().map(|former| format!("{} (until {})", former.id, former.ended_at)).collect();
+        if all.is_empty() {
+            return Failure::Failed(format!("{} keeps no data of a former cluster", etcd.name));
+        }
+        Failure::Usage(escaped(&format!(
+            "name one of the former clusters of {}: {}",
+            etcd.name,
+            all.join(", ")
+        )))
+    })
+}
+
+/// Asks the person for the name of the Etcd.
+fn confirm(name: &str) -> Result<(), Failure> {
+    if !io::stdin().is_terminal() {
+        return Err(Failure::Usage("there is no terminal to ask at: add --yes to go on".to_owned()));
+    }
+    print_as_is(format!("Type {name} to go on: ").as_bytes())?;
+    let mut answer = String::new();
+    let read = io::stdin().read_line(&mut answer);
+    read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;
+    if answer.trim() == name { Ok(()) } else { Err(Failure::Failed("nothing was changed".to_owned())) }
+}

@@ -1,0 +1,106 @@
+//! Renders the `CronJob` that verifies the backups. Its pods run apart from the members, and take nothing from them.
+
+use serde_json::{Value, json};
+
+use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
+use super::names::apart;
+use super::pod::{container_security, copy, image, pod_security, resources};
+use super::volumes::{PROGRAM_DIRECTORY, program_mount};
+use super::{
+    BELONGS_TO, COMPONENT, Installation, PART_OF, Render, RenderInputs, Settings, config, owner, with,
+};
+use crate::controller::etcd::Etcd;
+use crate::etcd::checks::Schedule;
+use crate::text::sha256;
+
+/// Longest name of a `CronJob`.
+const NAME_MAX: usize = 52;
+/// A run that takes longer has failed. Otherwise one whose pod never starts would keep all later ones from running.
+const SECONDS_MAX: u32 = 6 * 3600;
+const SCRATCH: &str = "/var/etcd/scratch";
+
+/// Returns the name of an Etcd's `CronJob`.
+pub(in crate::controller) fn verification_name(etcd: &str) -> String {
+    let name = format!("{etcd}-verify");
+    if name.len() <= NAME_MAX { name } else { format!("{etcd:.36}-{:.8}-verify", sha256(etcd.as_bytes())) }
+}
+
+/// Returns the `CronJob`, if the Etcd asks for one. The error says why there can be none.
+pub(in crate::controller) fn verification(
+    installation: &Installation,
+    etcd: &Etcd,
+    settings: &Settings,
+    inputs: &RenderInputs,
+) -> Option<Result<Value, String>> {
+    let schedule = etcd.spec.backup.verification_schedule.as_deref()?;
+    let config = config(etcd, inputs).map_err(|error| error.to_string());
+    Some(config.and_then(|config| {
+        cron_job(Render { etcd, settings, installation, inputs, config: &config }, schedule)
+    }))
+}
+
+fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
+    let etcd = render.etcd;
+    let schedule =
+        Schedule::read(schedule).filter(|schedule| schedule.next(jiff::Timestamp::UNIX_EPOCH).is_some());
+    let schedule =
+        schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
+    // With both labels of a member, the StatefulSet and the budget would select its pods.
+    let labels = json!({PART_OF: etcd.name, COMPONENT: "backup-verification"});
+    Ok(json!({
+        "apiVersion": "batch/v1", "kind": "CronJob",
+        "metadata": {
+            "name": verification_name(&etcd.name), "namespace": etcd.namespace, "labels": labels,
+            "annotations": {BELONGS_TO: etcd.uid}, "ownerReferences": [owner(etcd)],
+        },
+        "spec": {
+            "schedule": schedule.for_kubernetes(), "timeZone": "Etc/UTC", "concurrencyPolicy": "Forbid",
+            "successfulJobsHistoryLimit": 1, "failedJobsHistoryLimit": 1,
+            "jobTemplate": {
+                "metadata": {"labels": labels},
+                // An object can expire while it is read.
+                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": {"labels": labels}, "spec": pod(render)?}},
+            },
+        },
+    }))
+}
+
+fn pod(render: Render<'_>) -> Result<Value, String> {
+    let (spec, store) = (&render.etcd.spec, backup_store(render.etcd)?);
+    if store.url.starts_with('/') {
+        return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
+    }
+    let (program, credentials) = (program_mount(render), apart(render, CREDENTIALS_VOLUME));
+    let mut command = vec![
+        format!("{PROGRAM_DIRECTORY}/etcd-warden"),
+        "backup".into(),
+        "verify".into(),
+        format!("--scratch-dir={SCRATCH}"),
+    ];
+    command.extend(store.secret.as_ref().map(|_| format!("--credentials={CREDENTIALS}")));
+    command.extend(store.endpoint_url.map(|url| format!("--endpoint-url={url}")));
+    command.push(store.url);
+    let secret =
+        store.secret.map(|_| json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
+    let mounts =
+        [program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})].into_iter().chain(secret);
+    let own =
+        [json!({"name": program.get("name"), "emptyDir": {}}), json!({"name": "scratch", "emptyDir": {}})];
+    let secret = volumes(render)
+        .into_iter()
+        .filter(|volume| volume.get("name").is_some_and(|name| *name == credentials));
+    let pod = json!({
+        "restartPolicy": "Never", "serviceAccountName": render.etcd.name, "automountServiceAccountToken": false,
+        "enableServiceLinks": false, "securityContext": pod_security(spec.run_as_root),
+        "initContainers": [copy(render)],
+        "containers": [{
+            "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
+            "command": command, "resources": resources(spec.etcd.resources.as_ref()),
+            "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts.collect::<Vec<_>>(),
+        }],
+        "volumes": own.into_iter().chain(secret).collect::<Vec<_>>(),
+        "tolerations": spec.scheduling_constraints.tolerations,
+    });
+    let architecture = render.installation.architecture.as_ref();
+    Ok(with(pod, "nodeSelector", architecture.map(|name| json!({"kubernetes.io/arch": name}))))
+}

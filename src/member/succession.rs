@@ -1,0 +1,63 @@
+//! Defines what the controller and the agents exchange when a new cluster succeeds that of an Etcd.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+
+use crate::member::id::ClusterId;
+use crate::member::requests::BootstrapPermit;
+
+/// Key in the cluster's record, with the ids of the clusters that it has succeeded. Members set the data of these aside.
+pub const FORMER_CLUSTERS: &str = "former-cluster-ids";
+
+/// Returns the value for [`FORMER_CLUSTERS`].
+pub(crate) fn write_former(clusters: impl Iterator<Item = ClusterId>) -> String {
+    clusters.map(|cluster| cluster.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+/// Reads them from the data of the record.
+pub(crate) fn read_former(data: Option<&BTreeMap<String, String>>) -> Vec<ClusterId> {
+    let text = data.and_then(|data| data.get(FORMER_CLUSTERS)).map_or("", String::as_str);
+    text.split_whitespace().filter_map(|id| id.parse().ok()).collect()
+}
+
+/// Asks a member to create the data of a new cluster, next to its own. It runs on them once that cluster is recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Preparation {
+    /// The new cluster, which has this member alone. Its keys come from the backup in it, if there is one.
+    pub permit: BootstrapPermit,
+    /// Otherwise they come from what the volume has of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<ClusterId>,
+}
+
+/// The last entry of a log. By raft's rule, the greater one belongs to the newer log. Its text is the result of a task.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LastEntry {
+    /// The term of the leader that has created it.
+    pub term: u64,
+    /// Its index.
+    pub index: u64,
+}
+
+const BEFORE_INDEX: &str = "its log ends with entry ";
+const BEFORE_TERM: &str = " of term ";
+
+impl fmt::Display for LastEntry {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{BEFORE_INDEX}{}{BEFORE_TERM}{}", self.index, self.term)
+    }
+}
+
+impl FromStr for LastEntry {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        let (index, term) =
+            text.strip_prefix(BEFORE_INDEX).and_then(|rest| rest.split_once(BEFORE_TERM)).ok_or(())?;
+        Ok(Self { term: term.parse().map_err(drop)?, index: index.parse().map_err(drop)? })
+    }
+}
