@@ -2017,7 +2017,7 @@ spec:
                       format: date-time
                       type: string
                     id:
-                      description: Its id.
+                      description: Id of the cluster.
                       type: string
                     members:
                       description: How many members it had.

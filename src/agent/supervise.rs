@@ -47,6 +47,8 @@ pub const PROMOTION: Duration = Duration::from_secs(30);
 const WRITTEN: Duration = Duration::from_secs(10);
 /// If voters don't reach a joiner within this time, the agent reports them.
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
+/// DNS may remember for this long that a new pod's name didn't exist.
+const RESOLVED_WITHIN: Duration = Duration::from_secs(40);
 
 /// One run of etcd, from its start to its exit.
 pub(super) struct Run {
@@ -546,6 +548,11 @@ fn quota_used(database: u64, quota: u64) -> Option<u8> {
 fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
     if let Some((why, message)) = run.child.complaint() {
         return Blocked::new(why, message);
+    }
+    if let Some(host) = run.child.unresolved().filter(|_| run.started.elapsed() > RESOLVED_WITHIN) {
+        let message =
+            format!("etcd can't resolve its peer {host}: if that pod runs, look at the cluster's DNS");
+        return Blocked::new(WaitReason::Unreachable, message);
     }
     let late = run.joins.is_some() && run.started.elapsed() > REACHED_WITHIN;
     let voters = facts.live().into_iter().flat_map(|live| &live.members).filter(|member| !member.learner);

@@ -65,7 +65,7 @@ owned! {
 owned! {
     /// One of `status.formerClusters`.
     pub struct FormerCluster {
-        /// Its id.
+        /// Id of the cluster.
         "id" => id: Text<'a>,
         /// How many members it had.
         "members" => members: Count,

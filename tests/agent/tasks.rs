@@ -200,3 +200,36 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         shop.etcdctl(&url, &["put", "other", "value"]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn a_prepared_cluster_has_entries_that_are_not_known_to_be_committed() {
+    for minor in ["3.5", "3.7"] {
+        let binary = etcd(minor);
+        let mut shop = Shop::open(3, &binary).await;
+        shop.form().await;
+        let last = leader(&shop);
+        let (url, cluster) = (shop.client_url(last), shop.report(last).unwrap().cluster.unwrap());
+        shop.etcdctl(&url, &["put", "first", "acknowledged"]);
+        (0..3).filter(|other| *other != last).for_each(|other| shop.signal(other, true, Signal::STOP));
+        assert!(
+            !shop
+                .try_etcdctl(&url, &["put", "second", "in the log alone", "--command-timeout=1s"])
+                .status
+                .success()
+        );
+
+        let members = format!("main-{last}={}", shop.config.peer_urls(last)[0]);
+        let permit = json!({"token": "new", "initialCluster": members});
+        let result = carried_out(&shop, last, json!({"prepare": {"permit": permit, "from": cluster}})).await;
+        assert!(!result.failed && result.message.ends_with("revision 3"), "{minor}: {result:?}");
+        shop.until_waiting(last, WaitReason::Restoring, &["etcd is stopped"]).await;
+
+        // Once the request is gone, the member goes on as before.
+        (0..3).filter(|other| *other != last).for_each(|other| shop.signal(other, true, Signal::CONT));
+        carried_out(&shop, last, Task::Lead).await;
+        let names: Vec<_> =
+            fs::read_dir(shop.volume(last)).unwrap().map(|file| file.unwrap().file_name()).collect();
+        assert!(names.iter().all(|name| !name.to_string_lossy().starts_with("recovery")), "{names:?}");
+    }
+}

@@ -228,7 +228,11 @@ impl World {
         let pods = pods.filter(|pod| pod.ready && self.running.contains_key(&pod.claim));
         let own: Vec<String> = pods.map(|pod| pod.claim.clone()).collect();
         let behind_service = own.get(self.choices.choose(own.len())).cloned();
-        let source = self.source.iter().filter(|member| self.running.contains_key(*member)).cloned();
+        // A restore that doesn't know of the source forgets its endpoints, too.
+        let is_forgotten =
+            self.lacks("other_voters") && !self.sites[site].etcd.status.former_clusters.is_empty();
+        let source =
+            self.source.iter().filter(|member| !is_forgotten && self.running.contains_key(*member)).cloned();
         behind_service.into_iter().chain(source).collect()
     }
 

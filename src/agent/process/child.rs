@@ -135,6 +135,11 @@ impl Child {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()
     }
 
+    /// Returns the last host name that etcd couldn't resolve.
+    pub(crate) fn unresolved(&self) -> Option<String> {
+        self.lines.lock().unwrap_or_else(PoisonError::into_inner).unresolved()
+    }
+
     /// Waits until etcd has ended.
     pub async fn ended(&mut self) -> Ended {
         let status = self.process.wait().await;

@@ -126,6 +126,14 @@ impl Lines {
         self.whole.iter().rev().find(rejected).map(|line| short(line))
     }
 
+    /// Returns the last host name that etcd couldn't resolve.
+    pub(crate) fn unresolved(&self) -> Option<String> {
+        let host = |line: &String| {
+            Some(line.split_once("dial tcp: lookup ")?.1.split([' ', ':']).next()?.to_owned())
+        };
+        self.whole.iter().rev().find_map(host)
+    }
+
     /// Returns the last line that isn't empty.
     pub fn last(&self) -> Option<String> {
         self.whole.iter().rev().find(|line| !line.trim().is_empty()).map(|line| short(line))
@@ -146,6 +154,15 @@ fn short(line: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// etcd 3.6 has written this line.
+    #[test]
+    fn peer_that_does_not_resolve_is_named() {
+        let mut lines = Lines::default();
+        lines.feed(br#"{"level":"warn","msg":"prober detected unhealthy status","error":"dial tcp: lookup main-1.main-peer.shop.svc on 10.96.0.10:53: dial udp 10.96.0.10:53: connect: network is unreachable"}"#);
+        lines.feed(b"\nanother line\n");
+        assert_eq!(lines.unresolved().as_deref(), Some("main-1.main-peer.shop.svc"));
+    }
 
     fn lines(text: &str) -> Lines {
         let mut lines = Lines::default();

@@ -107,3 +107,59 @@ fn rename(from: &Path, to: &Path) -> io::Result<()> {
         renamed => renamed.and_then(|()| sync_parent(to)).and_then(|()| sync_parent(from)),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fill(volume: &Volume, text: &str) {
+        fs::create_dir_all(volume.data().join("member")).unwrap();
+        fs::write(volume.data().join("member/whose"), text).unwrap();
+        fs::write(volume.record().path(), text).unwrap();
+    }
+
+    fn whose(volume: &Volume) -> [String; 2] {
+        [&volume.data().join("member/whose"), volume.record().path()]
+            .map(|path| fs::read_to_string(path).unwrap())
+    }
+
+    #[test]
+    fn interrupted_moves_are_completed_and_lose_nothing() {
+        let (old, new) = (ClusterId(7), ClusterId(9));
+        for is_interrupted in [false, true] {
+            let root = tempfile::tempdir().unwrap();
+            let volume = Volume::new(root.path());
+            fill(&volume, "old");
+            fill(&volume.prepared(new), "new");
+            if is_interrupted {
+                fs::create_dir(volume.former(old).root()).unwrap();
+                fs::rename(volume.data(), volume.former(old).data()).unwrap();
+            }
+            volume.make(Move::Retire(old)).unwrap();
+            if is_interrupted {
+                fs::rename(volume.prepared(new).record().path(), volume.record().path()).unwrap();
+            }
+            volume.make(Move::Adopt(new)).unwrap();
+            assert_eq!(
+                (whose(&volume), whose(&volume.former(old))),
+                (["new", "new"].map(String::from), ["old", "old"].map(String::from))
+            );
+            assert_eq!(volume.discardable(old).unwrap(), [volume.former(old).root]);
+            assert_eq!(volume.discardable(new).unwrap(), Vec::<PathBuf>::new());
+        }
+    }
+
+    #[test]
+    fn second_copy_of_a_former_cluster_replaces_no_data() {
+        let (root, old) = (tempfile::tempdir().unwrap(), ClusterId(7));
+        let volume = Volume::new(root.path());
+        for text in ["first", "second"] {
+            fill(&volume, text);
+            volume.make(Move::Retire(old)).unwrap();
+        }
+        let mut kept: Vec<String> =
+            volume.discardable(old).unwrap().iter().flat_map(|path| whose(&Volume::new(path))).collect();
+        kept.sort();
+        assert_eq!(kept, ["first", "first", "second", "second"]);
+    }
+}

@@ -22,6 +22,12 @@ fn full(id: TimelineId, index: u64, taken: i64) -> Vec<String> {
     [full.name(id.directory()), full.snapshot_name()].into_iter().chain(label).collect()
 }
 
+/// Does the same for a cluster whose revision was raised by its recovery.
+fn recovered(index: u64, taken: i64) -> Vec<String> {
+    let full = Full { at_least: index, at_most: index, revision: 1 << 40, taken: at(taken) };
+    vec![full.name(RECOVERED.directory()), full.snapshot_name()]
+}
+
 fn part(id: TimelineId, first: u64, last: u64, until: i64) -> Vec<String> {
     vec![Part { first, last, until: at(until) }.name(id.directory())]
 }
@@ -97,7 +103,7 @@ fn number_in_several_timelines_must_be_chosen() {
         part(FIRST, 11, 90, 200),
         full(REWOUND, 5, 300),
         part(REWOUND, 6, 50, 400),
-        full(RECOVERED, 4, 500),
+        recovered(4, 500),
         part(RECOVERED, 5, 30, 600),
     ];
     let chosen = |target, cluster| planned(&names, target, cluster).map(|(id, _)| id.unwrap());
@@ -139,8 +145,7 @@ fn cluster_that_began_empty_hides_no_other_one() {
     refuses(&names, Target::Latest, "which began empty");
     assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
     assert_eq!(planned(&names, Target::Latest, Some(RECOVERED.selector())), Ok((Some(RECOVERED), vec![8])));
-    let restored = Full { at_least: 8, at_most: 8, revision: 1 << 40, taken: at(300) };
-    names[2] = vec![restored.name(RECOVERED.directory()), restored.snapshot_name()];
+    names[2] = recovered(8, 300);
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![8])));
 }
 
@@ -152,7 +157,7 @@ fn newer_backups_of_etcd_druid_win() {
     assert_eq!(planned(&names, Target::Latest, None), Ok((None, vec![60])));
     assert_eq!(planned(&names, Target::Time(at(310)), None), Ok((None, vec![60])));
     assert_eq!(planned(&names, Target::Time(at(150)), None), Ok((Some(FIRST), vec![10])));
-    names.push(full(RECOVERED, 4, 500));
+    names.push(recovered(4, 500));
     assert_eq!(planned(&names, Target::Latest, None), Ok((Some(RECOVERED), vec![4])));
     refuses(&[vec!["v2/Full-00000000-00000060-300.lzw".to_owned()]], Target::Latest, "lzw");
 }

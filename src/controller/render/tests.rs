@@ -152,8 +152,9 @@ fn objects_needed_to_leave_have_no_owner() {
     assert!(find(&objects, Kind::StatefulSet, "main")["metadata"].get("ownerReferences").is_none());
 }
 
-/// The controller acts on these by what it asks members to do.
-const OF_TASKS: [&str; 2] = ["spec.etcd.defragmentationSchedule", "spec.etcd.etcdDefragTimeout"];
+/// The controller acts on these by what it asks members to do, or by a job.
+const OF_TASKS: [&str; 3] =
+    ["spec.backup.verificationSchedule", "spec.etcd.defragmentationSchedule", "spec.etcd.etcdDefragTimeout"];
 
 /// Each field of the CRD either changes the rendered objects or is reported as not supported, but never both.
 #[test]

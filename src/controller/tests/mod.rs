@@ -10,6 +10,7 @@ mod operations;
 mod ops_task;
 mod rollout;
 mod status;
+mod succession;
 mod volumes;
 
 use std::collections::BTreeMap;

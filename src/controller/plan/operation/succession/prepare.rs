@@ -1,130 +1,24 @@
-//! The stages by which a new cluster succeeds the present one, in the same pods and volumes.
-//!
-//! One member prepares the new cluster's data while the present one still runs. Then all pods end, the record of the cluster is
-//! replaced, and the pods return. The new cluster has another id, so that no member of the former one can disturb it. It can't
-//! begin twice, since only one volume has its data.
+//! The stages while the present cluster still runs: a member is chosen, and prepares the new one.
 #![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use super::kind::{Fault, Kind, MEMBER_FAILED, NOT_READY, Next, Stage, follow, ordinal, why_no_voter};
-use crate::controller::etcd::Etcd;
-use crate::controller::observe::succession::{INSPECT, JOIN, PREPARE, START, STOP, SWITCH, Succession};
+use super::{ANSWER, NO_DATA, Origin, Successor, shared, size};
+use crate::controller::observe::succession::{INSPECT, JOIN, PREPARE, START, STOP, Succession};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::current_revision;
+use crate::controller::plan::operation::kind::{
+    Fault, MEMBER_FAILED, NOT_READY, Next, Stage, follow, why_no_voter,
+};
 use crate::controller::plan::proposal::{Cost, Disruption, Priority, Proposal};
 use crate::etcd::Operation;
-use crate::member::{
-    Action, BootstrapPermit, ClusterId, LastEntry, Preparation, RestoreRequest, Role, Volume, WaitReason,
-};
+use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
 
-const SHARED: &str = "ERR_SHARED_CLUSTER";
-pub(super) const NO_DATA: &str = "ERR_NO_DATA";
-
-/// How long a member that may have data has to answer. An agent whose etcd keeps crashing looks once a minute.
-const ANSWER: SignedDuration = SignedDuration::from_secs(90);
 /// Seconds for the preparation, which reads a whole backup.
 const PREPARE_TIME: u64 = 6 * 3600;
 
-/// Where the keys of the new cluster come from.
-pub(super) enum Origin {
-    Backup(RestoreRequest),
-    /// What the members' volumes have of a cluster. So many of them must have some, unless a member is named.
-    Volumes {
-        cluster: ClusterId,
-        needed: usize,
-    },
-}
-
-/// What distinguishes the kinds of operations that have these stages.
-pub(super) trait Successor {
-    /// Says what the new cluster begins with.
-    fn begins_with(&self) -> String;
-
-    /// Returns the member that is to prepare it, if one is named.
-    fn member(&self) -> Option<&str>;
-
-    /// Checks that it is possible.
-    fn check(&self, etcd: &Etcd) -> Result<(), Fault>;
-
-    /// Returns its origin, or why the present cluster must not be stopped.
-    fn origin(&self, observed: &Observed<'_>, present: ClusterId) -> Result<Origin, Fault>;
-}
-
-impl<S: Successor> Kind for S {
-    fn describe(&self) -> String {
-        format!(
-            "a new cluster is prepared from {}. Then all members stop, set their data aside, and start as that cluster",
-            self.begins_with()
-        )
-    }
-
-    fn is_succession(&self) -> bool {
-        true
-    }
-
-    fn admit(&self, etcd: &Etcd) -> Result<(), Fault> {
-        let is_joining =
-            etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none();
-        if is_joining || !etcd.status.other_voters.is_empty() {
-            let others =
-                if is_joining { "its source".to_owned() } else { etcd.status.other_voters.join(", ") };
-            return Err(shared(etcd, &others));
-        }
-        if let Some(member) = self.member() {
-            let mut awake = etcd.clone();
-            awake.spec.replicas = size(etcd);
-            ordinal(&awake, member)?;
-        }
-        self.check(etcd)
-    }
-
-    fn committed(&self, operation: &Operation) -> Option<String> {
-        let has_stopped = Succession { operation }.is_at(&[STOP, SWITCH, START, JOIN]);
-        has_stopped.then(|| {
-            "the members were stopped already. etcd-warden revert returns to their data afterwards".to_owned()
-        })
-    }
-
-    fn next<'a>(&self, observed: &Observed<'a>, operation: &Operation, earlier: &[Operation]) -> Next<'a> {
-        match operation.stage.as_deref() {
-            Some(STOP | SWITCH) => switch(observed, operation),
-            Some(START | JOIN) => start(observed, operation),
-            _ => prepare(self, observed, operation, earlier).unwrap_or_else(|next| next),
-        }
-    }
-
-    fn expired(&self, observed: &Observed<'_>, wait: &str) -> Fault {
-        let is_new = observed.succession.is_some_and(|succession| succession.is_at(&[START, JOIN]));
-        let state = if is_new {
-            "the new cluster is recorded, and its members keep trying"
-        } else {
-            "the cluster wasn't replaced"
-        };
-        Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline; {state}: {wait}"))
-    }
-}
-
-fn shared(etcd: &Etcd, others: &str) -> Fault {
-    let message = format!(
-        "{} shares its cluster with {others}, which would go on as a second cluster: docs/recover.md says what to do",
-        etcd.name
-    );
-    Fault::new(SHARED, message)
-}
-
-/// Returns how many members an Etcd has while it is awake.
-fn size(etcd: &Etcd) -> u32 {
-    let known = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
-    if etcd.spec.replicas > 0 {
-        etcd.spec.replicas
-    } else {
-        known.max().unwrap_or_default().saturating_add(1)
-    }
-}
-
 /// Decides the stages before the members stop. An error is what comes first.
-fn prepare<'a>(
+pub(super) fn prepare<'a>(
     kind: &impl Successor,
     observed: &Observed<'a>,
     operation: &Operation,
@@ -355,67 +249,4 @@ fn ask<'a>(
 fn has_waited(observed: &Observed<'_>, operation: &Operation) -> bool {
     let began = operation.started_at.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
     began.is_none_or(|began| observed.now.duration_since(began) >= ANSWER)
-}
-
-/// Waits until no pod can run the former cluster, and until the new one is recorded.
-fn switch<'a>(observed: &Observed<'a>, operation: &Operation) -> Next<'a> {
-    let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    let set = observed.stateful_set().map(|set| &set.object);
-    let is_off =
-        |set| current_revision(set).is_some() && set.pointer("/spec/replicas").is_some_and(|pods| pods == 0);
-    if set.is_some_and(is_off) && observed.pods.is_empty() {
-        let (stage, what) = if observed.is_new { (START, "starts") } else { (SWITCH, "is being recorded") };
-        return Next::Enter(Stage::new(stage, None, format!("cluster {cluster} {what}")), None);
-    }
-    let names: Vec<&str> = observed.pods.iter().map(|pod| pod.name.as_str()).collect();
-    let deadline = operation.deadline.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
-    let waited = deadline.map(|deadline| {
-        i64::from(operation.timeout_seconds) - deadline.duration_since(observed.now).as_secs()
-    });
-    Next::Waits(if waited.is_some_and(|waited| waited > ANSWER.as_secs()) {
-        format!(
-            "the pods {} don't end. If their node is lost, delete it, or taint it out-of-service",
-            names.join(", ")
-        )
-    } else {
-        "all members stop".to_owned()
-    })
-}
-
-fn start<'a>(observed: &Observed<'a>, operation: &Operation) -> Next<'a> {
-    let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    let votes = |member: &str| {
-        let pod = observed.pod_of(member).filter(|pod| pod.proves_quorum());
-        pod.and_then(Pod::report)
-            .and_then(|report| report.cluster)
-            .is_some_and(|of| of.to_string() == cluster)
-    };
-    if (Succession { operation }).is_at(&[START]) {
-        let first = operation.results_of(PREPARE).next().map_or("", |result| &result.member);
-        if !votes(first) {
-            return Next::Waits(format!("cluster {cluster} starts: {}", progress_of(observed, first)));
-        }
-        return Next::Enter(Stage::new(JOIN, None, format!("cluster {cluster} serves")), None);
-    }
-    match (0..observed.wanted).map(|ordinal| observed.etcd.member(ordinal)).find(|member| !votes(member)) {
-        Some(member) => {
-            let message = format!(
-                "cluster {cluster} serves, and the others join it: {}",
-                progress_of(observed, &member)
-            );
-            Next::Enter(Stage::new(JOIN, Some(member), message), None)
-        }
-        None => Next::Succeeded(format!("cluster {cluster} runs with all members")),
-    }
-}
-
-/// Says what a member waits for, unless that is part of every start.
-fn progress_of(observed: &Observed<'_>, member: &str) -> String {
-    let is_usual =
-        |pod: &Pod| pod.trouble.is_none() && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp));
-    if observed.pod_of(member).is_some_and(is_usual) {
-        format!("{member} is next")
-    } else {
-        why_no_voter(observed, member)
-    }
 }

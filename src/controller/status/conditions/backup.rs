@@ -1,0 +1,128 @@
+//! The conditions about backups: whether they are taken, and whether they are proved.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{Finding, Reason, finding, stopped};
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::Plan;
+use crate::controller::render::Destination;
+use crate::etcd::OwnedBackup;
+use crate::etcd::checks::{Duration, Schedule};
+
+/// How late the newest recoverable moment may be. A backup reports it every five minutes.
+const BACKUP_LATE: SignedDuration = SignedDuration::from_mins(15);
+/// After this time without another proof, the backup counts as unproved. People prove it every night, or every week.
+const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// An Etcd that names a store expects backups.
+/// They have failed if no member's backup works, or if the newest moment that can be recovered is too old.
+pub(super) fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
+    match Destination::of(observed.etcd) {
+        Destination::None => return None,
+        Destination::Unsupported(provider) => {
+            let message =
+                format!("no backups are taken to {provider}: use a store of aws, azure, gcp or Local");
+            return Some(finding(Reason::NotSupported, message));
+        }
+        Destination::Store(..) if let Some(why) = &observed.installation.refused_store => {
+            return Some(finding(Reason::NotSupported, format!("no backups are taken: {why}")));
+        }
+        Destination::Store(..) if observed.etcd.spec.replicas == 0 => return Some(stopped(observed)),
+        Destination::Store(..) => {}
+    }
+    let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    let newest = reports()
+        .filter_map(|report| {
+            Some((report.until.as_ref()?.parse::<Timestamp>().ok()?, report.from.as_deref()?))
+        })
+        .max();
+    let fault = reports().find_map(|report| report.failure());
+    let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
+    // The report of a pod that isn't ready may be old.
+    let works =
+        |pod: &Pod| pod.is_ready && pod.backup.as_ref().is_some_and(|report| report.failure().is_none());
+    let has_failed = fault.is_some() && !observed.pods.iter().any(works);
+    let due = |until: Timestamp| next_backup(&observed.etcd.spec.backup, until);
+    let is_late = |until: Timestamp| observed.now.duration_since(due(until)) > BACKUP_LATE;
+    Some(match newest {
+        _ if let Some(notice) = reports().find_map(|report| report.notice()) => {
+            finding(Reason::OtherBackupsFound, notice)
+        }
+        Some((until, _)) if is_late(until) => {
+            let message = format!("nothing after {until:.0} can be recovered{because}");
+            finding(Reason::BackupFailed, message)
+        }
+        Some((until, _)) if has_failed => {
+            let message =
+                format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
+            finding(Reason::BackupFailed, message)
+        }
+        Some((until, from)) => {
+            let message = format!("every second from {from} to {until:.0} can be recovered, at least");
+            finding(Reason::BackupSucceeded, message)
+        }
+        None if fault.is_some() => finding(Reason::BackupFailed, format!("no member is backed up{because}")),
+        None => finding(Reason::NotReported, "no member has reported a backup yet"),
+    })
+}
+
+pub(super) fn verification_scheduled(_: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    Some(match plan.verification.scheduled.as_ref()? {
+        Ok(name) => finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")),
+        Err(why) => finding(Reason::NotScheduled, why),
+    })
+}
+
+/// Only where the backup was ever proved, or its job has failed: a person who has set that up expects it to go on.
+pub(super) fn backup_verified(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    let times = observed
+        .pods
+        .iter()
+        .filter_map(|pod| pod.backup.as_ref()?.verified.as_ref()?.parse::<Timestamp>().ok());
+    let (verified, etcd) = (times.max(), observed.etcd);
+    if let Some(began) = plan.verification.failed.filter(|began| verified < Some(*began)) {
+        let message = format!(
+            "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/part-of={},\
+             app.kubernetes.io/component=backup-verification",
+            etcd.namespace, etcd.name
+        );
+        return Some(finding(Reason::VerificationFailed, message));
+    }
+    // A failure stands until the next run has ended.
+    let before =
+        etcd.status.condition("BackupVerified").filter(|before| before.reason == "VerificationFailed");
+    if let Some(before) = before.filter(|_| plan.verification.is_running) {
+        return Some(finding(Reason::VerificationFailed, &before.message));
+    }
+    let verified = verified?;
+    Some(if observed.now.duration_since(verified) > VERIFIED_LONG_AGO {
+        let message = format!(
+            "the backup was last recovered and compared at {verified:.0}: look at the job that runs etcd-warden backup verify"
+        );
+        finding(Reason::BackupVerifiedLongAgo, message)
+    } else {
+        let message =
+            format!("the backup was recovered at {verified:.0}, and contained what the cluster did");
+        finding(Reason::BackupVerified, message)
+    })
+}
+
+/// Returns when something newer than a moment should be in the store.
+fn next_backup(backup: &OwnedBackup, until: Timestamp) -> Timestamp {
+    let period = backup.delta_snapshot_period.as_deref().and_then(Duration::read);
+    let next = match period {
+        // Only full snapshots are taken, once a day without a schedule.
+        Some(period) if period.is_zero() => {
+            match backup.full_snapshot_schedule.as_deref().and_then(Schedule::read) {
+                Some(schedule) => schedule.next(until),
+                None => until.checked_add(SignedDuration::from_hours(24)).ok(),
+            }
+        }
+        Some(period) => {
+            let seconds = i64::try_from(period.nanoseconds / 1_000_000_000).unwrap_or(i64::MAX);
+            until.checked_add(SignedDuration::from_secs(seconds)).ok()
+        }
+        None => Some(until),
+    };
+    next.unwrap_or(Timestamp::MAX)
+}
