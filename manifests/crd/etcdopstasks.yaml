@@ -71,7 +71,7 @@ spec:
                 description: Name of the Etcd, in the same namespace.
                 type: string
               ttlSecondsAfterFinished:
-                description: How long the finished task is kept.
+                description: How long the finished task is kept. A restore or a revert is kept until it is deleted.
                 type: integer
                 format: int32
                 minimum: 1

@@ -17,6 +17,8 @@ pub(crate) const TASKS: &str = "etcdopstasks.druid.gardener.cloud";
 
 /// How long a finished task is kept, in seconds, if it doesn't say so.
 const KEPT: u32 = 3600;
+/// The kinds of tasks that never expire.
+const GO_BACK: [&str; 2] = ["restore", "revert"];
 /// How long a full snapshot may take, in seconds, if the Etcd has no time limit for snapshots.
 const SNAPSHOT_TIME: u64 = 900;
 /// How long it may take at most.
@@ -146,6 +148,10 @@ impl OpsTask {
             return None;
         }
         if !self.is_active() {
+            // If it is in Git, it would be created again, and each time take back all writes since its moment.
+            if self.spec.config.keys().any(|kind| GO_BACK.contains(&kind.as_str())) {
+                return None;
+            }
             let ended = self.status.last_transition_time.as_ref()?.parse::<Timestamp>().ok()?;
             let kept = self.spec.ttl_seconds_after_finished.unwrap_or(KEPT);
             return (now.duration_since(ended).as_secs() >= kept.into()).then_some(TaskStep::Delete);

@@ -175,7 +175,8 @@ async fn corruption_is_cleared_only_once_the_voters_agree() {
         damage(&shop, 2, VALUE).await;
         let [good, bad] = [1, 2].map(|ordinal| shop.report(ordinal).unwrap().id.unwrap());
         let alarm = AlarmRequest { action: ACTIVATE, member_id: bad.0, alarm: AlarmType::Corrupt.into() };
-        MaintenanceClient::new(Channel::from_shared(url.clone()).unwrap().connect_lazy())
+        let address = format!("http://{}:{}", shop.address(0), shop.config.endpoints.client_port);
+        MaintenanceClient::new(Channel::from_shared(address).unwrap().connect_lazy())
             .alarm(alarm)
             .await
             .unwrap();

@@ -15,7 +15,6 @@ use crate::agent::report::api::OwnPod;
 use crate::agent::run::Agent;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, Record};
-use crate::agent::volume::succession::held;
 use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
 use crate::backup::tools::{Member, Tools};
@@ -55,8 +54,10 @@ impl Agent {
             }
         }
         let Some(request) = self.volume_task.request.clone() else { return false };
-        let stops_etcd =
-            matches!(&request.task, Action::Prepare(new) if new.from.is_some() && new.from == held(facts));
+        // The facts are from before etcd started, when the volume may have had no data.
+        let is_own =
+            |from| matches!(self.context.volume.observe(), Data::Log { cluster, .. } if cluster == from);
+        let stops_etcd = matches!(&request.task, Action::Prepare(new) if new.from.is_some_and(is_own));
         let is_done = self
             .reporter
             .as_mut()

@@ -38,7 +38,15 @@ pub(super) async fn list(args: Args) -> Result<(), Failure> {
     let result = async {
         let catalog = Catalog::read(&args.store.open().await?).await.map_err(failed)?;
         findings = describe_all(&catalog);
-        let newest = match plan(&catalog, LATEST, false).map_err(failed)? {
+        let planned = plan(&catalog, LATEST, false).or_else(|refusal| match refusal {
+            // The backup of the present cluster works.
+            Refusal::Overshadowed { newest, .. } => {
+                findings.text = format!("{}Warning: {refusal}.\n", findings.text);
+                plan(&catalog, Moment { cluster: Some(newest.selector()), ..LATEST }, false)
+            }
+            other => Err(other),
+        });
+        let newest = match planned.map_err(failed)? {
             Plan::Wal { history, fulls } => fulls.iter().map(|full| history.reach(full).1).max(),
             Plan::Druid(chain) => Some(chain.newest().taken),
         };

@@ -59,6 +59,19 @@ impl Stored {
 }
 
 #[test]
+fn finished_restore_never_expires() {
+    let world = at_rest(&three());
+    for (config, expires) in
+        [(json!({"restart": {}}), true), (json!({"restore": {"moment": "latest"}}), false)]
+    {
+        let mut task = Stored::new("main");
+        task.0["spec"]["config"] = config;
+        task.0["status"] = json!({"state": "Succeeded", "lastTransitionTime": "2026-01-01T00:00:00Z"});
+        assert_eq!(matches!(task.update(&world, true), Some(TaskStep::Delete)), expires);
+    }
+}
+
+#[test]
 fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
     for failed in [false, true] {
         let (mut world, mut task) = (backed_up_world(), Stored::new("main"));
