@@ -39,7 +39,7 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/compatibility.md`.
-const ADDED: [&str; 14] = [
+const ADDED: [&str; 17] = [
     "spec.schedulingConstraints.tolerations",
     "spec.volumes",
     "spec.etcd.env",
@@ -48,6 +48,9 @@ const ADDED: [&str; 14] = [
     "spec.backup.volumeMounts",
     "spec.externallyManagedMemberAddresses",
     "spec.etcd.additionalAdvertisedURLs",
+    "spec.backup.verificationSchedule",
+    "status.operations",
+    "status.formerClusters",
     "status.bootstrapAttempt",
     "status.bootstrapVolumes",
     "status.join",

@@ -6,9 +6,7 @@ use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
 use super::names::apart;
 use super::pod::{container_security, copy, image, pod_security, resources};
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
-use super::{
-    BELONGS_TO, COMPONENT, Installation, PART_OF, Render, RenderInputs, Settings, config, owner, with,
-};
+use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, config, owner, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::text::sha256;
@@ -45,8 +43,8 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
         Schedule::read(schedule).filter(|schedule| schedule.next(jiff::Timestamp::UNIX_EPOCH).is_some());
     let schedule =
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
-    // With both labels of a member, the StatefulSet and the budget would select its pods.
-    let labels = json!({PART_OF: etcd.name, COMPONENT: "backup-verification"});
+    // Whatever selects the members must not select its pods.
+    let labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
     Ok(json!({
         "apiVersion": "batch/v1", "kind": "CronJob",
         "metadata": {

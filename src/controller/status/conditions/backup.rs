@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::{Finding, Reason, finding, stopped};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::Plan;
-use crate::controller::render::Destination;
+use crate::controller::render::{Destination, verification_name};
 use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
 
@@ -82,9 +82,9 @@ pub(super) fn backup_verified(observed: &Observed<'_>, plan: &Plan<'_>) -> Optio
     let (verified, etcd) = (times.max(), observed.etcd);
     if let Some(began) = plan.verification.failed.filter(|began| verified < Some(*began)) {
         let message = format!(
-            "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/part-of={},\
-             app.kubernetes.io/component=backup-verification",
-            etcd.namespace, etcd.name
+            "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/name={}",
+            etcd.namespace,
+            verification_name(&etcd.name)
         );
         return Some(finding(Reason::VerificationFailed, message));
     }
