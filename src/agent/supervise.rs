@@ -49,6 +49,8 @@ const WRITTEN: Duration = Duration::from_secs(10);
 const REACHED_WITHIN: Duration = Duration::from_secs(5);
 /// DNS may remember for this long that a new pod's name didn't exist.
 const RESOLVED_WITHIN: Duration = Duration::from_secs(40);
+/// How a voter's report begins if it gets no member list.
+const NO_QUORUM: &str = "there is no quorum";
 
 /// One run of etcd, from its start to its exit.
 pub(super) struct Run {
@@ -301,6 +303,13 @@ impl Agent {
     async fn supervise_voter(&mut self, status: &StatusResponse) -> Outcome {
         let own = status.header.as_ref().map_or(0, |header| header.member_id);
         let role = if status.leader == own { Role::Leader } else { Role::Voter };
+        // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
+        let waiting = self.reporter.as_mut().and_then(|reporter| reporter.report().waiting.as_ref());
+        if status.leader == 0 && waiting.is_some_and(|waiting| waiting.message.starts_with(NO_QUORUM)) {
+            let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));
+            self.report_wait(Some(&blocked)).await;
+            return Outcome::Again(BUSY / 2);
+        }
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
             Some(Err(fault)) => return self.report_voter(role, Err(fault)).await,
@@ -312,7 +321,10 @@ impl Agent {
             Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
             Err(fault) => Err(fault),
         };
-        if let (Ok(alarms), Some(reporter)) = (endpoint.alarms().await, &mut self.reporter) {
+        // The alarms need a quorum, too.
+        if list.is_ok()
+            && let (Ok(alarms), Some(reporter)) = (endpoint.alarms().await, &mut self.reporter)
+        {
             reporter.report().alarms = alarms;
         }
         self.report_voter(role, list).await
@@ -359,7 +371,7 @@ impl Agent {
                 reporter.listed(&list.members, &unhealthy);
                 None
             }
-            Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("there is no quorum: {fault}"))),
+            Err(fault) => Some(Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {fault}"))),
         };
         self.report_wait(blocked.as_ref()).await;
         Outcome::Again(if blocked.is_some() { BUSY } else { SETTLED })

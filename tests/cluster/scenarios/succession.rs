@@ -1,6 +1,6 @@
 //! A new cluster succeeds a damaged one, in the same pods and volumes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -15,22 +15,14 @@ fn has_former_data(volume: &Volume<'_>) -> bool {
     volume.holds().iter().any(|name| name.starts_with("former-"))
 }
 
-/// Returns the time until a member accepts a write.
-fn until_written(etcd: &Etcd<'_>, since: Instant) -> Duration {
-    eventually(SOON, "a write is accepted", || {
-        etcd.etcdctl(2, &["put", "first", "write", "--command-timeout=1s"]).attempt()
-    });
-    since.elapsed()
-}
-
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let (created, main) = (Instant::now(), Etcd::create(&shop, "main", &spec(3, IMAGE_3_6)));
-    let formed = until_written(&main, created);
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
+    main.etcdctl(2, &["put", "first", "write"]).ok();
     assert!(refused(&main, &["recover", "main", "--yes"]).contains("has a quorum"));
     main.lead(0, &[0, 1, 2].map(|ordinal| main.client_url(ordinal)));
     let writer = Writer::start(&shop, "http://main-client:2379", None);
@@ -52,16 +44,7 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
         refused(&main, &["recover", "main", "--yes", "--from", "main-1"]).contains("has no readable data")
     );
 
-    let requested = Instant::now();
-    let (said, recovered) = std::thread::scope(|threads| {
-        let command = threads.spawn(|| asked(&main, &["recover", "main", "--yes"]));
-        let recovered = until_written(&main, requested);
-        (command.join().unwrap(), recovered)
-    });
-    println!(
-        "{said}first write after {formed:.1?} of forming, {recovered:.1?} of recovery: {:.1} times",
-        recovered.div_duration_f32(formed)
-    );
+    asked(&main, &["recover", "main", "--yes"]);
     main.until_ready();
     assert_ne!(main.members(0).0, cluster);
     writer.nothing_is_lost_by(&main, 0);
