@@ -22,13 +22,13 @@
 //! | [`lint`] | applies the rules to manifests without a server | `admission`, `audit`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `etcd` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
-//! | [`pki`] | the CA and the serving certificate of a server that has no certificate files; self-managed certificates | `kubernetes` |
+//! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
 //! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `pki`, `renamed`, `rules` |
 //! | [`etcd_client`] | a client of etcd's API | `etcd`, `member`, `pb` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `memory`, `moment`, `pb`, `time` |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
-//! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `renamed` |
+//! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `pki`, `renamed` |
 //! | [`overview`] | the state of an Etcd for a person: members, what they wait for, votes, operations, events | `controller`, `etcd`, `member` |
 //! | [`cli`] | the command line, with one file per command | all |
 

@@ -39,7 +39,10 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/compatibility.md`.
-const ADDED: [&str; 17] = [
+const ADDED: [&str; 20] = [
+    "spec.security",
+    "status.binding",
+    "status.authenticationRevision",
     "spec.schedulingConstraints.tolerations",
     "spec.volumes",
     "spec.etcd.env",
@@ -61,7 +64,8 @@ const ADDED: [&str; 17] = [
 
 /// Reasons for the differences, as `docs/compatibility.md` names them: a keyword of the schema, the beginning of the
 /// path at which it differs, and the first cell of the row.
-const REASONS: [(&str, &str, &str); 12] = [
+const REASONS: [(&str, &str, &str); 13] = [
+    ("required", "spec", "required fields"),
     ("default", "spec", "defaults"),
     ("pattern", "spec", "patterns"),
     ("maxProperties", "spec.labels", "bounds on texts and maps"),

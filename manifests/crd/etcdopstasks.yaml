@@ -172,6 +172,18 @@ spec:
                         description: Its id, as in status.formerClusters of the Etcd.
                         type: string
                         pattern: ^[1-9a-f][0-9a-f]{0,15}$
+                  rotateCA:
+                    description: Replaces the CAs that the controller has created, and all their certificates.
+                    type: object
+                    properties:
+                      overlapSeconds:
+                        description: "How long clients have to take their new certificate. Default: 600."
+                        type: integer
+                        format: int32
+                        minimum: 0
+                  syncAuthentication:
+                    description: Gives the users the passwords in their Secrets again, after they were changed by hand.
+                    type: object
                   onDemandSnapshot:
                     description: Takes a snapshot.
                     type: object

@@ -82,7 +82,8 @@ spec:
                 description: Annotations of the pods.
                 type: object
               backup:
-                description: Settings for backups. Required; {} means no backups.
+                default: {}
+                description: "Settings for backups. Default: no backups."
                 properties:
                   compression:
                     description: Compression of snapshots.
@@ -382,7 +383,8 @@ spec:
                     type: array
                 type: object
               etcd:
-                description: Settings of etcd. Required; {} means the defaults.
+                default: {}
+                description: Settings of etcd.
                 properties:
                   additionalAdvertisePeerURLs:
                     description: >-
@@ -395,7 +397,7 @@ spec:
                           maxLength: 253
                           type: string
                         urls:
-                          description: "More peer URLs of this member, such as \"https://10.0.0.7:2380\": 1 to 5. With https if peerUrlTls is set, otherwise with http."
+                          description: "More peer URLs of this member, such as \"https://10.0.0.7:2380\": 1 to 5. With https if peers use TLS, otherwise with http."
                           items:
                             maxLength: 2048
                             type: string
@@ -460,7 +462,9 @@ spec:
                         type: object
                     type: object
                   authSecretRef:
-                    description: Has no effect.
+                    description: >-
+                      Secret with the password of root. It enables authentication, and the controller
+                      never writes it.
                     properties:
                       name:
                         description: Name of the Secret.
@@ -483,7 +487,7 @@ spec:
                       complete (condition BootstrappedWithExistingCluster).
                     properties:
                       clientEndpoints:
-                        description: "URLs at which the existing cluster answers clients, such as \"https://main-client.source.svc:2379\": 1 to 10. With https if clientUrlTls is set, otherwise with http."
+                        description: "URLs at which the existing cluster answers clients, such as \"https://main-client.source.svc:2379\": 1 to 10. With https if clients use TLS, otherwise with http."
                         items:
                           maxLength: 2048
                           type: string
@@ -503,7 +507,7 @@ spec:
                               maxLength: 253
                               type: string
                             peerUrls:
-                              description: "All peer URLs of the member, as \"etcdctl member list\" shows them, such as \"https://10.0.0.1:2380\": 1 to 5. With https if peerUrlTls is set, otherwise with http."
+                              description: "All peer URLs of the member, as \"etcdctl member list\" shows them, such as \"https://10.0.0.1:2380\": 1 to 5. With https if peers use TLS, otherwise with http."
                               items:
                                 maxLength: 2048
                                 type: string
@@ -538,8 +542,8 @@ spec:
                     type: object
                   clientUrlTls:
                     description: >-
-                      TLS for clients. Without it, everybody who reaches the port can read and write
-                      all data.
+                      TLS for clients, with your own certificates. spec.security.tls issues them
+                      instead.
                     properties:
                       clientTLSSecretRef:
                         description: >-
@@ -624,7 +628,9 @@ spec:
                     description: "Which metrics etcd has: \"basic\", or \"extensive\", which adds histograms. Default: \"basic\"."
                     type: string
                   peerUrlTls:
-                    description: TLS between members. Without it, they use plain HTTP.
+                    description: >-
+                      TLS between members, with your own certificates. spec.security.tls issues them
+                      instead.
                     properties:
                       clientTLSSecretRef:
                         description: >-
@@ -779,7 +785,8 @@ spec:
               labels:
                 additionalProperties:
                   type: string
-                description: Labels of the pods. The controller adds its own. Required, can be {}.
+                default: {}
+                description: Labels of the pods. The controller adds its own.
                 type: object
               memberNamePrefix:
                 description: "Prefix of the members' names: with the prefix \"p\", the members of the Etcd \"main\" are p-main-0, p-main-1 and so on. An RFC 1123 label. Immutable."
@@ -796,7 +803,7 @@ spec:
                 description: "Runs the containers as root. Otherwise they run as user and group 65532. Default: false."
                 type: boolean
               schedulingConstraints:
-                description: Where the pods can run.
+                description: "Where the pods can run. Default: a new cluster prefers different nodes and zones."
                 properties:
                   affinity:
                     description: Nodes and pods that the pods prefer or avoid.
@@ -1797,6 +1804,89 @@ spec:
                       type: object
                     type: array
                 type: object
+              security:
+                description: "TLS and authentication. Default: neither, so every client that reaches the port can read and write all data."
+                properties:
+                  authentication:
+                    description: >-
+                      Enables etcd's authentication. {} generates the password of root, unless
+                      spec.etcd.authSecretRef names one.
+                    properties:
+                      passwordKey:
+                        default: password
+                        description: "Key of root's password in its Secret. Default: \"password\"."
+                        type: string
+                    type: object
+                  clientAutoTLS:
+                    description: >-
+                      Lets etcd create its own certificates for clients. They encrypt, and
+                      authenticate no one.
+                    type: boolean
+                  peerAutoTLS:
+                    description: >-
+                      Lets etcd create its own certificates for peers. They encrypt, and authenticate
+                      no one.
+                    type: boolean
+                  plainClients:
+                    description: >-
+                      Lets clients also connect without TLS, while they move from one scheme to the
+                      other.
+                    type: boolean
+                  tls:
+                    description: >-
+                      TLS for peers and clients, with certificates that the controller issues and
+                      renews. {} means the defaults. peerUrlTls and clientUrlTls take precedence.
+                    properties:
+                      caLifetime:
+                        default: 87600h
+                        description: "How long a CA is valid: 30m or more. It is rotated after two thirds of that. Default: \"87600h\"."
+                        type: string
+                      caSecretName:
+                        description: "Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca."
+                        type: string
+                      certificateLifetime:
+                        default: 2160h
+                        description: "How long a certificate is valid: 10m or more, and 1h or more with cert-manager. Default: \"2160h\"."
+                        type: string
+                      extraNames:
+                        description: >-
+                          More host names and IP addresses by which clients reach the members, such as
+                          that of a load balancer.
+                        items:
+                          type: string
+                        type: array
+                      issuerRef:
+                        description: "Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA."
+                        properties:
+                          group:
+                            default: cert-manager.io
+                            description: "Its API group. Default: \"cert-manager.io\"."
+                            type: string
+                          kind:
+                            default: Issuer
+                            description: "Its kind, such as ClusterIssuer. Default: \"Issuer\"."
+                            type: string
+                          name:
+                            description: Name of the issuer.
+                            type: string
+                        type: object
+                      peerIssuerRef:
+                        description: "Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the controller's own CA."
+                        properties:
+                          group:
+                            default: cert-manager.io
+                            description: "Its API group. Default: \"cert-manager.io\"."
+                            type: string
+                          kind:
+                            default: Issuer
+                            description: "Its kind, such as ClusterIssuer. Default: \"Issuer\"."
+                            type: string
+                          name:
+                            description: Name of the issuer.
+                            type: string
+                        type: object
+                    type: object
+                type: object
               selector:
                 description: Deprecated, has no effect.
                 properties:
@@ -1907,6 +1997,20 @@ spec:
           status:
             description: The state of the cluster. Only the controller writes it.
             properties:
+              authenticationRevision:
+                description: >-
+                  Identifies the cluster and the passwords for which authentication was last
+                  enabled. It reveals no password.
+                type: string
+              binding:
+                description: >-
+                  The Secret that applications connect with, as the Service Binding specification
+                  expects it.
+                properties:
+                  name:
+                    description: Name of the Secret.
+                    type: string
+                type: object
               bootstrapAttempt:
                 description: Number of attempts to create the cluster.
                 format: int32
@@ -1935,7 +2039,7 @@ spec:
                             not "default".
                           type: string
                         peerUrls:
-                          description: "All peer URLs of the member, as \"etcdctl member list\" shows them, such as \"https://10.0.0.1:2380\": 1 to 5. With https if peerUrlTls is set, otherwise with http."
+                          description: "All peer URLs of the member, as \"etcdctl member list\" shows them, such as \"https://10.0.0.1:2380\": 1 to 5. With https if peers use TLS, otherwise with http."
                           items:
                             type: string
                           type: array
@@ -2215,7 +2319,7 @@ spec:
                         type: object
                       type: array
                     source:
-                      description: "What has requested it: Task, Annotation, Schedule or Alarm."
+                      description: "What has requested it: Task, Annotation, Schedule, Alarm or Spec."
                       type: string
                     stage:
                       description: The stage that it has reached.
@@ -2309,12 +2413,12 @@ spec:
           message: breaks the rule [bootstrap-settings-frozen]
           messageExpression: "'TLS can\\'t be switched on or off before the join is complete (when the condition BootstrappedWithExistingCluster becomes True): the existing cluster may already know members by these addresses. Restore the stored value, and change it after the join' + ' [bootstrap-settings-frozen]'"
           reason: FieldValueForbidden
-          rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || (has(self.spec.etcd.peerUrlTls) == has(oldSelf.spec.etcd.peerUrlTls))"
+          rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || ((self.spec.?etcd.?peerUrlTls.hasValue() || self.spec.?security.?tls.hasValue() || self.spec.?security.?peerAutoTLS.orValue(false)) == (oldSelf.spec.?etcd.?peerUrlTls.hasValue() || oldSelf.spec.?security.?tls.hasValue() || oldSelf.spec.?security.?peerAutoTLS.orValue(false)))"
         - fieldPath: .spec.etcd.clientUrlTls
           message: breaks the rule [bootstrap-settings-frozen]
           messageExpression: "'TLS can\\'t be switched on or off before the join is complete (when the condition BootstrappedWithExistingCluster becomes True): the existing cluster may already know members by these addresses. Restore the stored value, and change it after the join' + ' [bootstrap-settings-frozen]'"
           reason: FieldValueForbidden
-          rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || (has(self.spec.etcd.clientUrlTls) == has(oldSelf.spec.etcd.clientUrlTls))"
+          rule: "!(has(oldSelf.spec) && has(oldSelf.spec.etcd) && has(oldSelf.spec.etcd.bootstrapWithExistingCluster)) || ((has(oldSelf.status) && has(oldSelf.status.conditions)) && oldSelf.status.conditions.exists(c, c.type == 'BootstrappedWithExistingCluster') && oldSelf.status.conditions.all(c, c.type != 'BootstrappedWithExistingCluster' || c.status == 'True')) || !(has(self.spec) && has(self.spec.etcd)) || ((self.spec.?etcd.?clientUrlTls.hasValue() || self.spec.?security.?tls.hasValue() || self.spec.?security.?clientAutoTLS.orValue(false)) == (oldSelf.spec.?etcd.?clientUrlTls.hasValue() || oldSelf.spec.?security.?tls.hasValue() || oldSelf.spec.?security.?clientAutoTLS.orValue(false)))"
         - fieldPath: .spec.etcd.additionalAdvertisePeerURLs
           message: breaks the rule [bootstrap-settings-frozen]
           messageExpression: "'the URLs can\\'t change before the join is complete (when the condition BootstrappedWithExistingCluster becomes True): the existing cluster may already know members by these addresses. Restore the stored value, and change it after the join' + ' [bootstrap-settings-frozen]'"

@@ -177,3 +177,36 @@ metadata:
 spec:
   policyName: etcd-warden-tasks
   validationActions: [Deny]
+---
+# RBAC can't limit the controller to its own Secrets. A Secret of another type could be filled with a ServiceAccount's token.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-warden-secrets
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, UPDATE]
+      resources: [secrets]
+      scope: Namespaced
+  matchConditions:
+  - name: by-the-controller
+    expression: "request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden-controller'"
+  validations:
+  - expression: >-
+      object.?type.orValue('') in ['Opaque', 'kubernetes.io/tls', 'etcd-warden.dev/ca', 'servicebinding.io/etcd']
+      && (oldObject == null ? object : oldObject).?metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'etcd-warden'
+    message: "the controller only writes Secrets that it has created"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-warden-secrets
+spec:
+  policyName: etcd-warden-secrets
+  validationActions: [Deny]

@@ -85,6 +85,14 @@ rules:
 - apiGroups: [batch]
   resources: [cronjobs]
   verbs: [get, create, patch, delete]
+# Certificates and passwords. Secrets are read by name, and never listed. The policy etcd-warden-secrets limits the writes to
+# those that the controller has created.
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, create, patch]
+- apiGroups: [cert-manager.io]
+  resources: [certificates]
+  verbs: [get, create, patch]
 # Members get no right that the controller doesn't have itself: it has neither `escalate` nor `bind`.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings, roles]

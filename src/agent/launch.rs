@@ -55,6 +55,7 @@ impl Agent {
                 );
             }
         };
+        self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
         let joins = self.joins(facts, &record);
         let (promotion, v2, started) = (PromotionCheck::default(), Watched::default(), Instant::now());
@@ -72,7 +73,7 @@ impl Agent {
             task: None,
             is_unconfirmed: facts.controller_view.is_err(),
         };
-        let next = self.supervise(facts, run, stop).await;
+        let next = Box::pin(self.supervise(facts, run, stop)).await;
         self.context.local.runs(None);
         next
     }
@@ -119,7 +120,7 @@ impl Agent {
             tls: (&paths.0, &paths.1),
             begin,
         };
-        let content = settings.file().map_err(|error| unusable(error.to_string()))?;
+        let content = settings.file_for(mounted).map_err(|error| unusable(error.to_string()))?;
         let path = self.context.volume.root().join("etcd.conf.yaml");
         let written = std::fs::write(&path, format!("{content:#}\n"));
         written.map_err(|error| unusable(format!("can't write {}: {error}", path.display())))?;

@@ -6,6 +6,7 @@
 //! | `run` | observes, decides, takes one step, and begins again |
 //! | `decide` | from what is observed to one step: a table, pure |
 //! | `launch`, `supervise` | starts etcd, and looks after it while it runs |
+//! | `security` | checks certificates, and whether the cluster demands a user |
 //! | `tasks` | what the controller asks a member to do once |
 //! | `membership` | how a member is added, promoted and removed |
 //! | `etcd` | talks to clusters: as a client, and as a peer |
@@ -20,6 +21,7 @@ pub mod membership;
 pub mod process;
 pub mod report;
 pub mod run;
+mod security;
 pub mod supervise;
 mod tasks;
 pub mod volume;

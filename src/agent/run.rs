@@ -10,7 +10,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 use crate::kubernetes::Backoff;
-use crate::member::{Config, WaitReason};
+use crate::member::{Config, Scheme, WaitReason};
 
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
@@ -82,6 +82,8 @@ pub struct Agent {
     /// End of the log when etcd last exited. The agent reads it only once, since a log may have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
     pub(super) volume_task: VolumeTask,
+    /// The scheme that the member is to be registered with.
+    pub(super) peer_scheme: Scheme,
 }
 
 /// What the agent observed before a decision, with the endpoints for its next step.
@@ -126,13 +128,15 @@ impl Agent {
             lock: None,
             log_end: None,
             volume_task: VolumeTask::default(),
+            peer_scheme: Scheme::Http,
         }
     }
 
     /// Runs until `shutdown` is cancelled. etcd has exited when this returns.
     pub async fn run(mut self, shutdown: CancellationToken) -> io::Result<()> {
         while !shutdown.is_cancelled() {
-            let next = self.reconcile(&shutdown).await.unwrap_or_else(|error| unusable_volume(&error));
+            let next =
+                Box::pin(self.reconcile(&shutdown)).await.unwrap_or_else(|error| unusable_volume(&error));
             let (blocked, wait) = match next {
                 Next::Now => (None, Duration::ZERO),
                 Next::End => break,
@@ -308,11 +312,16 @@ impl Agent {
             unanswered_for: self.unanswered_since.map_or(Duration::ZERO, |since| since.elapsed()),
             patience: self.context.patience,
         };
+        self.choose_peer_scheme(&mut facts);
+        if self.context.mounted.modes.clients.is_plain {
+            facts.config.endpoints.client_scheme = Scheme::Https;
+        }
         if has_log && facts.config.source.is_some() && facts.cluster.is_err() {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
         self.prepare_report(&facts);
+        self.check_certificates(&facts.config, ordinal, None);
         if let Some(denied) = denied {
             return Err(Blocked::new(WaitReason::Configuration, denied));
         }

@@ -3,11 +3,10 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{Config, Eviction, EvictionRequest, MemberId, Role, WaitReason};
+use crate::member::{Authentication, Config, Eviction, EvictionRequest, MemberId, Role, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
@@ -98,7 +97,7 @@ impl Applied {
 enum Outcome {
     /// Check again after this time.
     Again(Duration),
-    /// etcd must stop: the member has left the cluster, or a new cluster succeeds that.
+    /// etcd must stop: the member has left the cluster, a new cluster succeeds that, or etcd needs other settings.
     Stop,
     /// The join has failed for this reason, and the member was removed again.
     Failed(Blocked),
@@ -209,10 +208,12 @@ impl Agent {
         }
         // This must follow the request: an etcd that answers has written its log.
         self.record_ids(&mut run.record)?;
-        if let Some(reporter) = &mut self.reporter {
-            let report = reporter.report();
-            report.ca_changed = run.authorities.have_changed();
-            report.expiring = self.context.mounted.expiring(&facts.config, Timestamp::now());
+        if self.report_certificates(facts, &run.authorities) {
+            return Ok(Outcome::Stop);
+        }
+        let has_leader = matches!(&status, Some(Ok(status)) if status.leader != 0);
+        if !has_leader && self.was_registered(facts).await {
+            return self.restart_with_peer_scheme(&mut run.record);
         }
         let status = match status {
             Some(Ok(status)) => status,
@@ -242,18 +243,22 @@ impl Agent {
                 return Ok(Outcome::Again(BUSY));
             }
         }
-        let outcome = self.supervise_voter(&status).await;
+        let outcome = self.supervise_voter(facts, &mut run.record, &status).await?;
         let is_busy = evicts || run.task.is_some() || self.volume_task.is_running();
         Ok(if is_busy { Outcome::Again(BUSY) } else { outcome })
     }
 
     /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
-    async fn is_succeeded(&self, run: &mut Run) -> bool {
+    async fn is_succeeded(&mut self, run: &mut Run) -> bool {
         let Some(cluster) = run.record.membership.cluster().filter(|_| run.is_unconfirmed) else {
             return false;
         };
         let former = self.context.api.former_clusters().await;
-        run.is_unconfirmed = former.is_err();
+        let config = self.context.api.config().await;
+        run.is_unconfirmed = former.is_err() || config.is_err();
+        if let Ok((config, _)) = config {
+            self.want_peer_scheme(&config);
+        }
         former.is_ok_and(|former| former.contains(&cluster))
     }
 
@@ -300,20 +305,25 @@ impl Agent {
         Ok(Outcome::Again(pace(run.started.elapsed(), BUSY)))
     }
 
-    async fn supervise_voter(&mut self, status: &StatusResponse) -> Outcome {
-        let own = status.header.as_ref().map_or(0, |header| header.member_id);
-        let role = if status.leader == own { Role::Leader } else { Role::Voter };
+    async fn supervise_voter(
+        &mut self,
+        facts: &Facts,
+        record: &mut Record,
+        status: &StatusResponse,
+    ) -> io::Result<Outcome> {
+        let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
+        let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
         // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
         let waiting = self.reporter.as_mut().and_then(|reporter| reporter.report().waiting.as_ref());
         if status.leader == 0 && waiting.is_some_and(|waiting| waiting.message.starts_with(NO_QUORUM)) {
             let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));
             self.report_wait(Some(&blocked)).await;
-            return Outcome::Again(BUSY / 2);
+            return Ok(Outcome::Again(BUSY / 2));
         }
         let endpoint = match self.context.local.endpoint() {
             Some(Ok(endpoint)) => endpoint,
-            Some(Err(fault)) => return self.report_voter(role, Err(fault)).await,
-            None => return Outcome::Again(BUSY),
+            Some(Err(fault)) => return Ok(self.report_voter(role, Err(fault)).await),
+            None => return Ok(Outcome::Again(BUSY)),
         };
         let list = match endpoint.list(status.version.parse().ok()).await {
             Ok(list) => Ok(list),
@@ -321,24 +331,47 @@ impl Agent {
             Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
             Err(fault) => Err(fault),
         };
-        // The alarms need a quorum, too.
-        if list.is_ok()
-            && let (Ok(alarms), Some(reporter)) = (endpoint.alarms().await, &mut self.reporter)
-        {
-            reporter.report().alarms = alarms;
+        if let Ok(list) = &list {
+            self.check_authentication(&endpoint).await;
+            match self.register_peer_scheme(facts, own, &endpoint, list).await {
+                Ok(false) => {}
+                Ok(true) => {
+                    if role == Role::Leader {
+                        self.hand_over(own, &facts.config).await;
+                    }
+                    return self.restart_with_peer_scheme(record);
+                }
+                Err(fault) => {
+                    let message =
+                        format!("its peer URL can't get the scheme {}: {fault}", self.peer_scheme.name());
+                    self.report_wait(Some(&Blocked::new(fault.why(), message))).await;
+                    return Ok(Outcome::Again(BUSY));
+                }
+            }
+            if let (Ok(alarms), Some(reporter)) = (endpoint.alarms().await, &mut self.reporter) {
+                reporter.report().alarms = alarms;
+            }
         }
-        self.report_voter(role, list).await
+        Ok(self.report_voter(role, list).await)
+    }
+
+    /// Records the scheme that the member is registered with now, for a start without a member list.
+    fn restart_with_peer_scheme(&self, record: &mut Record) -> io::Result<Outcome> {
+        if let Some(config) = &mut record.config {
+            config.set_peer_scheme(self.peer_scheme);
+        }
+        self.context.volume.record().write(record).map(|()| Outcome::Stop)
     }
 
     /// Checks an etcd that requires a user, which the agent doesn't have. What etcd answers without one is enough to
     /// serve and to report.
     async fn supervise_without_user(&mut self) -> Outcome {
+        self.report_authentication(Some(Authentication::Denied));
         match self.context.local.role_without_user().await {
             Ok(Role::Learner) => {
                 let blocked = Blocked::new(
                     WaitReason::Authentication,
-                    "it can't be promoted while the cluster demands a user: let the certificate's common name be one with \
-                     the role root, or disable authentication",
+                    "it can't be promoted while the cluster demands a user: name root's password in spec.etcd.authSecretRef",
                 );
                 if let Some(reporter) = &mut self.reporter {
                     reporter.role(Some(Role::Learner));
@@ -419,7 +452,7 @@ impl Agent {
             return Some(blocked);
         }
         run.promoted = Some(Instant::now());
-        match seen.promote(own).await {
+        match self.observer.promote(seen, own).await {
             Ok(()) => {
                 tracing::info!(member = %own, "promoted");
                 None

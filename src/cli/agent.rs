@@ -7,17 +7,21 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
+use futures_util::FutureExt as _;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::agent::etcd::local::Local;
-use crate::agent::etcd::tls::Mounted;
+use crate::agent::etcd::tls::{Mode, Modes, Mounted};
 use crate::agent::process::child::Binary;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::agent::report::probes;
 use crate::agent::run::{Agent, Context};
 use crate::agent::volume::Volume;
+use crate::etcd_client::User;
 use crate::kubernetes::Cluster;
+use crate::member::security::{PASSWORD, ROOT};
+use crate::member::{PasswordRef, Scheme};
 use crate::telemetry::{self, Format};
 
 use super::Failure;
@@ -47,6 +51,18 @@ pub(super) struct Args {
     /// Address to listen on [default: all addresses of the pod]
     #[arg(long, help_heading = MEMBER, value_name = "ADDRESS")]
     listen: Option<IpAddr>,
+    /// Has certificates for this port, and still listens without TLS: peers, clients
+    #[arg(long, help_heading = MEMBER, value_name = "PORT", hide_possible_values = true)]
+    plain: Vec<Port>,
+    /// Lets etcd create its own certificates for this port: peers, clients
+    #[arg(long, help_heading = MEMBER, value_name = "PORT", hide_possible_values = true)]
+    auto_tls: Vec<Port>,
+    /// Secret with the password of root, for members of other owners
+    #[arg(long, help_heading = MEMBER, value_name = "NAME")]
+    password_secret: Option<String>,
+    /// Key of the password in that Secret
+    #[arg(long, help_heading = MEMBER, value_name = "KEY", default_value = PASSWORD)]
+    password_key: String,
     /// Kubernetes cluster [default: the one that this pod runs in]
     #[arg(long, help_heading = POD, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
@@ -68,6 +84,13 @@ pub(super) struct Args {
     /// Level of the log, for example debug
     #[arg(long, help_heading = LOGS, value_name = "LEVEL", default_value = "info")]
     log_level: String,
+}
+
+/// A port of etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Port {
+    Peers,
+    Clients,
 }
 
 const INSTALLATION: &str = "Installation";
@@ -126,12 +149,22 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         uid: args.pod_uid.unwrap_or_default(),
     };
     let search = std::env::var_os("PATH").unwrap_or_default();
-    let mounted = Mounted::below(Path::new("/"));
+    let mode =
+        |port| Mode { is_plain: args.plain.contains(&port), is_automatic: args.auto_tls.contains(&port) };
+    let modes = Modes { peers: mode(Port::Peers), clients: mode(Port::Clients) };
+    let api = ApiServer::new(cluster.client, identity.clone());
+    let user =
+        args.password_secret.map(|secret| root(api.clone(), PasswordRef::new(secret, args.password_key)));
+    let mounted = Mounted::below(Path::new("/")).of_pod(&identity.etcd, &identity.namespace, modes, user);
+    let mut endpoints = args.service_endpoints;
+    // The Service may lead to a member with either scheme.
+    endpoints
+        .extend(endpoints.first().filter(|_| modes.clients.is_plain).map(|own| Scheme::Http.applied_to(own)));
     let own = if address.is_unspecified() { IpAddr::V4(Ipv4Addr::LOCALHOST) } else { address };
     Context {
-        pod: identity.pod.clone(),
-        api: ApiServer::new(cluster.client, identity),
-        endpoints: args.service_endpoints,
+        pod: identity.pod,
+        api,
+        endpoints,
         volume: Volume::new(&args.data_dir),
         binary: Binary::find(&search).await.map_err(|error| error.to_string()),
         local: Arc::new(Local::new(mounted.clone(), in_url(own))),
@@ -140,6 +173,15 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         patience: Duration::from_secs(args.stalled_after),
         tell_port: Some(tell_port),
     }
+}
+
+/// Returns the user root, whose password is read for each login.
+fn root(api: ApiServer, place: PasswordRef) -> User {
+    let password = move || {
+        let (api, place) = (api.clone(), place.clone());
+        async move { api.password(&place).await }.boxed()
+    };
+    User { name: ROOT.to_owned(), password: Box::new(password) }
 }
 
 fn in_url(address: IpAddr) -> String {

@@ -265,7 +265,7 @@ impl BackgroundTasks {
             .with_installation(render::Installation {
                 architecture: args.agent_architecture.clone(),
                 local_stores: args.local_stores,
-                refused_store: None,
+                ..render::Installation::default()
             });
         self.controller_user.clone_from(&cluster.user);
         self.measure(move |registry| metrics.register(registry));

@@ -9,6 +9,7 @@ mod completions;
 mod controller;
 mod crd;
 mod environment;
+mod etcdctl;
 mod explain;
 mod help;
 mod ids;
@@ -74,6 +75,8 @@ enum Command {
     Agent(Box<agent::Args>),
     /// Show a cluster: its members, its quorum, and what it waits for
     Status(status::Args),
+    /// Run etcdctl against a cluster, with its certificates and its password
+    Etcdctl(etcdctl::Args),
     /// Check manifests in files, as the server does
     Lint(lint::Args),
     /// Read the audit log
@@ -158,6 +161,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Controller(args) => controller::run(*args),
         Command::Agent(args) => agent::run(*args),
         Command::Status(args) => status::run(&args),
+        Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Lint(args) => lint::run(&args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),

@@ -1,6 +1,7 @@
 //! The flags by which a person names an Etcd.
 
 use std::path::PathBuf;
+use std::process::Command;
 
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -22,7 +23,7 @@ const WHICH: &str = "Which Etcd";
 #[derive(Debug, clap::Args)]
 pub(super) struct EtcdArgs {
     /// Name of the Etcd
-    name: String,
+    pub(super) name: String,
     #[command(flatten)]
     cluster: ClusterAccess,
 }
@@ -52,6 +53,16 @@ impl EtcdArgs {
     /// Connects to its cluster, as the person.
     pub(super) async fn connect(&self) -> Result<Named, Failure> {
         self.cluster.connect(&self.name).await
+    }
+
+    /// Returns kubectl for the same cluster.
+    pub(super) fn kubectl(&self) -> Command {
+        let mut command = Command::new("kubectl");
+        command.args(
+            self.cluster.kubeconfig.iter().flat_map(|file| ["--kubeconfig".as_ref(), file.as_os_str()]),
+        );
+        command.args(self.cluster.context.iter().flat_map(|context| ["--context", context]));
+        command
     }
 }
 

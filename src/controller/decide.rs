@@ -1,8 +1,11 @@
 //! The decision about an Etcd, as one pure function: facts in; status, steps and events out.
 
+use serde_json::Value;
+
 use super::observe::{Facts, MoreFacts, Observed};
 use super::plan::{JobWrite, Plan, PodRequest, Step};
 use super::render::Installation;
+use super::secret::Secret;
 use super::status::{EtcdEvent, events, status};
 use crate::etcd::{Operation, OwnedStatus};
 
@@ -43,6 +46,12 @@ pub struct Reconciliation {
     pub requests: Vec<PodRequest>,
     /// Whether time alone can change the decision soon.
     pub has_deadline: bool,
+    /// The Secrets that are written before the steps, in this order. A failure keeps the later ones from being written.
+    pub secrets: Vec<Secret>,
+    /// The Certificates of cert-manager that are applied.
+    pub(super) certificates: Vec<Value>,
+    /// Whether the pods get other TLS settings or credentials.
+    changes_security: bool,
     pub(super) verification: Option<JobWrite>,
 }
 
@@ -55,7 +64,7 @@ impl Reconciliation {
 
     /// Whether it must be decided by a fresh read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
-        self.is_disruptive() || self.decision.is_irreversible(before)
+        self.is_disruptive() || self.changes_security || self.decision.is_irreversible(before)
     }
 }
 
@@ -77,10 +86,19 @@ pub(super) fn reconcile_for(
 ) -> Reconciliation {
     if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
         let decision = Decision { status: facts.etcd.status.clone(), steps: Vec::new(), events: Vec::new() };
-        return Reconciliation { decision, requests: Vec::new(), has_deadline: false, verification: None };
+        let (requests, secrets, certificates) = Default::default();
+        return Reconciliation {
+            decision,
+            requests,
+            has_deadline: false,
+            secrets,
+            certificates,
+            changes_security: false,
+            verification: None,
+        };
     }
-    Observed::with(facts, installation, |observed| {
-        let plan = Plan::new(observed, more);
+    Observed::with(facts, more, installation, |observed| {
+        let plan = Plan::new(observed);
         let status = status(observed, &plan);
         let events = events(observed, &status, &plan);
         let has_deadline =
@@ -89,6 +107,9 @@ pub(super) fn reconcile_for(
             decision: Decision { status, steps: plan.steps, events },
             requests: plan.requests,
             has_deadline,
+            secrets: plan.secrets.writes,
+            certificates: plan.secrets.certificates,
+            changes_security: observed.security.is_changed,
             verification: plan.verification.write,
         }
     })

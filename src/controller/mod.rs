@@ -11,6 +11,7 @@
 //! | `ops_task` | an `EtcdOpsTask`: the request for an operation, and its history |
 //! | `apply` | watches, and decisions as requests |
 //! | `kind`, `render`, `diff` | the objects of an Etcd: one file a kind, and whether an existing one is as rendered |
+//! | `secret` | a Secret, with its values hidden |
 //! | `problem` | what failed, as a type |
 
 mod apply;
@@ -25,6 +26,7 @@ mod problem;
 pub mod render;
 #[cfg(test)]
 mod sample;
+mod secret;
 pub mod status;
 #[cfg(test)]
 mod tests;
@@ -43,4 +45,5 @@ pub(crate) use plan::operation;
 pub use plan::operation::operation_kinds;
 pub use plan::{PodRequest, Step, VersionedRef};
 pub use problem::{Problem, ProblemCode};
+pub use secret::Secret;
 pub use status::{EtcdEvent, conditions_written as conditions, time};

@@ -47,14 +47,14 @@ resource! {
         /// Image with etcd. Without it, the default image of the controller. The minor version of etcd can
         /// only rise by one at a time.
         "image" => image: Text<'a>?,
-        /// Has no effect.
+        /// Secret with the password of root. It enables authentication, and the controller never writes it.
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
         #[validate(custom(function = "checks::metrics"))]
         "metrics" => metrics: Text<'a> = "basic",
-        /// TLS for clients. Without it, everybody who reaches the port can read and write all data.
+        /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
         "clientUrlTls" => client_url_tls: Tls<'a>?,
-        /// TLS between members. Without it, they use plain HTTP.
+        /// TLS between members, with your own certificates. spec.security.tls issues them instead.
         "peerUrlTls" => peer_url_tls: Tls<'a>? as PeerTls,
         /// More peer URLs of this Etcd's members, for example of load balancers. At most 10 entries, one for
         /// each member.
@@ -98,7 +98,7 @@ resource! {
         /// if one is missing.
         "members" => members: [SourceMember<'a>],
         /// URLs at which the existing cluster answers clients, such as "https://main-client.source.svc:2379":
-        /// 1 to 10. With https if clientUrlTls is set, otherwise with http.
+        /// 1 to 10. With https if clients use TLS, otherwise with http.
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
     unread {}
@@ -110,8 +110,8 @@ resource! {
     pub struct AdvertisedUrls<'a>, OwnedAdvertisedUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
         "memberName" => member_name: Text<'a>,
-        /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if peerUrlTls
-        /// is set, otherwise with http.
+        /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if peers
+        /// use TLS, otherwise with http.
         "urls" => urls: [Text<'a>],
     }
     unread {}

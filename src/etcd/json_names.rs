@@ -3,6 +3,7 @@
 use super::backup::{Backup, Compression, LeaderElection, SnapshotCompaction, Store};
 use super::config::{AdvertisedUrls, Bootstrap, ClientService, EtcdConfig, SecretRef, Tls};
 use super::object::{SharedConfig, Spec};
+use super::security::{IssuedTls, Security};
 use super::source_member::SourceMember;
 
 /// The Rust names and JSON names of the fields, for every struct in `spec`.
@@ -16,6 +17,8 @@ const TABLES: &[&[(&str, &str)]] = &[
     SecretRef::FIELDS,
     ClientService::FIELDS,
     SharedConfig::FIELDS,
+    Security::FIELDS,
+    IssuedTls::FIELDS,
     Backup::FIELDS,
     Store::FIELDS,
     SnapshotCompaction::FIELDS,

@@ -22,6 +22,7 @@ pub(crate) mod raw;
 mod release;
 pub(crate) mod scalar;
 pub(crate) mod schema;
+mod security;
 mod source_member;
 mod status;
 
@@ -48,6 +49,7 @@ pub use operation::{FormerCluster, Operation, OperationResult};
 pub use raw::Raw;
 pub use release::{Minor, NoRelease, Release};
 pub use scalar::{Int32, Int64, IntOrText, StringMap, Text};
+pub use security::{Binding, IssuedTls, IssuerRef, OwnedIssuedTls, OwnedIssuerRef, OwnedSecurity, Security};
 pub use source_member::{OwnedSourceMember, SourceMember};
 pub use status::{Condition, MemberStatus, Snapshot, Status};
 pub use status::{

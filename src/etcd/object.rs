@@ -8,6 +8,7 @@ use super::fields::{Path, Visit, Walk, read, resource};
 use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use super::schema::{Count, Named};
+use super::security::Security;
 use super::status::Status;
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -66,16 +67,19 @@ resource! {
         /// Prefix of the members' names: with the prefix "p", the members of the Etcd "main" are p-main-0,
         /// p-main-1 and so on. An RFC 1123 label. Immutable.
         "memberNamePrefix" => member_name_prefix: Text<'a>?,
-        /// Labels of the pods. The controller adds its own. Required, can be {}.
+        /// Labels of the pods. The controller adds its own.
         "labels" => labels: StringMap<'a>,
         /// Annotations of the pods.
         "annotations" => annotations: StringMap<'a>,
-        /// Settings of etcd. Required; {} means the defaults.
+        /// Settings of etcd.
         #[validate(nested)]
         "etcd" => etcd: EtcdConfig<'a>,
-        /// Settings for backups. Required; {} means no backups.
+        /// Settings for backups. Default: no backups.
         #[validate(nested)]
         "backup" => backup: Backup<'a>,
+        /// TLS and authentication. Default: neither, so every client that reaches the port can read and write all data.
+        #[validate(nested)]
+        "security" => security: Security<'a>,
         /// Settings that etcd and the backup process share.
         #[validate(nested)]
         "sharedConfig" => shared_config: SharedConfig<'a>,
@@ -92,7 +96,7 @@ resource! {
         "volumeClaimTemplate" => volume_claim_template: Text<'a>?,
         /// Deprecated, has no effect.
         "selector" => selector: Raw? as LabelSelector,
-        /// Where the pods can run.
+        /// Where the pods can run. Default: a new cluster prefers different nodes and zones.
         "schedulingConstraints" => scheduling_constraints: SchedulingConstraints,
         /// Priority class of the pods, such as system-cluster-critical.
         "priorityClassName" => priority_class_name: Text<'a>?,
@@ -159,6 +163,7 @@ impl<'a> Etcd<'a> {
     /// Returns an object with its spec alone, and with the CRD's defaults.
     pub(crate) fn with_defaults(&self) -> serde_json::Value {
         let mut object = serde_json::Value::from_iter([("spec", self.spec.json())]);
+        super::crd::fill_in_blocks(&mut object);
         super::crd::fill_in(&mut object);
         object
     }

@@ -13,7 +13,7 @@ owned! {
         "type" => kind: Text<'a>,
         /// Its parameters, as JSON.
         "parameters" => parameters: Text<'a>,
-        /// What has requested it: Task, Annotation, Schedule or Alarm.
+        /// What has requested it: Task, Annotation, Schedule, Alarm or Spec.
         "source" => source: Text<'a>,
         /// Name of its EtcdOpsTask.
         "task" => task: Text<'a>?,
@@ -119,6 +119,8 @@ pub(crate) enum Source {
     Annotation,
     Schedule,
     Alarm,
+    /// The spec, or a Secret that it names.
+    Spec,
 }
 
 impl Source {
@@ -128,6 +130,7 @@ impl Source {
             Self::Annotation => "Annotation",
             Self::Schedule => "Schedule",
             Self::Alarm => "Alarm",
+            Self::Spec => "Spec",
         }
     }
 }

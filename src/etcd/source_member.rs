@@ -10,7 +10,7 @@ resource! {
         /// Name of the member, as "etcdctl member list" shows it. An RFC 1123 label, and not "default".
         "name" => name: Text<'a>,
         /// All peer URLs of the member, as "etcdctl member list" shows them, such as "https://10.0.0.1:2380":
-        /// 1 to 5. With https if peerUrlTls is set, otherwise with http.
+        /// 1 to 5. With https if peers use TLS, otherwise with http.
         "peerUrls" => peer_urls: [Text<'a>],
     }
     unread {}

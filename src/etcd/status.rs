@@ -4,6 +4,7 @@ use super::fields::{owned, resource};
 use super::operation::{FormerCluster, Operation};
 use super::scalar::{Int32, Int64, Text};
 use super::schema::{Count, Time};
+use super::security::Binding;
 use super::source_member::SourceMember;
 use super::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
@@ -63,6 +64,10 @@ resource! {
         "operations" => operations: [Operation],
         /// The clusters that the present one has succeeded, by a restore or a recovery. The last one is the newest.
         "formerClusters" => former_clusters: [FormerCluster],
+        /// The Secret that applications connect with, as the Service Binding specification expects it.
+        "binding" => binding: Binding?,
+        /// Identifies the cluster and the passwords for which authentication was last enabled. It reveals no password.
+        "authenticationRevision" => authentication_revision: Text<'a>?,
     }
 }
 

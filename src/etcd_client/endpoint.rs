@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
@@ -12,18 +13,19 @@ use tonic::{Request, Status, Streaming};
 use crate::member::{Alarm, ClusterId, MemberId};
 
 use crate::etcd::Release;
-use crate::etcd_client::Fault;
-use crate::etcd_client::login::Login;
-use crate::etcd_client::tls::Files;
+use crate::etcd_client::fault::NO_USER;
+use crate::etcd_client::login::{Login, TokenKey};
+use crate::etcd_client::tls::{AnyCertificate, Files};
+use crate::etcd_client::{Clients, Fault, Kind, Trust};
 use crate::pb::etcdserverpb::auth_client::AuthClient;
 use crate::pb::etcdserverpb::cluster_client::ClusterClient;
 use crate::pb::etcdserverpb::kv_client::KvClient;
 use crate::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::pb::etcdserverpb::{
-    AlarmAction, AlarmMember, AlarmRequest, AlarmType, CompactionRequest, DefragmentRequest, HashKvRequest,
-    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
-    MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse, StatusRequest,
-    StatusResponse,
+    AlarmAction, AlarmMember, AlarmRequest, AlarmType, AuthenticateRequest, CompactionRequest,
+    DefragmentRequest, HashKvRequest, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
+    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest, ResponseHeader,
+    SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
 };
 
 /// Timeout for a connection and its handshake.
@@ -31,19 +33,34 @@ const CONNECT: Duration = Duration::from_secs(3);
 /// Timeout for requests that a member answers by itself.
 const ANSWER: Duration = Duration::from_secs(3);
 /// Timeout for reads that need a quorum.
-const READ: Duration = Duration::from_secs(5);
+pub(super) const READ: Duration = Duration::from_secs(5);
 /// Timeout for a hash, for which etcd reads the whole database.
 const HASH: Duration = Duration::from_mins(5);
 /// Timeout for the next piece of a snapshot.
 const PIECE: Duration = Duration::from_mins(1);
 /// Timeout for membership changes. It is longer than etcd's own (7 s), so that etcd's answer arrives.
-const CHANGE: Duration = Duration::from_secs(10);
+pub(super) const CHANGE: Duration = Duration::from_secs(10);
+
+/// Calls a method of a generated client, with a timeout and the endpoint's credentials. The message may be needed twice.
+macro_rules! rpc {
+    ($endpoint:ident, $client:ident . $method:ident, $time:expr, $message:expr) => {
+        $endpoint
+            .call(
+                $time,
+                || bounded($message, $time),
+                |channel, request| async move { $client::new(channel).$method(request).await },
+            )
+            .await
+    };
+}
+pub(super) use rpc;
 
 /// An etcd endpoint, with its connection.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     url: String,
     channel: Channel,
+    token_key: Option<TokenKey>,
     login: Option<Arc<Login>>,
 }
 
@@ -79,42 +96,31 @@ impl Endpoint {
     /// Creates a client that connects with its first request. With `name`, the server's certificate must be valid for
     /// that name instead of the URL's host.
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
+        Clients::default().connect(
+            url,
+            tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)),
+            false,
+        )
+    }
+
+    pub(super) fn connect(
+        url: &str,
+        trust: Trust<'_>,
+        token_key: Option<TokenKey>,
+        login: Option<Arc<Login>>,
+    ) -> Result<Self, Fault> {
         let fault = |error: &dyn std::error::Error| Fault::of_setup(url, error);
         let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| fault(&error))?;
         let dialled = dialled.connect_timeout(CONNECT);
-        let dialled = match tls {
-            Some(files) if url.starts_with("https:") => {
-                dialled.tls_config(tls_config(files, name)).map_err(|error| fault(&error))?
+        let dialled = match if url.starts_with("https:") { trust } else { Trust::Nobody } {
+            Trust::Nobody => Ok(dialled),
+            Trust::Authorities(files, name) => dialled.tls_config(tls_config(files, name)),
+            Trust::Anybody => {
+                dialled.tls_config_with_verifier(ClientTlsConfig::new(), Arc::new(AnyCertificate))
             }
-            _ => dialled,
         };
-        Ok(Self { url: url.to_owned(), channel: dialled.connect_lazy(), login: None })
-    }
-
-    /// Lets it log in for what a backup asks: status, reads, hashes and snapshots.
-    pub(crate) fn with_user(self, name: &str, password: &str) -> Self {
-        Self { login: Some(Arc::new(Login::new(name, password))), ..self }
-    }
-
-    /// Adds the user's token to a request, after a login if there is none.
-    async fn as_user<T>(&self, mut request: Request<T>) -> Result<Request<T>, Fault> {
-        let Some(login) = &self.login else { return Ok(request) };
-        if login.token().is_none() {
-            let mut client = AuthClient::new(self.channel.clone());
-            match timeout(CHANGE, client.authenticate(login.request())).await {
-                Ok(Ok(answer)) => login.remember(answer.into_inner().token),
-                Ok(Err(status)) if status.message().contains("is not enabled") => {
-                    login.remember(String::new());
-                }
-                Ok(Err(status)) => return Err(Fault::of_status(&self.url, &status)),
-                Err(_) => return Err(Fault::late(&self.url, CHANGE)),
-            }
-        }
-        if let Some(token) = login.token().filter(|token| !token.is_empty()) {
-            let token = token.parse().map_err(|_| Fault::odd(&self.url, "a token that is no text"))?;
-            request.metadata_mut().insert("token", token);
-        }
-        Ok(request)
+        let channel = dialled.map_err(|error| fault(&error))?.connect_lazy();
+        Ok(Self { url: url.to_owned(), channel, token_key, login })
     }
 
     /// Returns the endpoint's URL.
@@ -124,9 +130,7 @@ impl Endpoint {
 
     /// Returns the status of the member behind the endpoint.
     pub async fn status(&self) -> Result<StatusResponse, Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
-        let request = self.as_user(bounded(StatusRequest {}, ANSWER)).await?;
-        self.answer(ANSWER, client.status(request)).await
+        rpc!(self, MaintenanceClient.status, ANSWER, StatusRequest {})
     }
 
     /// Returns the member list, confirmed by a quorum. `release` is the release of the member behind the endpoint:
@@ -135,24 +139,28 @@ impl Endpoint {
         if release.is_none_or(|release| !release.minor.lists_members_linearizably()) {
             self.read().await?;
         }
-        let mut client = ClusterClient::new(self.channel.clone());
-        let request = bounded(MemberListRequest { linearizable: true }, READ);
-        let answer = self.answer(READ, client.member_list(request)).await?;
+        let answer = rpc!(self, ClusterClient.member_list, READ, MemberListRequest { linearizable: true })?;
         Ok(List { cluster: self.cluster(answer.header)?, members: answer.members })
     }
 
     /// Does a linearizable read, which succeeds only with a quorum.
     pub async fn read(&self) -> Result<(), Fault> {
-        let request = RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true };
-        let mut client = KvClient::new(self.channel.clone());
-        let request = self.as_user(bounded(request, READ)).await?;
-        self.answer(READ, client.range(request)).await.map(drop)
+        let request = || bounded(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, READ);
+        let send = |channel, request| async move {
+            match KvClient::new(channel).range(request).await {
+                // A token that the client has signed names another revision. etcd compares them after the quorum has answered.
+                Err(status) if status.message().contains("revision of auth store is old") => {
+                    Ok(tonic::Response::new(()))
+                }
+                answer => answer.map(|answer| answer.map(drop)),
+            }
+        };
+        self.call(READ, request, send).await
     }
 
     /// Returns the alarms that are raised in the cluster.
     pub async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
-        let answer = self.answer(READ, client.alarm(bounded(AlarmRequest::default(), READ))).await?;
+        let answer = rpc!(self, MaintenanceClient.alarm, READ, AlarmRequest::default())?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
         let alarm = |raised: &AlarmMember| Alarm {
             kind: raised.alarm().as_str_name().to_owned(),
@@ -170,31 +178,26 @@ impl Endpoint {
 
     /// Clears one alarm of a member.
     pub(crate) async fn disarm(&self, alarm: AlarmType, member: MemberId) -> Result<(), Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
         let mut request = AlarmRequest { member_id: member.0, ..AlarmRequest::default() };
         request.set_action(AlarmAction::Deactivate);
         request.set_alarm(alarm);
-        self.answer(READ, client.alarm(bounded(request, READ))).await.map(drop)
+        rpc!(self, MaintenanceClient.alarm, READ, request).map(drop)
     }
 
     /// Rewrites the member's database without its gaps. The member answers nothing else meanwhile.
     pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
-        self.answer(time, client.defragment(bounded(DefragmentRequest {}, time))).await.map(drop)
+        rpc!(self, MaintenanceClient.defragment, time, DefragmentRequest {}).map(drop)
     }
 
     /// Drops the history before a revision, in the whole cluster. Returns once this member has removed it from its database.
     pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
-        let mut client = KvClient::new(self.channel.clone());
-        let request = self.as_user(bounded(CompactionRequest { revision, physical: true }, time)).await?;
-        self.answer(time, client.compact(request)).await.map(drop)
+        rpc!(self, KvClient.compact, time, CompactionRequest { revision, physical: true }).map(drop)
     }
 
     /// Adds a learner. Returns its id, and the member list that includes it.
     pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<(MemberId, List), Fault> {
-        let mut client = ClusterClient::new(self.channel.clone());
-        let request = bounded(MemberAddRequest { peer_urls, is_learner: true }, CHANGE);
-        let answer = self.answer(CHANGE, client.member_add(request)).await?;
+        let request = MemberAddRequest { peer_urls, is_learner: true };
+        let answer = rpc!(self, ClusterClient.member_add, CHANGE, request.clone())?;
         let added = answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
@@ -202,45 +205,80 @@ impl Endpoint {
 
     /// Promotes a learner to a voter.
     pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
-        let mut client = ClusterClient::new(self.channel.clone());
-        let request = bounded(MemberPromoteRequest { id: member.0 }, CHANGE);
-        self.answer(CHANGE, client.member_promote(request)).await.map(drop)
+        rpc!(self, ClusterClient.member_promote, CHANGE, MemberPromoteRequest { id: member.0 }).map(drop)
+    }
+
+    /// Replaces the peer URLs of a voter.
+    pub(crate) async fn update(&self, member: MemberId, peer_urls: Vec<String>) -> Result<(), Fault> {
+        let request = MemberUpdateRequest { id: member.0, peer_urls };
+        rpc!(self, ClusterClient.member_update, CHANGE, request.clone()).map(drop)
     }
 
     /// Removes a member.
     pub async fn remove(&self, member: MemberId) -> Result<(), Fault> {
-        let mut client = ClusterClient::new(self.channel.clone());
-        let request = bounded(MemberRemoveRequest { id: member.0 }, CHANGE);
-        self.answer(CHANGE, client.member_remove(request)).await.map(drop)
+        rpc!(self, ClusterClient.member_remove, CHANGE, MemberRemoveRequest { id: member.0 }).map(drop)
     }
 
     /// Returns a hash of all keys at a revision. Only voters answer.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
-        let request = self.as_user(bounded(HashKvRequest { revision }, HASH)).await?;
-        let answer = self.answer(HASH, client.hash_kv(request)).await?;
+        let answer = rpc!(self, MaintenanceClient.hash_kv, HASH, HashKvRequest { revision })?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
     /// Begins to read the member's database. If the cluster has authentication enabled, only root may do that.
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
         // It may take long, so that only the time between two pieces is limited.
-        let request = self.as_user(Request::new(SnapshotRequest {})).await?;
-        let pieces = self.answer(ANSWER, client.snapshot(request)).await?;
+        let send = |channel, request| async move { MaintenanceClient::new(channel).snapshot(request).await };
+        let pieces = self.call(ANSWER, || Request::new(SnapshotRequest {}), send).await?;
         Ok(Snapshot { url: self.url.clone(), pieces })
     }
 
     /// Transfers leadership. Only the leader accepts this request.
     pub async fn move_leader(&self, to: MemberId) -> Result<(), Fault> {
-        let mut client = MaintenanceClient::new(self.channel.clone());
-        let request = bounded(MoveLeaderRequest { target_id: to.0 }, READ);
-        self.answer(READ, client.move_leader(request)).await.map(drop)
+        rpc!(self, MaintenanceClient.move_leader, READ, MoveLeaderRequest { target_id: to.0 }).map(drop)
     }
 
     fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
         id.map(ClusterId).ok_or_else(|| Fault::odd(&self.url, "an answer without a cluster's id"))
+    }
+
+    /// Sends a request with the token at hand, if there is one. If etcd wants another, logs in and sends it again.
+    pub(super) async fn call<M, T, F: Future<Output = Result<tonic::Response<T>, Status>>>(
+        &self,
+        time: Duration,
+        request: impl Fn() -> Request<M>,
+        send: impl Fn(Channel, Request<M>) -> F,
+    ) -> Result<T, Fault> {
+        let attempt = |token: Option<String>| {
+            let mut request = request();
+            if let Some(token) = token.and_then(|token| token.parse().ok()) {
+                request.metadata_mut().insert("token", token);
+            }
+            Box::pin(self.answer(time, send(self.channel.clone(), request)))
+        };
+        let kept = self.login.as_ref().and_then(|login| login.token.load_full());
+        let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
+        let token = kept.map(|token| token.to_string()).or_else(signed);
+        let has_token = token.is_some();
+        // Without a token, the unknown user is that of the certificate. With one, the request is about a user.
+        let needs_login =
+            |fault: &Fault| fault.kind == Kind::Authentication && !(has_token && fault.says(NO_USER));
+        let login = match (attempt(token).await, &self.login) {
+            (Err(fault), Some(login)) if needs_login(&fault) => login,
+            (answer, _) => return answer,
+        };
+        let password = (login.user.password)().await.map_err(|why| Fault::of_login(&self.url, &why))?;
+        let token = self.log_in(&login.user.name, &password).await?;
+        login.token.store(Some(Arc::new(token.clone())));
+        attempt(Some(token)).await
+    }
+
+    /// Returns a token for a user.
+    pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
+        let request = AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
+        let mut client = AuthClient::new(self.channel.clone());
+        Ok(self.answer(CHANGE, client.authenticate(request)).await?.token)
     }
 
     /// Waits at most `time` for a call's answer. The timeout in the request isn't enough: it doesn't count during the
@@ -257,7 +295,7 @@ impl Endpoint {
         };
         // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
         if let Some(login) = &self.login {
-            login.forget();
+            login.token.store(None);
         }
         Err(fault)
     }
@@ -274,7 +312,7 @@ impl Snapshot {
     }
 }
 
-fn bounded<T>(message: T, time: Duration) -> Request<T> {
+pub(super) fn bounded<T>(message: T, time: Duration) -> Request<T> {
     let mut request = Request::new(message);
     request.set_timeout(time);
     request

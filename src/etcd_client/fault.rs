@@ -50,6 +50,9 @@ pub enum Kind {
     Unknown,
 }
 
+/// What etcd says of a user that doesn't exist.
+pub(super) const NO_USER: &str = "user name not found";
+
 /// Parts of error messages from etcd and TLS, and the kind of fault that each one shows. The first match counts.
 const WORDS: &[(&str, Kind)] = &[
     ("too many learner members", Kind::OtherLearner),
@@ -63,6 +66,8 @@ const WORDS: &[(&str, Kind)] = &[
     ("not supported for learner", Kind::Learner),
     ("not leader", Kind::NotLeader),
     ("user name is empty", Kind::Authentication),
+    (NO_USER, Kind::Authentication),
+    ("authentication failed", Kind::Authentication),
     ("invalid auth token", Kind::Authentication),
     ("permission denied", Kind::Authentication),
     ("revision of auth store is old", Kind::Authentication),
@@ -107,8 +112,9 @@ impl Fault {
         }
         let by_word = WORDS.iter().find(|(word, _)| text.contains(word)).map(|(_, kind)| *kind);
         let kind = by_word.unwrap_or(otherwise);
-        // The certificate names a user that doesn't exist.
-        let remedy = remedy(if text.contains("user name not found") { Kind::Authentication } else { kind });
+        let is_password = text.contains("authentication failed");
+        let remedy =
+            if is_password { " (the password isn't the one that the cluster has)" } else { remedy(kind) };
         Self { kind, message: format!("{url}: {}{remedy}", tail(text)) }
     }
 
@@ -124,6 +130,11 @@ impl Fault {
         Self { kind, message: format!("{url}: {}", tail(&text)) }
     }
 
+    /// Creates the fault for credentials that can't be read.
+    pub(super) fn of_login(url: &str, why: &str) -> Self {
+        Self { kind: Kind::Authentication, message: format!("{url}: can't log in: {why}") }
+    }
+
     /// Creates the fault for a request without an answer in time. It may have taken effect.
     pub fn late(url: &str, time: Duration) -> Self {
         Self { kind: Kind::Unknown, message: format!("{url}: no answer within {} s", time.as_secs()) }
@@ -132,6 +143,10 @@ impl Fault {
     /// Creates the fault for an answer that makes no sense.
     pub fn odd(url: &str, what: &str) -> Self {
         Self { kind: Kind::Unknown, message: format!("{url} answers what makes no sense: {what}") }
+    }
+
+    pub(super) fn says(&self, words: &str) -> bool {
+        self.message.contains(words)
     }
 
     /// Whether etcd rejected the request, so that it had no effect.
@@ -174,7 +189,7 @@ const fn remedy(kind: Kind) -> &'static str {
     match kind {
         Kind::Certificate => " (compare the CA and the names in the certificates of both sides)",
         Kind::Authentication => {
-            " (the cluster demands a user with the role root: let the client certificate's common name be one, or give \
+            " (the cluster demands a user with the role root: name root's password in spec.etcd.authSecretRef, or give \
              backup run --user)"
         }
         _ => "",

@@ -1,45 +1,65 @@
-//! A user with a password, and the token that etcd has given it.
+//! How a client proves who it is: by a user's password, or by a token that it signs itself.
 
 use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
+use aws_lc_rs::hmac;
+use base64::Engine as _;
+use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use futures_util::future::BoxFuture;
+use jiff::Timestamp;
+use serde_json::json;
 use zeroize::Zeroizing;
 
-use crate::pb::etcdserverpb::AuthenticateRequest;
+use crate::member::security::ROOT;
 
-/// A user of etcd. Each login is an entry in the WAL, so its token is kept until etcd rejects it.
-pub(super) struct Login {
-    name: String,
-    password: Zeroizing<String>,
-    /// Empty if the cluster has authentication disabled.
-    token: ArcSwapOption<String>,
+/// Reads a password as it is now. The error says why there is none.
+pub(crate) type ReadPassword =
+    Box<dyn Fn() -> BoxFuture<'static, Result<Zeroizing<String>, String>> + Send + Sync>;
+
+/// A user of etcd with a password.
+pub(crate) struct User {
+    pub(crate) name: String,
+    pub(crate) password: ReadPassword,
 }
 
-impl fmt::Debug for Login {
+impl fmt::Debug for User {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(&self.name)
     }
 }
 
-impl Login {
-    pub(super) fn new(name: &str, password: &str) -> Self {
-        Self { name: name.to_owned(), password: password.to_owned().into(), token: ArcSwapOption::empty() }
+/// A user at one endpoint. Each login is an entry in the WAL, so its token is kept until a request fails.
+pub(super) struct Login {
+    pub(super) user: Arc<User>,
+    pub(super) token: ArcSwapOption<String>,
+}
+
+impl fmt::Debug for Login {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.user.fmt(formatter)
+    }
+}
+
+/// The key by which members sign and verify tokens. With it, a client is root without a password and without a quorum.
+#[derive(Clone, Debug)]
+pub(super) struct TokenKey(hmac::Key);
+
+impl TokenKey {
+    pub(super) fn new(key: &[u8]) -> Self {
+        Self(hmac::Key::new(hmac::HMAC_SHA256, key))
     }
 
-    pub(super) fn request(&self) -> AuthenticateRequest {
-        AuthenticateRequest { name: self.name.clone(), password: self.password.to_string() }
-    }
-
-    pub(super) fn token(&self) -> Option<Arc<String>> {
-        self.token.load_full()
-    }
-
-    pub(super) fn remember(&self, token: String) {
-        self.token.store(Some(Arc::new(token)));
-    }
-
-    pub(super) fn forget(&self) {
-        self.token.store(None);
+    /// Returns a JSON Web Token for root, with the claims of etcd's own.
+    pub(super) fn sign(&self, now: Timestamp) -> String {
+        /// etcd rejects a token from before the last change of a user.
+        const LATEST_REVISION: u64 = 1 << 52;
+        /// Long enough for a member whose clock is ahead.
+        const SECONDS: i64 = 3600;
+        let claims = json!({"username": ROOT, "revision": LATEST_REVISION, "exp": now.as_second() + SECONDS});
+        let parts = [json!({"alg": "HS256", "typ": "JWT"}), claims];
+        let signed = parts.map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(hmac::sign(&self.0, signed.as_bytes())))
     }
 }

@@ -2,15 +2,21 @@
 //!
 //! | file | what is in it |
 //! |---|---|
+//! | `clients` | the factory of clients |
 //! | `endpoint` | requests to one member |
 //! | `fault` | what a failed request means |
-//! | `login` | a user with a password |
+//! | `login` | passwords and tokens |
+//! | `users` | requests about users and roles |
 //! | `tls` | certificates |
 
+mod clients;
 pub mod endpoint;
 pub mod fault;
 mod login;
 pub mod tls;
+mod users;
 
+pub(crate) use clients::{Clients, Trust};
 pub use endpoint::{Endpoint, List};
 pub use fault::{Fault, Kind};
+pub(crate) use login::User;

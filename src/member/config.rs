@@ -88,6 +88,24 @@ impl Scheme {
             Self::Https => "https",
         }
     }
+
+    /// Returns `Https` with TLS, and `Http` without.
+    pub(crate) const fn with_tls(has_tls: bool) -> Self {
+        if has_tls { Self::Https } else { Self::Http }
+    }
+
+    /// Returns the scheme of a URL.
+    pub(crate) fn of(url: &str) -> Self {
+        Self::with_tls(url.split_once("://").is_some_and(|(scheme, _)| scheme.eq_ignore_ascii_case("https")))
+    }
+
+    /// Returns a URL with this scheme.
+    pub(crate) fn applied_to(self, url: &str) -> String {
+        match url.split_once("://") {
+            Some((_, rest)) if Self::of(url) != self => format!("{}://{rest}", self.name()),
+            _ => url.to_owned(),
+        }
+    }
 }
 
 /// Settings of etcd, as its configuration file expects them.
@@ -203,6 +221,15 @@ impl Config {
         std::iter::once(own).chain(additional).collect()
     }
 
+    /// Gives all peer URLs another scheme.
+    pub(crate) fn set_peer_scheme(&mut self, scheme: Scheme) {
+        if std::mem::replace(&mut self.endpoints.peer_scheme, scheme) != scheme {
+            for url in self.endpoints.additional_peer_urls.values_mut().flatten() {
+                *url = scheme.applied_to(url);
+            }
+        }
+    }
+
     /// Returns a member's client URL.
     pub fn client_url(&self, ordinal: u32) -> String {
         let Endpoints { client_scheme, client_port, .. } = &self.endpoints;
@@ -216,11 +243,13 @@ impl Config {
 
     /// Returns the same for a cluster that only the first members form.
     pub fn initial_cluster_of(&self, members: u32) -> String {
-        let entries = (0..members).flat_map(|ordinal| {
-            let name = self.member(ordinal);
-            self.peer_urls(ordinal).into_iter().map(move |url| format!("{name}={url}"))
-        });
-        entries.collect::<Vec<_>>().join(",")
+        (0..members).map(|ordinal| self.initial_entries(ordinal)).collect::<Vec<_>>().join(",")
+    }
+
+    /// Returns the part of it for one member.
+    pub(crate) fn initial_entries(&self, ordinal: u32) -> String {
+        let name = self.member(ordinal);
+        self.peer_urls(ordinal).iter().map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",")
     }
 }
 

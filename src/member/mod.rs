@@ -11,7 +11,7 @@
 //! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
-//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`]: what the member is, and what it waits for |
+//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`] and [`SecurityReport`]: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
 //! controller and the agents are of different releases while an upgrade is rolled out or rolled back.
@@ -23,6 +23,7 @@ pub mod format;
 mod id;
 mod report;
 mod requests;
+pub(crate) mod security;
 mod starts;
 pub(crate) mod succession;
 
@@ -38,6 +39,7 @@ pub use requests::{
     Action, ActionRequest, BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest,
     Task, TaskRequest,
 };
+pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};
 pub use succession::{FORMER_CLUSTERS, LastEntry, Preparation};
 

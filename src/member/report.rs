@@ -3,6 +3,7 @@
 
 use crate::member::format::{decode, encode, known};
 use crate::member::id::{ClusterId, MemberId};
+use crate::member::security::SecurityReport;
 use crate::member::starts::SeenStarts;
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -423,20 +424,32 @@ impl Report {
     /// Returns the annotation's text. If it is too long, cuts the message at its beginning, since the end of a
     /// program's output explains most. If that isn't enough, leaves out the member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
+        self.annotation_with(&SecurityReport::default())
+    }
+
+    /// Returns the same with the part about security.
+    pub(crate) fn annotation_with(&self, security: &SecurityReport) -> Result<String, TooLong> {
         let mut report = self.clone();
-        let mut written = report.written();
+        let mut written = report.written(security);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX) {
-            written = report.written();
+            written = report.written(security);
         }
         if written.len() > Self::BYTES_MAX {
             report.members.clear();
-            written = report.written();
+            written = report.written(security);
         }
         if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
     }
 
-    fn written(&self) -> String {
-        encode(self)
+    fn written(&self, security: &SecurityReport) -> String {
+        #[derive(Serialize)]
+        struct Whole<'a> {
+            #[serde(flatten)]
+            report: &'a Report,
+            #[serde(skip_serializing_if = "SecurityReport::is_empty")]
+            security: &'a SecurityReport,
+        }
+        encode(&Whole { report: self, security })
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many. Returns whether there was

@@ -8,6 +8,7 @@ use aws_lc_rs::digest;
 use serde::{Deserialize, Serialize};
 
 use crate::member::id::{ClusterId, MemberId};
+use crate::member::security::PasswordRef;
 use crate::member::succession::Preparation;
 
 /// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants it to all pods, and each pod
@@ -173,6 +174,15 @@ pub enum Action {
         /// That cluster.
         cluster: ClusterId,
     },
+    /// Give root and the user for applications these passwords, and enable authentication.
+    EnableAuthentication {
+        /// Where root's is.
+        root: PasswordRef,
+        /// Where that for applications is.
+        application: PasswordRef,
+    },
+    /// Disable authentication. The users stay.
+    DisableAuthentication,
     /// What agents of all releases can do.
     #[serde(untagged)]
     Task(Task),
@@ -188,6 +198,8 @@ impl Action {
             Self::Inspect { .. } => "inspect",
             Self::Prepare(_) => "prepare",
             Self::Discard { .. } => "discard",
+            Self::EnableAuthentication { .. } => "enableAuthentication",
+            Self::DisableAuthentication => "disableAuthentication",
             Self::Task(task) => task.kind(),
         }
     }

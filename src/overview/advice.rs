@@ -37,5 +37,24 @@ pub(super) fn advice(etcd: &Etcd, pods: &[Pod], votes: Option<Votes>) -> Vec<Str
     });
     let unsaved = (is_alone && etcd.spec.replicas > 0 && backup_store(etcd).is_err())
         .then(|| "name a store in spec.backup.store: there are no backups".to_owned());
-    [expiring, full, even, unsaved].into_iter().flatten().collect()
+    [expiring, full, even, unsaved, unprotected(etcd)].into_iter().flatten().collect()
+}
+
+/// Names the largest gap in the protection of the data.
+fn unprotected(etcd: &Etcd) -> Option<String> {
+    let (config, security) = (&etcd.spec.etcd, &etcd.spec.security);
+    let has_tls = |own: bool| own || security.tls.is_some();
+    let advice = if security.peer_auto_tls || security.client_auto_tls {
+        "replace automatic TLS by spec.security.tls: it authenticates no one"
+    } else if !has_tls(config.peer_url_tls.is_some()) || !has_tls(config.client_url_tls.is_some()) {
+        "set spec.security.tls: without TLS, every pod that reaches the members can read and write all data"
+    } else if security.plain_clients {
+        "remove spec.security.plainClients once all clients use TLS"
+    } else if config.auth_secret_ref.is_none() && security.authentication.is_none() {
+        "set spec.security.authentication: each client certificate can also remove members"
+    } else {
+        return None;
+    };
+    // The source decides until its members have left.
+    (etcd.spec.source().is_none() && etcd.spec.replicas > 0).then(|| advice.to_owned())
 }

@@ -3,6 +3,8 @@
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
 
 /// When a certificate is valid, in seconds since 1970.
@@ -47,6 +49,12 @@ pub fn names(certificate: &[u8]) -> Vec<String> {
         names.extend(alternative.value.general_names.iter().filter_map(general_name));
     }
     names
+}
+
+/// Returns the name of the issuer of the first certificate in PEM, as DER. It is empty if there is none.
+pub(crate) fn issuer(pem: &[u8]) -> Vec<u8> {
+    let der = CertificateDer::from_pem_slice(pem).ok();
+    der.and_then(|der| Some(parse(&der)?.issuer().as_raw().to_vec())).unwrap_or_default()
 }
 
 pub(super) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {

@@ -76,7 +76,7 @@ pub(super) fn serving(
     Ok(params.signed_by(key, ca)?.pem())
 }
 
-fn named(
+pub(super) fn named(
     name: &str,
     names: Vec<String>,
     now: SystemTime,

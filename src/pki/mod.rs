@@ -1,4 +1,4 @@
-//! Creates the CA and the serving certificate for a server without any: in a directory, or in a cluster.
+//! Creates and checks CAs and certificates: those of the admission server, and those of etcd clusters.
 //!
 //! | file | what is in it |
 //! |---|---|
@@ -6,13 +6,18 @@
 //! | `store` | reads, checks and writes the four files of a directory |
 //! | `found` | checks existing files: whether etcd-warden made them, and whether to renew them |
 //! | `inspect` | reads validity and names from a certificate |
+//! | `check` | whether a member can use a certificate |
+//! | `cluster` | the CAs of an etcd cluster, and what they issue |
 //! | [`managed`] | a CA in a Secret, leaf certificates in memory, and the webhook configurations that trust them |
 
+pub(crate) mod check;
+pub(crate) mod cluster;
 mod found;
 mod inspect;
 mod issue;
 pub mod managed;
 mod store;
 
+pub(crate) use inspect::issuer;
 pub use inspect::{Validity, names, validity};
 pub use store::{CertsError, Done, Files, ensure};

@@ -6,7 +6,7 @@ use super::settings::Settings;
 use super::view::View;
 use super::{
     advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, ports,
-    references, resources, scheduling, secrets, size, source, source_names, source_urls, status,
+    references, resources, scheduling, secrets, security, size, source, source_names, source_urls, status,
 };
 
 /// One rule.
@@ -206,7 +206,7 @@ pub const RULES: &[Rule] = &[
         "bootstrap-peer-url-scheme",
         Joining,
         &[Object(source_urls::bootstrap_peer_url_scheme)],
-        "A peer URL must use `https` if `spec.etcd.peerUrlTls` is set, and `http` otherwise.",
+        "A peer URL must use `https` if peers use TLS, and `http` otherwise.",
     ),
     beyond_crd(
         rule!(
@@ -248,7 +248,7 @@ pub const RULES: &[Rule] = &[
         "bootstrap-client-endpoint-scheme",
         Joining,
         &[Object(source_urls::bootstrap_client_endpoint_scheme)],
-        "A client endpoint must use `https` if `spec.etcd.clientUrlTls` is set, and `http` otherwise.",
+        "A client endpoint must use `https` if clients use TLS, and `http` otherwise.",
     ),
     rule!(
         "bootstrap-client-endpoint-unique",
@@ -398,7 +398,12 @@ pub const RULES: &[Rule] = &[
         &[Object(object::member_name_prefix)],
         "`memberNamePrefix` must be an RFC 1123 label, and short enough that members' names have at most 63 characters.",
     ),
-    rule!("labels", Rest, &[Object(object::labels)], "`labels` must be set, with valid keys and values."),
+    rule!(
+        "labels",
+        Rest,
+        &[Object(object::labels)],
+        "Labels must have valid keys and values. For etcd-druid, `labels` must be set."
+    ),
     beyond_crd(
         rule!(
             "tls-secret-refs",
@@ -407,6 +412,15 @@ pub const RULES: &[Rule] = &[
             "References to Secrets must be complete, and can't lead to another namespace.",
         ),
         "CEL sees no namespace, so it can't recognize another one",
+    ),
+    beyond_crd(
+        rule!(
+            "security",
+            Rest,
+            &[Object(security::security)],
+            "Certificates must be possible to issue, and a joined cluster must be able to accept them and the password.",
+        ),
+        "it checks only that an issuer has a name",
     ),
     rule!(
         "ports",

@@ -88,6 +88,10 @@ impl<'a> Change<'a> {
             let cluster = Cluster {
                 has_members: self.has_members(),
                 sources: self.recorded_sources(),
+                is_shared: self
+                    .old
+                    .status()
+                    .is_some_and(|status| status.other_voters.get().is_some_and(|voters| !voters.is_empty())),
                 has_controller: self.settings.controller_user.is_some(),
             };
             effects(&self.old.etcd.with_defaults(), &self.new.etcd.with_defaults(), &cluster)

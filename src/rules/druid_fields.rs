@@ -43,7 +43,7 @@ pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report
             }));
         }
         source_urls::syntax(&urls, report);
-        source_urls::scheme(&urls, is_on(tls), tls_field, report);
+        source_urls::scheme(&urls, (is_on(tls), tls_field), report);
         source_urls::host(&urls, report);
         // Clients may reach several members through one load balancer.
         if tls_field == PEER_TLS {

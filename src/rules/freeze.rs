@@ -4,10 +4,11 @@
 use super::change::{Change, first_missing};
 use super::druid_fields::ADDITIONAL_URLS;
 use super::report::Report;
+use super::security::TlsUse;
 use super::size::replicas_changed;
 use super::source_urls::by_address;
-use super::view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, View, is_on};
-use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT, Tls};
+use super::view::{ADVERTISED, BOOTSTRAP, UrlAt, View};
+use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT};
 use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
@@ -200,8 +201,8 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     let waived = change.waives_object_rules();
     frozen_port(report, "spec.etcd.serverPort", PEER_PORT, (&old.server_port, &new.server_port), waived);
     frozen_port(report, "spec.etcd.clientPort", CLIENT_PORT, (&old.client_port, &new.client_port), waived);
-    frozen_presence(report, PEER_TLS, (&old.peer_url_tls, &new.peer_url_tls), waived);
-    frozen_presence(report, CLIENT_TLS, (&old.client_url_tls, &new.client_url_tls), waived);
+    frozen_presence(report, (change.old.peer_tls(), change.new.peer_tls()), waived);
+    frozen_presence(report, (change.old.client_tls(), change.new.client_tls()), waived);
     let lists = (&old.additional_advertise_peer_urls, &new.additional_advertise_peer_urls);
     let edited = match lists {
         (_, Field::Wrong(_)) => (waived && lists.0 != lists.1).then(|| "they would be no list".to_owned()),
@@ -239,13 +240,9 @@ fn frozen_port(
     }
 }
 
-fn frozen_presence(
-    report: &mut Report,
-    field: &str,
-    (old, new): (&Field<Tls<'_>>, &Field<Tls<'_>>),
-    waived: bool,
-) {
-    match (is_on(old), is_on(new)) {
+fn frozen_presence(report: &mut Report, ((old, before), (new, after)): (TlsUse, TlsUse), waived: bool) {
+    let field = if new == Some(false) { before } else { after };
+    match (old, new) {
         (Some(false), Some(true)) => forbid_setting(report, field, "TLS can't be switched on"),
         (Some(true), Some(false)) => forbid_setting(report, field, "TLS can't be switched off"),
         (Some(_), None) if waived => forbid_setting(report, field, "TLS can't become something else"),

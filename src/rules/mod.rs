@@ -32,6 +32,7 @@ mod report;
 mod resources;
 mod scheduling;
 mod secrets;
+mod security;
 mod settings;
 mod size;
 mod source;

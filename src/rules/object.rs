@@ -32,8 +32,8 @@ pub(super) fn report_type(path: impl Display, wrong: &Wrong, report: &mut Report
     );
 }
 
-/// Checks that `spec`, `spec.etcd` and `spec.backup` are present.
-pub(super) fn required(view: &View<'_>, _: &Settings, report: &mut Report) {
+/// Checks that `spec` is present, and for etcd-druid `spec.etcd` and `spec.backup`.
+pub(super) fn required(view: &View<'_>, settings: &Settings, report: &mut Report) {
     match &view.etcd.spec {
         Field::Absent => {
             report.required(
@@ -42,6 +42,7 @@ pub(super) fn required(view: &View<'_>, _: &Settings, report: &mut Report) {
             );
         }
         Field::Wrong(_) => {}
+        Field::Set(_) if view.may_be_short(settings) => {}
         Field::Set(spec) => {
             if spec.etcd.is_absent() {
                 report.required("spec.etcd", "write \"etcd: {}\" for a cluster with default settings");
@@ -122,7 +123,7 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
 }
 
 /// Checks that labels and annotations are valid for pods and Services.
-pub(super) fn labels(view: &View<'_>, _: &Settings, report: &mut Report) {
+pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         check_labels("metadata.labels", &metadata.labels, report);
         check_annotations("metadata.annotations", &metadata.annotations, report);
@@ -135,7 +136,7 @@ pub(super) fn labels(view: &View<'_>, _: &Settings, report: &mut Report) {
         }
     }
     let Some(spec) = view.spec() else { return };
-    if spec.labels.is_absent() {
+    if spec.labels.is_absent() && !view.may_be_short(settings) {
         report
             .required("spec.labels", "write the labels of the pods, or \"labels: {}\" for none of your own");
     }

@@ -61,6 +61,10 @@ fn secrets<'a>(view: &View<'a>) -> Vec<(String, &'a SecretRef<'a>)> {
             named.into_iter().filter_map(|(name, secret)| Some((format!("{block}.{name}"), secret.get()?))),
         );
     }
+    found.extend(
+        etcd.and_then(|etcd| etcd.auth_secret_ref.get())
+            .map(|secret| ("spec.etcd.authSecretRef".to_owned(), secret)),
+    );
     let credentials = backup.and_then(|backup| backup.store.get()?.secret_ref.get());
     found.extend(credentials.map(|secret| ("spec.backup.store.secretRef".to_owned(), secret)));
     found
@@ -71,7 +75,7 @@ fn is_name_or_empty(name: &str) -> bool {
     name.is_empty() || is_rfc1123_subdomain(name)
 }
 
-fn is_key(key: &str) -> bool {
+pub(super) fn is_key(key: &str) -> bool {
     let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
     is_plain && (1..=KEY_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
 }

@@ -23,6 +23,9 @@ impl Refs<'_, '_> {
         if let Some(etcd) = etcd {
             self.tls("spec.etcd.clientUrlTls", &etcd.client_url_tls, true);
             self.tls("spec.etcd.peerUrlTls", &etcd.peer_url_tls, false);
+            if etcd.auth_secret_ref.is_set() {
+                self.required("spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
+            }
         }
         if let Some(backup) = backup {
             self.tls("spec.backup.tls", &backup.tls, false);

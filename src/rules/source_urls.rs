@@ -2,8 +2,9 @@
 
 use super::own::OwnNames;
 use super::report::Report;
+use super::security::TlsUse;
 use super::settings::Settings;
-use super::view::{CLIENT_TLS, PEER_TLS, UrlAt, View, is_on};
+use super::view::{UrlAt, View};
 use crate::etcd::{Address, Place};
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -18,16 +19,16 @@ pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, re
     syntax(&view.client_endpoints, report);
 }
 
-/// Checks that peer URLs use `https` exactly when `peerUrlTls` is set.
+/// Checks that peer URLs use `https` exactly when peers use TLS.
 pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let tls = view.config().and_then(|config| is_on(&config.peer_url_tls));
-    scheme(&view.peer_urls, tls, PEER_TLS, report);
+    scheme(&view.peer_urls, view.peer_tls(), report);
 }
 
-/// Checks that client endpoints use `https` exactly when `clientUrlTls` is set.
+/// Checks that client endpoints use `https` exactly when clients use TLS.
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let tls = view.config().and_then(|config| is_on(&config.client_url_tls));
-    scheme(&view.client_endpoints, tls, CLIENT_TLS, report);
+    if !view.has_both_schemes() {
+        scheme(&view.client_endpoints, view.client_tls(), report);
+    }
 }
 
 /// Checks that no peer URL is listed twice.
@@ -81,12 +82,7 @@ pub(super) fn syntax(urls: &[UrlAt<'_, impl Display>], report: &mut Report) {
 }
 
 /// Reports every URL whose scheme doesn't match the TLS settings at `field`.
-pub(super) fn scheme(
-    urls: &[UrlAt<'_, impl Display>],
-    tls: Option<bool>,
-    field: &'static str,
-    report: &mut Report,
-) {
+pub(super) fn scheme(urls: &[UrlAt<'_, impl Display>], (tls, field): TlsUse, report: &mut Report) {
     let Some(tls) = tls else { return };
     for url in urls.iter().filter(|url| url.read.as_ref().is_ok_and(|address| address.https != tls)) {
         let detail = if tls {

@@ -139,6 +139,8 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", "", "services", None, keep),
         ("cluster", "apps", "statefulsets", None, keep),
         ("cluster", "batch", "cronjobs", None, &["get", "create", "patch", "delete"]),
+        ("cluster", "", "secrets", None, &["get", "create", "patch"]),
+        ("cluster", "cert-manager.io", "certificates", None, &["get", "create", "patch"]),
         ("cluster", "policy", "poddisruptionbudgets", None, keep),
         ("cluster", rbac, "rolebindings", None, keep),
         ("cluster", rbac, "roles", None, keep),

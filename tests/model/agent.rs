@@ -676,6 +676,12 @@ impl Agent {
             Action::Task(Task::Lead) | Action::Compact { .. } => true,
             Action::Compare { without } => self.world.borrow().voters_agree(log.cluster, Some(without)),
             Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
+            Action::EnableAuthentication { .. } | Action::DisableAuthentication => {
+                let clusters = &mut self.world.borrow_mut().upkeep.authenticated;
+                clusters.remove(&log.cluster);
+                clusters.extend((task != Action::DisableAuthentication).then_some(log.cluster));
+                true
+            }
             _ => panic!("the model doesn't know {task:?}"),
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
@@ -683,6 +689,7 @@ impl Agent {
     }
 
     async fn supervise_voter(&mut self, log: Log) {
+        self.world.borrow_mut().check_security(self.site, log.cluster);
         if let Ok(pod) = self.own_pod().await {
             self.evict(pod.eviction_request);
             if let Some(request) = pod.task_request.filter(|request| !request.task.is_about_volume()) {

@@ -76,7 +76,8 @@ pub async fn run(world: Shared, site: usize, disruption: Disruption) {
                 continue;
             }
         }
-        let has_no_writes = decided.decision.steps.is_empty() && decided.requests.is_empty();
+        let has_no_writes =
+            decided.decision.steps.is_empty() && decided.requests.is_empty() && decided.secrets.is_empty();
         let is_settled = has_no_writes && decided.decision.status == controller.known[site].etcd.status;
         let again = Duration::from_secs(if decided.has_deadline { 15 } else { 600 });
         settled = is_settled.then_some((version, now + again));
@@ -142,6 +143,7 @@ impl Controller {
         }
         let mut more = MoreFacts::default();
         more.neighbours = if world.lacks("neighbours") { Vec::new() } else { neighbours };
+        (more.secrets, more.security) = (Some(own.secrets.to_vec()), world.security_reports(own));
         more.tasks = Some(
             own.tasks
                 .iter()
@@ -164,7 +166,15 @@ impl Controller {
         reconcile(&facts, &more)
     }
 
-    async fn apply_decision(&self, Reconciliation { decision, requests, .. }: &Reconciliation) {
+    async fn apply_decision(&self, Reconciliation { decision, requests, secrets, .. }: &Reconciliation) {
+        for secret in secrets {
+            pause().await;
+            let world = &mut *self.world.borrow_mut();
+            if world.choices.choose(2) == 1 || !world.sites[self.site].write_secret(secret) {
+                break;
+            }
+            world.event(format!("controller: writes {secret:?}"));
+        }
         let before = &self.own().etcd;
         if decision.status != before.status {
             pause().await;

@@ -296,7 +296,7 @@ impl World {
         }
         let own = view
             .iter()
-            .find(|member| member.urls == urls)
+            .find(|member| member.urls == without_tls(urls))
             .ok_or("unmatched member while checking PeerURLs")?;
         // The agent couldn't have asked a peer that has started since.
         if self.members(cluster).iter().all(|member| member.id != own.id)
@@ -338,6 +338,7 @@ impl World {
 
     /// Adds a learner, as etcd does with its strict reconfiguration check.
     pub fn add_learner(&mut self, cluster: ClusterId, urls: &[String]) -> Answer<MemberId> {
+        let urls = &without_tls(urls);
         let members = self.members(cluster);
         if members.iter().any(|member| member.learner) {
             return Answer::Rejected("too many learner members in cluster");
@@ -347,7 +348,7 @@ impl World {
         }
         self.last_id += 1;
         let id = MemberId(self.last_id);
-        let member = Member { id, name: String::new(), urls: urls.to_vec(), learner: true, started: false };
+        let member = Member { id, name: String::new(), urls: urls.clone(), learner: true, started: false };
         match self.ask(cluster, Entry::Add(member)) {
             Answer::Done(()) => Answer::Done(id),
             Answer::Rejected(why) => Answer::Rejected(why),
@@ -429,8 +430,14 @@ pub fn initial(permit: &BootstrapPermit) -> Cluster {
     let mut cluster = Cluster::default();
     for entry in permit.initial_cluster.split(',') {
         let (name, url) = entry.split_once('=').unwrap();
-        let (id, name, urls) = (permit.member(name).unwrap(), name.to_owned(), vec![url.to_owned()]);
+        let (id, name, urls) =
+            (permit.member(name).unwrap(), name.to_owned(), without_tls(&[url.to_owned()]));
         cluster.push(Entry::Add(Member { id, name, urls, learner: false, started: false }));
     }
     cluster
+}
+
+/// Members stay registered with `http` here. Agents must recognise their entries by either scheme.
+fn without_tls(urls: &[String]) -> Vec<String> {
+    urls.iter().map(|url| url.replace("https:", "http:")).collect()
 }

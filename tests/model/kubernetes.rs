@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
 use etcd_warden::controller::render::BELONGS_TO;
-use etcd_warden::controller::{Claim, Etcd, HeldPermit, Kind, LiveObject, ReportState};
+use etcd_warden::controller::{Claim, Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
 use etcd_warden::member::{
     ActionRequest, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, EvictionRequest, RemovalRequest,
     Report, SeenStarts, Starts,
@@ -31,6 +31,7 @@ pub struct Kubernetes {
     pub last_reports: BTreeMap<String, SeenStarts>,
     /// The `EtcdOpsTasks` about it.
     pub tasks: Vec<Value>,
+    pub secrets: Rc<Vec<Secret>>,
     last: u64,
 }
 
@@ -69,6 +70,7 @@ impl Kubernetes {
             etcd,
             is_gone: false,
             objects: Rc::default(),
+            secrets: Rc::default(),
             pods: BTreeMap::new(),
             claims: BTreeMap::new(),
             last_reports: BTreeMap::new(),

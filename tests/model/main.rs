@@ -19,6 +19,7 @@ mod person;
 #[cfg(test)]
 mod run;
 #[cfg(test)]
+mod security;
 mod succession;
 #[cfg(test)]
 mod upkeep;

@@ -24,6 +24,8 @@ pub enum Change {
     Task(&'static str, &'static str),
     /// A change of the spec that replaces the pods.
     Update,
+    /// TLS and authentication are switched on, or off again.
+    SwitchSecurity,
     Resize,
     ScaleIn,
     /// A hibernation, until the last pod is gone.
@@ -46,6 +48,9 @@ const RECOVER: Change = Change::Task("recover", "{}");
 /// These two are about the cluster that an earlier restore has replaced.
 const REVERT: Change = Change::Task("revert", "{}");
 const DISCARD: Change = Change::Task("discard", "{}");
+/// These two are about a cluster with TLS and authentication.
+const ROTATE: Change = Change::Task("rotateCA", r#"{"overlapSeconds": 10}"#);
+const SYNC: Change = Change::Task("syncAuthentication", "{}");
 const REPLACE: Change = Change::Task("replaceMember", r#"{"member": "main-1"}"#);
 
 /// All changes. A test checks that no kind of operation is missing.
@@ -61,6 +66,9 @@ pub const CHANGES: &[Change] = &[
     RECOVER,
     REVERT,
     DISCARD,
+    ROTATE,
+    SYNC,
+    Change::SwitchSecurity,
     Change::Update,
     Change::Resize,
     Change::ScaleIn,
@@ -106,6 +114,9 @@ impl Pair {
         for site in &mut run.world.borrow_mut().sites {
             let store = json!({"provider": "aws", "container": "backups", "prefix": site.etcd.name});
             site.etcd.spec.backup.store = serde_json::from_value(store).unwrap();
+        }
+        if self.changes.iter().any(|change| [ROTATE, SYNC].contains(change)) {
+            Change::SwitchSecurity.happen(&mut run.world.borrow_mut(), 0);
         }
         assert!(settle(&mut run), "no cluster is formed");
         if self.changes.iter().any(|change| [REVERT, DISCARD].contains(change)) {
@@ -163,6 +174,12 @@ impl Pair {
         let must_succeed =
             |task: &&Value| match task["spec"]["config"].as_object().and_then(|kinds| kinds.keys().next()) {
                 Some(kind) if ["restore", "recover", "revert"].contains(&kind.as_str()) => !is_hindered,
+                Some(kind)
+                    if ["rotateCA", "syncAuthentication"].contains(&kind.as_str())
+                        && has(&[Change::SwitchSecurity]) =>
+                {
+                    false
+                }
                 _ => must_succeed && self.changes != [DISCARD; 2],
             };
         let failed =
@@ -230,6 +247,9 @@ fn is_done(world: &mut World) -> bool {
         allows_evictions
             && etcd.status.observed_generation == Some(etcd.generation)
             && etcd.status.is_true("AllMembersUpdated")
+            && ["TLSReady", "AuthenticationReady"]
+                .iter()
+                .all(|kind| etcd.status.condition(kind).is_none() || etcd.status.is_true(kind))
             && etcd.status.operations.iter().all(|operation| !operation.is_active())
             && site.tasks.iter().all(|task| !task["status"].is_null())
             && world.upkeep.drained.is_empty()
@@ -269,6 +289,14 @@ impl Change {
                 }));
             }
             Self::Update => site.change(|etcd| etcd.spec.etcd.snapshot_count = number),
+            Self::SwitchSecurity => site.change(|etcd| {
+                let wanted = if etcd.spec.security.tls.is_none() {
+                    json!({"tls": {}, "authentication": {}})
+                } else {
+                    json!({})
+                };
+                etcd.spec.security = serde_json::from_value(wanted).unwrap();
+            }),
             Self::Resize => site.change(|etcd| {
                 let resources = json!({"requests": {"cpu": format!("{number}m"), "memory": "128Mi"}});
                 etcd.spec.etcd.resources = serde_json::from_value(resources).unwrap();

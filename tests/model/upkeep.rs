@@ -33,6 +33,8 @@ pub struct Upkeep {
     pub successors: BTreeMap<ClusterId, Successor>,
     /// The tasks that a person creates once the loss of the quorum shows.
     pub recoveries: Vec<Value>,
+    /// The clusters that demand a user.
+    pub authenticated: BTreeSet<ClusterId>,
     /// The voters that are away on purpose.
     away: BTreeMap<Place, Away>,
 }

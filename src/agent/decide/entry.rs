@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::etcd::MemberUrl;
-use crate::member::Config;
+use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::{Facts, Live, Member};
 use crate::agent::volume::record::MembershipState;
@@ -14,6 +14,11 @@ use crate::agent::volume::record::MembershipState;
 /// Reads URLs for comparison.
 pub fn urls<'a>(texts: impl IntoIterator<Item = &'a String>) -> BTreeSet<MemberUrl> {
     texts.into_iter().map(|text| MemberUrl::read(text)).collect()
+}
+
+/// Parses URLs for a comparison without their schemes, which members change one after the other.
+pub(in crate::agent) fn places(texts: &[String]) -> BTreeSet<MemberUrl> {
+    texts.iter().map(|text| MemberUrl::read(&Scheme::Http.applied_to(text))).collect()
 }
 
 /// Returns this member's own entry in the list: the one whose id the volume's record or the API server knows, or the
@@ -60,7 +65,7 @@ fn is_proved(facts: &Facts, live: &Live, member: &Member) -> bool {
 
 /// Whether an entry belongs to the member with this ordinal, judging by its name and URLs.
 pub fn is_of(config: &Config, ordinal: u32, member: &Member) -> bool {
-    let (entry, own) = (urls(&member.peer_urls), urls(&config.peer_urls(ordinal)));
+    let (entry, own) = (places(&member.peer_urls), places(&config.peer_urls(ordinal)));
     if member.name.is_empty() {
         return entry == own;
     }

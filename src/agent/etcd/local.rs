@@ -1,11 +1,12 @@
 //! The etcd of this pod. The agent calls it over loopback, and expects the certificate that other clients see.
 //!
-//! If the cluster has authentication enabled, etcd's API rejects every request of the agent, which has no user. Metrics
+//! If the cluster has authentication enabled, etcd's API rejects every request of an agent without a user. Metrics
 //! and the peer port need no user. They show the member's role and the cluster's members.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use crate::member::{Config, Role, Scheme, TlsFiles};
+use crate::member::{Config, Role, Scheme};
 
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Mounted;
@@ -19,6 +20,8 @@ pub struct Local {
     mounted: Mounted,
     address: String,
     running: Mutex<Option<Running>>,
+    /// Whether etcd is about to restart with another peer scheme.
+    is_switching: AtomicBool,
 }
 
 #[derive(Clone, Debug)]
@@ -32,7 +35,7 @@ struct Running {
 impl Local {
     /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
-        Self { mounted, address, running: Mutex::default() }
+        Self { mounted, address, running: Mutex::default(), is_switching: AtomicBool::new(false) }
     }
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once it has stopped.
@@ -46,6 +49,11 @@ impl Local {
         *self.running.lock().unwrap_or_else(PoisonError::into_inner) = running;
     }
 
+    /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before, so no other one restarts.
+    pub(in crate::agent) fn set_switching(&self, is_switching: bool) {
+        self.is_switching.store(is_switching, Ordering::Relaxed);
+    }
+
     fn running(&self) -> Option<Running> {
         self.running.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -54,12 +62,7 @@ impl Local {
     /// once, and has no dead connection to an etcd that was restarted.
     pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
         let Running { scheme, port, host, .. } = self.running()?;
-        let url = format!("{}://{}:{port}", scheme.name(), self.address);
-        if scheme == Scheme::Http {
-            return Some(Endpoint::new(&url, None, None));
-        }
-        let files = self.mounted.read(&TlsFiles::CLIENT).map_err(|error| Fault::of_setup(&url, &error));
-        Some(files.and_then(|files| Endpoint::new(&url, Some(&files), Some(&host))))
+        Some(self.mounted.connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host)))
     }
 
     /// Returns the member's status, or `None` if etcd doesn't run.
@@ -83,6 +86,9 @@ impl Local {
         };
         if is_learner {
             return Err("a learner".to_owned());
+        }
+        if self.is_switching.load(Ordering::Relaxed) {
+            return Err("its peer URL gets another scheme".to_owned());
         }
         linearizable(endpoint.read().await).map_err(|fault| fault.to_string())
     }

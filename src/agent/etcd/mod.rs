@@ -6,8 +6,10 @@
 //! | `peer` | requests to a peer URL |
 //! | `local` | the etcd of this pod |
 //! | `source` | detects client endpoints that lead to the wrong cluster |
-//! | `tls` | the mounted certificates |
+//! | `tls` | the mounted certificates, and the clients that use them |
+//! | `checked` | the copies of them that etcd reads |
 
+pub(in crate::agent) mod checked;
 pub mod local;
 pub mod observe;
 pub mod peer;

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 
-use crate::member::{Alarm, ClusterId, MemberId, TlsFiles, WaitReason};
+use crate::member::{Alarm, ClusterId, MemberId, WaitReason};
 
 use crate::agent::decide::facts::{Live, Member, Unseen};
 use crate::agent::etcd::local::Local;
@@ -228,21 +228,40 @@ impl Observer {
     }
 
     fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
-        if !url.starts_with("https:") {
-            return Endpoint::new(url, None, None);
-        }
-        let files = self.mounted.read(&TlsFiles::CLIENT).map_err(|error| Fault::of_setup(url, &error))?;
-        Endpoint::new(url, Some(&files), None)
+        self.mounted.connect(url, None)
     }
 
     /// Makes the leader hand over leadership. Only the leader itself accepts that, at one of its client URLs.
     pub async fn move_leader(&self, seen: &Seen, leader: MemberId, to: MemberId) -> Result<(), Fault> {
+        self.ask_leader(seen, leader, async |endpoint| endpoint.move_leader(to).await).await
+    }
+
+    /// Promotes a learner. A follower passes that on with the client's token, and waits in vain if the leader rejects it. So with
+    /// authentication, the leader is asked itself if it can be reached.
+    pub(in crate::agent) async fn promote(&self, seen: &Seen, learner: MemberId) -> Result<(), Fault> {
+        match seen
+            .leader()
+            .filter(|leader| self.mounted.token_key().is_some() && seen.statuses.contains_key(leader))
+        {
+            Some(leader) => {
+                self.ask_leader(seen, leader, async |endpoint| endpoint.promote(learner).await).await
+            }
+            None => seen.promote(learner).await,
+        }
+    }
+
+    async fn ask_leader(
+        &self,
+        seen: &Seen,
+        leader: MemberId,
+        ask: impl AsyncFn(Endpoint) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
         let mut rejected = Fault::odd("the service endpoints", "no client URL of the leader");
         let Some(endpoint) = seen.endpoints.first() else { return Err(rejected) };
         let list = endpoint.list(None).await?;
-        let leading = list.members.iter().filter(|member| member.id == leader.0);
-        for url in leading.flat_map(|member| &member.client_urls) {
-            match self.dial(url)?.move_leader(to).await {
+        let leading = list.members.into_iter().find(|member| member.id == leader.0);
+        for url in leading.map(|member| member.client_urls).unwrap_or_default() {
+            match async { ask(self.dial(&url)?).await }.await {
                 Ok(()) => return Ok(()),
                 Err(fault) => rejected = fault,
             }

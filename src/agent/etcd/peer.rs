@@ -19,6 +19,7 @@ use crate::member::{ClusterId, MemberId, TlsFiles};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Release;
 use crate::etcd_client::Fault;
+use crate::etcd_client::tls::AnyCertificate;
 
 /// Timeout for the connection, its handshake and both answers.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -103,8 +104,12 @@ fn client<C: Connect + Clone>(connector: C) -> Client<C, Empty<Bytes>> {
 }
 
 fn secured(mounted: &Mounted, url: &str) -> Result<HttpsConnector<HttpConnector>, Fault> {
-    let files = mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?;
-    let config = files.client_config().map_err(|error| Fault::of_setup(url, &error))?;
+    let config = if mounted.modes.peers.is_automatic {
+        AnyCertificate::client_config()
+    } else {
+        mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?.client_config()
+    };
+    let config = config.map_err(|error| Fault::of_setup(url, &error))?;
     // No protocol is offered in the handshake: etcd's listener negotiates only HTTP/2 there, and serves peers HTTP/1.1.
     Ok(HttpsConnectorBuilder::new().with_tls_config(config).https_only().enable_http1().build())
 }

@@ -10,7 +10,11 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use zeroize::Zeroizing;
 
+use crate::agent::etcd::checked::{Checked, adopt};
+use crate::etcd::MemberUrl;
 use crate::etcd_client::tls::Files;
+use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
+use crate::member::security::{CHECKED, TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{Config, Expiring, Scheme, TlsFiles};
 use crate::pki::{Validity, validity};
 
@@ -37,6 +41,26 @@ impl Authorities {
 #[derive(Clone, Debug)]
 pub struct Mounted {
     root: PathBuf,
+    pub(crate) modes: Modes,
+    /// The Etcd's name and namespace.
+    etcd: (String, String),
+    clients: Clients,
+}
+
+/// How a pod departs from its configuration. All pods share that, but change over one after the other.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Modes {
+    pub(crate) peers: Mode,
+    pub(crate) clients: Mode,
+}
+
+/// How one endpoint of a pod uses TLS.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Mode {
+    /// Whether it has certificates, and still listens without TLS. The client port then serves both schemes.
+    pub(crate) is_plain: bool,
+    /// Whether etcd creates the certificates itself.
+    pub(crate) is_automatic: bool,
 }
 
 /// The paths of a TLS endpoint's files.
@@ -54,19 +78,100 @@ pub struct Paths {
     pub client_key: PathBuf,
 }
 
+impl Paths {
+    /// Returns the paths of copies in one directory.
+    pub(super) fn within(directory: &Path) -> Self {
+        let [ca, certificate, key, client_certificate, client_key] =
+            ["ca.crt", "tls.crt", "tls.key", "client.crt", "client.key"].map(|name| directory.join(name));
+        Self { ca, certificate, key, client_certificate, client_key }
+    }
+
+    pub(super) fn all(&self) -> [&Path; 5] {
+        [&self.ca, &self.certificate, &self.key, &self.client_certificate, &self.client_key]
+    }
+}
+
 impl Mounted {
     /// Creates it for Secrets that are mounted below `root`. In a pod, that is `/`.
     pub fn below(root: &Path) -> Self {
-        Self { root: root.to_owned() }
+        Self {
+            root: root.to_owned(),
+            modes: Modes::default(),
+            etcd: Default::default(),
+            clients: Clients::default(),
+        }
     }
 
-    /// Returns the paths of an endpoint's files.
+    /// Sets the Etcd of the pod, how it uses TLS, and the user for members of others.
+    pub(crate) fn of_pod(self, etcd: &str, namespace: &str, modes: Modes, user: Option<User>) -> Self {
+        Self {
+            modes,
+            etcd: (etcd.to_owned(), namespace.to_owned()),
+            clients: Clients::new(self.token_key(), user),
+            ..self
+        }
+    }
+
+    fn within(&self, directory: &str) -> PathBuf {
+        self.root.join(directory.trim_start_matches('/'))
+    }
+
+    /// Returns the file with the key that signs tokens, if the pod has one.
+    pub(crate) fn token_key(&self) -> Option<PathBuf> {
+        Some(self.within(TOKEN_DIRECTORY).join(TOKEN_KEY)).filter(|path| path.exists())
+    }
+
+    /// Creates a client of a member. `own_host` is the name in the certificate if it is this pod's member.
+    pub(super) fn connect(&self, url: &str, own_host: Option<&str>) -> Result<Endpoint, Fault> {
+        let ((name, namespace), host) = (&self.etcd, MemberUrl::read(url).host());
+        let is_of_etcd = own_host.is_some()
+            || host == format!("{name}-client")
+            || host.ends_with(&format!(".{name}-peer.{namespace}.svc"));
+        match Scheme::of(url) {
+            Scheme::Http => self.clients.connect(url, Trust::Nobody, is_of_etcd),
+            Scheme::Https if self.modes.clients.is_automatic => {
+                self.clients.connect(url, Trust::Anybody, is_of_etcd)
+            }
+            Scheme::Https => {
+                let files = self.read(&TlsFiles::CLIENT).map_err(|error| Fault::of_setup(url, &error))?;
+                self.clients.connect(url, Trust::Authorities(&files, own_host), is_of_etcd)
+            }
+        }
+    }
+
+    /// Whether the member can use TLS with its peers.
+    pub(in crate::agent) fn has_peer_tls(&self) -> bool {
+        self.modes.peers.is_automatic || self.paths(&TlsFiles::PEER).ca.exists()
+    }
+
+    /// Copies an endpoint's files for etcd, if they are valid for one of these hosts. Returns `None` if the pod has no such
+    /// files, or no place for copies.
+    pub(in crate::agent) fn adopt(
+        &self,
+        files: &TlsFiles,
+        running: Option<&Authorities>,
+        hosts: &[String],
+    ) -> Option<Checked> {
+        let link = self.copies(files);
+        let trusted = running.and_then(|running| running.0.get(&Paths::within(&link).ca));
+        adopt(&self.mounted(files), &link, trusted.map(Vec::as_slice), hosts, Timestamp::now()).ok()
+    }
+
+    fn copies(&self, files: &TlsFiles) -> PathBuf {
+        self.within(CHECKED).join(if *files == TlsFiles::PEER { "peer" } else { "client" })
+    }
+
+    /// Returns the paths of an endpoint's files: the checked copies, if there are any.
     pub fn paths(&self, files: &TlsFiles) -> Paths {
-        let within = |directory: &str| self.root.join(directory.trim_start_matches('/'));
-        let (server, client) = (within(files.server), within(files.client));
+        let copies = self.copies(files);
+        if copies.exists() { Paths::within(&copies) } else { self.mounted(files) }
+    }
+
+    fn mounted(&self, files: &TlsFiles) -> Paths {
+        let (server, client) = (self.within(files.server), self.within(files.client));
         let client = if client.join("tls.crt").exists() { client } else { server.clone() };
         Paths {
-            ca: within(files.ca).join("ca.crt"),
+            ca: self.within(files.ca).join("ca.crt"),
             certificate: server.join("tls.crt"),
             key: server.join("tls.key"),
             client_certificate: client.join("tls.crt"),
@@ -76,13 +181,13 @@ impl Mounted {
 
     /// Reads the CA files that etcd trusts with this configuration.
     pub fn authorities(&self, config: &Config) -> Authorities {
-        let paths = used(config).map(|files| self.paths(&files).ca);
+        let paths = self.used(config).map(|files| self.paths(&files).ca);
         Authorities(paths.filter_map(|path| Some((path.clone(), fs::read(path).ok()?))).collect())
     }
 
     /// Finds the certificate that expires first, if two thirds of its time are over.
     pub fn expiring(&self, config: &Config, now: Timestamp) -> Option<Expiring> {
-        let paths = used(config).map(|files| self.paths(&files));
+        let paths = self.used(config).map(|files| self.paths(&files));
         let files = paths.flat_map(|paths| [paths.certificate, paths.client_certificate]);
         let certificates = files.filter_map(|file| {
             let certificate = CertificateDer::from_pem_slice(&fs::read(&file).ok()?).ok()?;
@@ -107,13 +212,14 @@ impl Mounted {
             key: Zeroizing::new(read(&paths.client_key)?),
         })
     }
-}
 
-/// Lists the endpoints that use TLS with this configuration.
-fn used(config: &Config) -> impl Iterator<Item = TlsFiles> {
-    let endpoints = &config.endpoints;
-    let all = [(endpoints.client_scheme, TlsFiles::CLIENT), (endpoints.peer_scheme, TlsFiles::PEER)];
-    all.into_iter().filter(|(scheme, _)| *scheme == Scheme::Https).map(|(_, files)| files)
+    /// Lists the endpoints that have certificates with this configuration.
+    fn used(&self, config: &Config) -> impl Iterator<Item = TlsFiles> {
+        let endpoints = &config.endpoints;
+        let has_peers = endpoints.peer_scheme == Scheme::Https || self.has_peer_tls();
+        let all = [(endpoints.client_scheme == Scheme::Https, TlsFiles::CLIENT), (has_peers, TlsFiles::PEER)];
+        all.into_iter().filter(|(is_used, _)| *is_used).map(|(_, files)| files)
+    }
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, NoFile> {

@@ -31,7 +31,7 @@ pub fn evicted<'a>(live: &'a Live, request: &EvictionRequest) -> Result<Option<&
     let Some(member) = live.members.iter().find(|member| member.id == request.member) else {
         return Ok(None);
     };
-    let is_at_its_place = !entry::urls(&member.peer_urls).is_disjoint(&entry::urls(&request.peer_urls));
+    let is_at_its_place = !entry::places(&member.peer_urls).is_disjoint(&entry::places(&request.peer_urls));
     if member.name == request.name && is_at_its_place {
         return Ok(Some(member));
     }

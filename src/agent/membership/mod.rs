@@ -8,11 +8,13 @@
 //! | `preflight`, `reach` | check before a member is added what etcd itself would check too late |
 //! | `promotion` | whether a learner may be promoted |
 //! | `stall` | whether a join makes progress |
+//! | `peer_scheme` | switches this member between `http` and `https` |
 //! | `leave` | removes this member, and chooses the next leader |
 
 pub mod first_start;
 pub(in crate::agent) mod join;
 pub mod leave;
+mod peer_scheme;
 pub mod preflight;
 pub mod promotion;
 pub mod reach;

@@ -81,7 +81,7 @@ pub async fn lags_behind_add(mounted: &Mounted, live: &Live, id: MemberId) -> Op
 /// Checks this member's own certificate. With one that others reject, the member looks started, but no other member can
 /// connect to it.
 fn own_certificate(mounted: &Mounted, facts: &Facts) -> Option<Blocked> {
-    if facts.config.endpoints.peer_scheme == Scheme::Http {
+    if facts.config.endpoints.peer_scheme == Scheme::Http || mounted.modes.peers.is_automatic {
         return None;
     }
     let hosts: Vec<String> =

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
-use crate::agent::etcd::tls::Paths;
+use crate::agent::etcd::tls::{Mounted, Paths};
 use crate::etcd::Release;
 use crate::member::MemberId;
 
@@ -97,6 +97,34 @@ impl Settings<'_> {
         Ok(Value::Object(file))
     }
 
+    /// Returns the same, with what a pod has beyond its configuration.
+    pub(in crate::agent) fn file_for(&self, mounted: &Mounted) -> Result<Value, Unknown> {
+        /// A token can't be revoked, except by a change of any user.
+        const TOKEN_LIFE: &str = "10m";
+        let Value::Object(mut file) = self.file()? else { return self.file() };
+        let (modes, automatic) = (mounted.modes, json!({"auto-tls": true}));
+        if modes.clients.is_plain {
+            for key in ["listen-client-urls", "advertise-client-urls"] {
+                let url = file.get(key).and_then(Value::as_str).unwrap_or_default();
+                file.insert(key.to_owned(), format!("{url},{}", Scheme::Http.applied_to(url)).into());
+            }
+        }
+        if modes.clients.is_automatic {
+            file.insert("client-transport-security".to_owned(), automatic.clone());
+        }
+        // A member that listens without TLS needs it, too, for the peers that have switched.
+        if mounted.has_peer_tls() {
+            let peers =
+                if modes.peers.is_automatic { automatic } else { transport(self.tls.1, self.peer_extras()?) };
+            file.insert("peer-transport-security".to_owned(), peers);
+        }
+        if let Some(key) = mounted.token_key() {
+            let token = format!("jwt,sign-method=HS256,priv-key={},ttl={TOKEN_LIFE}", key.display());
+            file.insert("auth-token".to_owned(), token.into());
+        }
+        Ok(Value::Object(file))
+    }
+
     fn initial_keys(&self) -> Vec<(&'static str, String)> {
         // etcd requires its own name in the value, even if it has a log and ignores the value.
         let own = || self.config.initial_cluster();
@@ -161,7 +189,6 @@ pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::etcd::tls::Mounted;
     use crate::agent::testing::{config, others, voter};
     use crate::member::TlsFiles;
 

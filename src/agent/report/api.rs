@@ -1,15 +1,16 @@
 //! Reads what the controller has written for this agent, and writes the agent's report. It accesses objects by name
 //! only.
 
-use k8s_openapi::api::core::v1::{ConfigMap, Pod};
+use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use serde_json::json;
+use zeroize::Zeroizing;
 
 use crate::kubernetes::{CallError, Target};
 use crate::member::succession::read_former;
 use crate::member::{
     ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
-    EvictionRequest, MEMBER_REPORT, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
+    EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
     TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
 };
 
@@ -34,6 +35,7 @@ pub struct Identity {
 pub struct ApiServer {
     pods: Api<Pod>,
     maps: Api<ConfigMap>,
+    secrets: Api<Secret>,
     identity: Identity,
 }
 
@@ -84,7 +86,8 @@ impl ApiServer {
         let namespace = &identity.namespace;
         Self {
             pods: Api::namespaced(client.clone(), namespace),
-            maps: Api::namespaced(client, namespace),
+            maps: Api::namespaced(client.clone(), namespace),
+            secrets: Api::namespaced(client, namespace),
             identity,
         }
     }
@@ -115,6 +118,14 @@ impl ApiServer {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         Ok(read_former(map.as_ref().and_then(|map| map.data.as_ref())))
+    }
+
+    /// Reads a password.
+    pub(crate) async fn password(&self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
+        let found = self.target("get", "secrets", &place.secret).call(self.secrets.get(&place.secret)).await;
+        let value =
+            found.map_err(|error| error.to_string())?.data.and_then(|mut data| data.remove(&place.key));
+        place.read(value.map(|value| Zeroizing::new(value.0)).as_ref().map(|value| value.as_slice()))
     }
 
     /// Reads this agent's own pod.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use crate::member;
-use crate::member::{Listed, MemberId, Progress, Report, Role, Waiting};
+use crate::member::{Listed, MemberId, Progress, Report, Role, SecurityReport, Waiting};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
@@ -20,6 +20,8 @@ pub struct Reporter {
     api: ApiServer,
     report: Report,
     written: Option<(Report, Instant)>,
+    security: SecurityReport,
+    written_security: SecurityReport,
 }
 
 /// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
@@ -41,7 +43,13 @@ const COMMITTED_WITH_FEWER: Duration = Duration::from_secs(5);
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
     pub fn new(api: ApiServer, etcd: String, name: String) -> Self {
-        Self { api, report: Report::new(etcd, now(), name), written: None }
+        let (security, written_security) = Default::default();
+        Self { api, report: Report::new(etcd, now(), name), written: None, security, written_security }
+    }
+
+    /// Returns the part of the next report about security, for changes.
+    pub(in crate::agent) const fn security(&mut self) -> &mut SecurityReport {
+        &mut self.security
     }
 
     /// Returns the next report, for changes.
@@ -105,7 +113,12 @@ impl Reporter {
 
     /// Writes the report if it has changed.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
-        if self.written.as_ref().is_some_and(|(written, at)| !is_news(written, &self.report, at.elapsed())) {
+        if self.security == self.written_security
+            && self
+                .written
+                .as_ref()
+                .is_some_and(|(written, at)| !is_news(written, &self.report, at.elapsed()))
+        {
             return Ok(());
         }
         self.write_over(None).await
@@ -129,9 +142,10 @@ impl Reporter {
     }
 
     async fn write_over(&mut self, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
-        let annotation = self.report.annotation().map_err(ApiFault::TooLong)?;
+        let annotation = self.report.annotation_with(&self.security).map_err(ApiFault::TooLong)?;
         self.api.report(&annotation, pod).await?;
         self.written = Some((self.report.clone(), Instant::now()));
+        self.written_security.clone_from(&self.security);
         Ok(())
     }
 }

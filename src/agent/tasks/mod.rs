@@ -1,6 +1,7 @@
 //! Carries out what the controller asks a member to do once. The long part of a task runs in the background, so that the agent
 //! keeps reporting.
 
+mod authentication;
 mod compact;
 mod compare;
 mod defragment;
@@ -81,6 +82,11 @@ impl Agent {
             }
             Action::Compare { without } => self.compare(without).await,
             Action::ClearCorruption => self.clear_corruption().await,
+            Action::EnableAuthentication { ref root, ref application } => {
+                let (api, root, application) = (self.context.api.clone(), root.clone(), application.clone());
+                self.own_etcd().map(|own| authentication::enable(own, api, root, application).boxed())
+            }
+            Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
             Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => return None,
         };
         let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());

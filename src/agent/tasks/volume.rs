@@ -19,7 +19,7 @@ use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
 use crate::backup::tools::{Member, Tools};
 use crate::data_dir::wal;
-use crate::member::{Action, ActionRequest, ClusterId, Preparation};
+use crate::member::{Action, ActionRequest, ClusterId, Preparation, Scheme};
 
 /// The result of a task that takes no longer is part of the next report.
 const SHORT: Duration = Duration::from_millis(500);
@@ -93,7 +93,11 @@ impl Agent {
             Action::Inspect { cluster } => blocking(move || inspect(&volume, cluster)),
             Action::Discard { cluster } => blocking(move || discard(&volume, cluster)),
             Action::Prepare(new) => {
-                let facts = facts.clone();
+                let mut facts = facts.clone();
+                // The member may be in the middle of a switch to another scheme.
+                facts
+                    .config
+                    .set_peer_scheme(Scheme::with_tls(new.permit.initial_cluster.contains("=https:")));
                 async move { prepare(&volume, &facts, &new).await.map_err(|error| error.to_string()) }.boxed()
             }
             other => blocking(move || Err(format!("the task {} needs etcd", other.kind()))),

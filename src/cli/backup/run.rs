@@ -1,8 +1,10 @@
 //! `backup run`: backs up the etcd of this machine.
 
+use std::future::ready;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use jiff::SignedDuration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -20,8 +22,9 @@ use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done};
 use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
-use crate::etcd_client::Endpoint;
 use crate::etcd_client::tls::Files;
+use crate::etcd_client::{Clients, Endpoint, Trust, User};
+use crate::member::security::without_line_end;
 
 /// Help heading of the flags about what is kept.
 const KEPT: &str = "When, and what to keep";
@@ -67,6 +70,9 @@ pub(super) struct Args {
     /// Key of the client certificate
     #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "cacert")]
     key: Option<PathBuf>,
+    /// Accepts any certificate, for a member with etcd's automatic TLS
+    #[arg(long, help_heading = ETCD, conflicts_with = "cacert")]
+    insecure_skip_tls_verify: bool,
     /// User with the role root, if the cluster has authentication enabled
     #[arg(long, value_name = "NAME", help_heading = ETCD, requires = "password_file")]
     user: Option<String>,
@@ -109,6 +115,9 @@ struct PodArgs {
     /// File in which the controller requests snapshots
     #[arg(long, hide = true, help_heading = POD, value_name = "FILE")]
     requests: Option<PathBuf>,
+    /// File with the key that signs the member's tokens
+    #[arg(long, hide = true, help_heading = POD, value_name = "FILE")]
+    token_key: Option<PathBuf>,
     #[arg(long, hide = true, help_heading = POD, env = "POD_NAME")]
     pod_name: Option<String>,
     #[arg(long, hide = true, help_heading = POD, env = "POD_NAMESPACE")]
@@ -202,17 +211,27 @@ impl Args {
     }
 
     fn connect(&self) -> Result<Endpoint, ShipError> {
-        let endpoint = Endpoint::new(&self.endpoint, self.files()?.as_ref(), self.server_name.as_deref())?;
-        let (Some(user), Some(path)) = (&self.user, &self.password_file) else { return Ok(endpoint) };
+        let files = self.files()?;
+        let trust = match &files {
+            Some(files) => Trust::Authorities(files, self.server_name.as_deref()),
+            None if self.insecure_skip_tls_verify => Trust::Anybody,
+            None => Trust::Nobody,
+        };
+        Ok(Clients::new(self.pod.token_key.clone(), self.user()?).connect(&self.endpoint, trust, true)?)
+    }
+
+    fn user(&self) -> Result<Option<User>, ShipError> {
+        let (Some(name), Some(path)) = (&self.user, &self.password_file) else { return Ok(None) };
         let unreadable = |cause| ShipError::Certificate { path: path.clone(), cause };
-        let password = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
-        Ok(endpoint.with_user(user, password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])))
+        let text = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
+        let password = move || ready(Ok(without_line_end(&text).to_owned().into())).boxed();
+        Ok(Some(User { name: name.clone(), password: Box::new(password) }))
     }
 
     /// Fails if the flags don't fit a member that answers. One that doesn't may still be starting.
     async fn check_member(&self, shipper: &Shipper) -> Result<(), Failure> {
         let has_tls = self.endpoint.starts_with("https:");
-        if has_tls && self.cacert.is_none() {
+        if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
             return Err(Failure::Usage(
                 "for a member with TLS, give an --endpoint with https://, and --cacert, --cert and --key"
                     .to_owned(),

@@ -125,6 +125,20 @@ Examples:
         #[arg(long, help_heading = REQUEST)]
         new_volume: bool,
     },
+    /// Replace the CAs of a cluster, and all certificates
+    #[command(after_help = "\
+Examples:
+  etcd-warden rotate-ca main -n shop
+  etcd-warden rotate-ca main -n shop --overlap 24h --no-wait
+
+The members restart twice, one after the other. Afterwards they reject all former certificates.")]
+    RotateCa {
+        #[command(flatten)]
+        common: Common,
+        /// How long clients have to take their new certificate
+        #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m", help_heading = REQUEST)]
+        overlap: Duration,
+    },
     /// Cancel an operation that is queued or running
     #[command(after_help = "\
 Examples:
@@ -194,6 +208,9 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::Lead { common, member } => (common, "lead", json!({"member": member})),
         Command::ReplaceMember { common, member, new_volume } => {
             (common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
+        }
+        Command::RotateCa { common, overlap } => {
+            (common, "rotateCA", json!({"overlapSeconds": overlap.as_secs()}))
         }
         Command::Restore(args) => return run_until_done(restore::restore(args)),
         Command::Recover { confirmed, from } => {

@@ -21,12 +21,13 @@ use crate::controller::observe::{
     Claim, Facts, KnownTask, LiveObject, MoreFacts, Pod, RelatedEtcd, clusters,
 };
 use crate::controller::ops_task::OpsTask;
-use crate::controller::plan::current_revision;
 use crate::controller::problem::Problem;
-use crate::controller::render::{MANAGED_BY, MANAGER, Settings, claim_name, names, selector};
+use crate::controller::render::{
+    Frozen, MANAGED_BY, MANAGER, Settings, claim_name, current_revision, names, selector,
+};
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use crate::kubernetes::{CallError, Target};
-use crate::member::{ClusterId, SeenStarts};
+use crate::member::{ClusterId, Config, MEMBER_REPORT, SecurityReport, SeenStarts};
 
 /// The facts, owned.
 pub(super) struct Collected {
@@ -82,9 +83,9 @@ impl Reconciler {
         }
         let set =
             objects.iter().find(|object| object.kind == Kind::StatefulSet && object.belongs_to(&etcd.uid));
-        let mut pods = match set {
+        let (mut pods, security) = match set {
             Some(set) => self.pods(etcd, &set.uid, is_fresh).await?,
-            None => Vec::new(),
+            None => Default::default(),
         };
         // What is being deleted neither grows nor is updated.
         if !etcd.is_terminating {
@@ -111,6 +112,18 @@ impl Reconciler {
             .verification(etcd)
             .await
             .map_or_else(|error| (None, Some(error.to_string())), |job| (job, None));
+        let config = objects
+            .iter()
+            .find(|object| object.kind == Kind::ConfigMap && object.name == Config::name(&etcd.name));
+        let frozen = config.and_then(|config| Frozen::of(&config.object, set.map(|set| &set.object)).ok());
+        let secrets = self.secrets(etcd, frozen.as_ref().map(|frozen| &frozen.protection));
+        // Without the permission for Secrets, everything else still works.
+        let (secrets, certificates, secrets_fault) = match tokio::try_join!(secrets, self.certificates(etcd))
+        {
+            Ok((secrets, certificates)) => (Some(secrets), certificates, None),
+            Err(error) if error.is_forbidden() => (None, BTreeMap::new(), Some(error.to_string())),
+            Err(error) => return Err(error.into()),
+        };
         let neighbours = neighbours.into_iter().flatten().collect();
         Ok(Collected {
             objects,
@@ -120,7 +133,16 @@ impl Reconciler {
             namespace_ends,
             definition_ends,
             ops_tasks,
-            more: MoreFacts { tasks, neighbours, verification, verification_fault },
+            more: MoreFacts {
+                tasks,
+                neighbours,
+                secrets,
+                security,
+                certificates,
+                secrets_fault,
+                verification,
+                verification_fault,
+            },
         })
     }
 
@@ -221,8 +243,20 @@ impl Reconciler {
         Ok(target.call(api.get_opt(name)).await?.and_then(|pod| serde_json::to_value(pod).ok()))
     }
 
-    async fn pods(&self, etcd: &Etcd, set: &str, is_fresh: bool) -> Result<Vec<Pod>, CallError> {
-        let read = |pod: &KubernetesPod| Pod::read(pod, etcd, set);
+    /// Returns the pods, and what each reports about security.
+    async fn pods(
+        &self,
+        etcd: &Etcd,
+        set: &str,
+        is_fresh: bool,
+    ) -> Result<(Vec<Pod>, BTreeMap<String, SecurityReport>), CallError> {
+        let mut security = BTreeMap::new();
+        let mut read = |whole: &KubernetesPod| {
+            let pod = Pod::read(whole, etcd, set)?;
+            let report = whole.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
+            security.extend(report.map(|report| (pod.name.clone(), SecurityReport::read(report))));
+            Some(pod)
+        };
         let mut pods: Vec<Pod> = if is_fresh {
             let api: Api<KubernetesPod> = Api::namespaced(self.client.clone(), &etcd.namespace);
             let params = ListParams::default().labels(&selector(&etcd.name));
@@ -234,7 +268,7 @@ impl Reconciler {
             own.filter_map(|pod| read(pod)).collect()
         };
         pods.sort_by_key(|pod| pod.ordinal);
-        Ok(pods)
+        Ok((pods, security))
     }
 }
 

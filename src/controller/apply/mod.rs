@@ -6,6 +6,7 @@
 //! | `watches` | what is watched, and which Etcd it belongs to |
 //! | `collect`, `related_etcds` | the facts, from the watches or by a fresh read |
 //! | `requests` | steps, as requests |
+//! | `secrets` | Secrets, and Certificates of cert-manager |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
@@ -19,6 +20,7 @@ mod reconciler;
 mod recorder;
 mod related_etcds;
 mod requests;
+mod secrets;
 mod unreadable;
 mod verification;
 mod watches;

@@ -1,7 +1,7 @@
 //! Reconciles one Etcd: observes, decides, and applies the decision.
 
 use std::collections::HashMap;
-use std::mem::take;
+use std::mem::{replace, take};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ use crate::controller::kind::Kind;
 use crate::controller::plan::Step;
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Installation, Settings};
+use crate::controller::status::{AUTHENTICATION_READY, TLS_READY};
 use crate::etcd::BOOTSTRAPPED;
 use crate::kubernetes::{Backoff, CallError};
 
@@ -31,6 +32,9 @@ const WAITING: Duration = Duration::from_secs(15);
 
 /// How soon an Etcd is reconciled again if nothing is to be done.
 const IDLE: Duration = Duration::from_mins(10);
+
+/// How soon an Etcd with Secrets is reconciled again, since they aren't watched.
+const SECRETS: Duration = Duration::from_secs(45);
 
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
@@ -76,6 +80,8 @@ struct Memory {
     failures: Vec<Problem>,
     /// Why the job that verifies backups wasn't written then.
     verification_fault: Option<String>,
+    /// Why a Secret wasn't written then.
+    secrets_fault: Option<String>,
 }
 
 impl Default for Memory {
@@ -84,6 +90,7 @@ impl Default for Memory {
             backoff: Backoff::new(Duration::from_secs(1), BACKOFF_MAX),
             failures: Vec::new(),
             verification_fault: None,
+            secrets_fault: None,
         }
     }
 }
@@ -125,6 +132,12 @@ impl Reconciler {
             }
         }
 
+        // After a conflict, the next reconciliation sees what was written first.
+        let unwritten = self.write_secrets(&etcd, &decided).await.err().filter(|error| !error.is_conflict());
+        let secrets_fault = unwritten.map(|error| error.to_string());
+        // No watch brings what was written.
+        let has_new_secrets =
+            secrets_fault.is_none() && !(decided.secrets.is_empty() && decided.certificates.is_empty());
         let failures = self.apply(&etcd, &decided).await?;
         let verification_fault = match &decided.verification {
             Some(write) => self.write_verification(&etcd, write).await.err().map(|error| error.to_string()),
@@ -137,7 +150,8 @@ impl Reconciler {
         let is_news = self.remember(&etcd.namespace, &etcd.name, |memory| {
             let before = (take(&mut memory.failures), take(&mut memory.verification_fault));
             (memory.failures, memory.verification_fault) = (failures.clone(), verification_fault.clone());
-            before != (failures, verification_fault)
+            let is_new_fault = replace(&mut memory.secrets_fault, secrets_fault.clone()) != secrets_fault;
+            before != (failures, verification_fault) || is_new_fault
         });
         if has_failures && !is_news {
             return Err(ReconcileError::Steps(messages.join("; ")));
@@ -147,7 +161,7 @@ impl Reconciler {
             self.remember(&etcd.namespace, &etcd.name, |memory| memory.backoff.succeeded());
         }
         // A new failure, and the end of one, are written into the status at once.
-        Ok(if is_news || failed_before != has_failures {
+        Ok(if is_news || has_new_secrets || failed_before != has_failures {
             Action::requeue(Duration::ZERO)
         } else {
             requeue(&etcd, &decided)
@@ -204,9 +218,12 @@ impl Reconciler {
         is_fresh: bool,
     ) -> Result<Reconciliation, ReconcileError> {
         let mut collected = self.collect(etcd, is_fresh).await?;
-        let unwritten =
-            self.remember(&etcd.namespace, &etcd.name, |memory| memory.verification_fault.clone());
-        collected.more.verification_fault = collected.more.verification_fault.take().or(unwritten);
+        self.remember(&etcd.namespace, &etcd.name, |memory| {
+            let more = &mut collected.more;
+            more.verification_fault =
+                more.verification_fault.take().or_else(|| memory.verification_fault.clone());
+            more.secrets_fault = more.secrets_fault.take().or_else(|| memory.secrets_fault.clone());
+        });
         let sets = self.watches.objects.get(&Kind::StatefulSet).map(Store::state).unwrap_or_default();
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
@@ -228,8 +245,11 @@ fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
     let joins = decision.status.condition(BOOTSTRAPPED).is_some_and(|condition| condition.status != "True");
     let has_steps = !decided.requests.is_empty()
         || decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
+    let secured = [TLS_READY, AUTHENTICATION_READY].map(|kind| decision.status.condition(kind));
     Action::requeue(match (has_steps, waits) {
         _ if joins => SOON,
+        _ if secured.iter().flatten().any(|condition| condition.status == "False") => SOON,
+        (false, false) if secured.iter().any(Option::is_some) => SECRETS,
         (true, _) => SOON,
         (false, true) => WAITING,
         (false, false) => IDLE,

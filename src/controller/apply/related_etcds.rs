@@ -148,7 +148,9 @@ mod tests {
 
     fn config(name: &str) -> Arc<DynamicObject> {
         let etcd = Etcd::read(&etcd(name, "http://src:2380", &[])).unwrap();
-        let config = crate::controller::render::config(&etcd, &RenderInputs::default()).unwrap();
+        let config = crate::controller::render::Installation::default()
+            .config(&etcd, &RenderInputs::default())
+            .unwrap();
         let data = json!({Config::KEY: serde_json::to_string(&config).unwrap()});
         let metadata = json!({"name": Config::name(name), "namespace": "shop"});
         object(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}))

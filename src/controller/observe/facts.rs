@@ -10,8 +10,9 @@ use crate::controller::kind::Kind;
 use crate::controller::ops_task::{KnownTask, OpsTask};
 use crate::controller::problem::Problem;
 use crate::controller::render::{BELONGS_TO, Settings};
+use crate::controller::secret::Secret;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
-use crate::member::{ClusterRecord, Config, MemberId, SeenStarts};
+use crate::member::{ClusterRecord, Config, MemberId, SecurityReport, SeenStarts};
 
 use super::pod::Pod;
 use super::related_etcd::{Neighbour, RelatedEtcd};
@@ -63,7 +64,7 @@ pub struct Facts<'a> {
     pub now: Timestamp,
 }
 
-/// The facts that operations and evictions depend on. [`Facts`] can't get new fields, since other crates construct it.
+/// The facts that operations, evictions and security depend on. [`Facts`] can't get new fields, since other crates construct it.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct MoreFacts {
@@ -71,6 +72,14 @@ pub struct MoreFacts {
     pub tasks: Option<Vec<OpsTask>>,
     /// More about each of the related Etcds.
     pub neighbours: Vec<Neighbour>,
+    /// The Secrets that it names or gets, as far as they exist. `None` if they aren't known.
+    pub secrets: Option<Vec<Secret>>,
+    /// What its members report about TLS and authentication, by pod.
+    pub security: BTreeMap<String, SecurityReport>,
+    /// Its Certificates of cert-manager, by name.
+    pub(in crate::controller) certificates: BTreeMap<String, Value>,
+    /// Why one of those Secrets or Certificates can't be read or written.
+    pub(in crate::controller) secrets_fault: Option<String>,
     /// The `CronJob` with the name of the one that verifies its backups.
     pub(in crate::controller) verification: Option<Value>,
     /// Why that can't be read or written.

@@ -9,6 +9,7 @@
 //! | `membership` | the cluster's voters, and whether they are a quorum |
 //! | `absence` | who is unavailable, or has an open request |
 //! | `join` | how far a join is |
+//! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
 //! | `size` | how many pods are needed for now |
 //! | `retained_image` | an etcd image that stays until every member can run the next one |
 //! | `snapshot_first` | the full snapshot that is taken before a hibernation or an update |
@@ -22,6 +23,8 @@ pub(in crate::controller) mod membership;
 mod pod;
 mod related_etcd;
 mod retained_image;
+pub(in crate::controller) mod secrets;
+pub(in crate::controller) mod security;
 mod size;
 mod snapshot_first;
 pub(in crate::controller) mod succession;
@@ -30,7 +33,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use super::kind::Kind;
-use super::render::{Frozen, Installation, RenderInputs, source_endpoints, storage};
+use super::render::{Frozen, Installation, RenderInputs, is_spread, source_endpoints, storage};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
 
@@ -43,6 +46,7 @@ pub(in crate::controller) use pod::REVISION;
 pub use pod::{HeldPermit, Pod, ReportState};
 pub use related_etcd::{Neighbour, RelatedEtcd};
 use retained_image::RetainedImage;
+use security::Security;
 use snapshot_first::Change;
 pub(in crate::controller) use snapshot_first::SnapshotFirst;
 use succession::{PREPARE, SWITCH, Succession};
@@ -56,7 +60,9 @@ pub(in crate::controller) const CORRUPT: &str = "CORRUPT";
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Observed<'a> {
     facts: Facts<'a>,
-    pub(in crate::controller) installation: &'a Installation,
+    pub(in crate::controller) installation: Installation,
+    pub(in crate::controller) more: &'a MoreFacts,
+    pub(in crate::controller) security: Security,
     /// How many members the spec wants. While others have to leave, the Etcd counts these too.
     pub(in crate::controller) wanted: u32,
     /// The recorded cluster: none before there is one, and an error if the record can't be read.
@@ -95,6 +101,7 @@ impl<'a> Observed<'a> {
     /// still wanted them: everything else stays as it was.
     pub(in crate::controller) fn with<T>(
         facts: &Facts<'_>,
+        more: &MoreFacts,
         installation: &Installation,
         then: impl FnOnce(&Observed<'_>) -> T,
     ) -> T {
@@ -112,16 +119,17 @@ impl<'a> Observed<'a> {
             },
         };
         if needed == facts.etcd.spec.replicas {
-            return then(&Observed::new(facts, installation, wanted, first));
+            return then(&Observed::new(facts, more, installation, wanted, first));
         }
         let mut etcd = facts.etcd.clone();
         etcd.spec.replicas = needed;
-        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, installation, wanted, first))
+        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, more, installation, wanted, first))
     }
 
     fn new(
         facts: &Facts<'a>,
-        installation: &'a Installation,
+        more: &'a MoreFacts,
+        installation: &Installation,
         wanted: u32,
         snapshot_first: Option<SnapshotFirst>,
     ) -> Self {
@@ -163,9 +171,19 @@ impl<'a> Observed<'a> {
             departed,
         };
         let join = facts.etcd.spec.source().map(|source| join::join(facts, source));
+        let cluster = record.as_ref().and_then(|record| Some(record.as_ref().ok()?.cluster));
+        let security = Security::of(facts, more, &render_inputs, cluster);
+        // A running cluster isn't restarted for a new default.
+        let spreads = set.map_or(!has_members, |set| is_spread(&facts.etcd.name, set));
         Self {
             facts: *facts,
-            installation,
+            installation: Installation {
+                protection: Some(security.next.clone()),
+                spreads,
+                ..installation.clone()
+            },
+            more,
+            security,
             wanted,
             record,
             succession,

@@ -6,11 +6,12 @@ use super::departure::{Hindered, next_to_leave, propose_removal, voter_waits};
 use super::gate::Gate;
 use super::objects;
 use super::proposal::{Disruption, Priority};
-use super::restart::{current_revision, is_down, needs_repair, propose};
+use super::restart::{is_down, needs_repair, propose};
 use super::step::Step;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::Rendered;
+use crate::controller::render::current_revision;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
 use crate::member::{MemberId, WaitReason};
 

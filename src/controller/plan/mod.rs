@@ -10,6 +10,7 @@
 //! | `rollout`, `restart` | which pod is replaced next |
 //! | `resize` | whether it can get its CPU and memory while it runs |
 //! | `volumes` | which volume grows next |
+//! | `secrets` | which certificates and passwords are created or renewed |
 //! | `verification` | the job that verifies backups |
 //! | `departure` | which member leaves a cluster that goes on |
 //! | `operation` | what was requested once, with a file for each kind |
@@ -28,14 +29,14 @@ mod resize;
 mod restart;
 mod revocation;
 mod rollout;
+mod secrets;
 mod step;
 mod verification;
 mod volumes;
 
 use super::kind::Kind;
-use super::observe::{MoreFacts, Observed};
+use super::observe::Observed;
 use super::problem::{Problem, ProblemCode};
-use super::render::config;
 use crate::member::{ClusterRecord, Config};
 
 pub(super) use bootstrap::{BootstrapPlan, incomplete_bootstrap};
@@ -44,8 +45,8 @@ pub(super) use departure::DeparturePlan;
 use gate::Gate;
 pub(super) use operation::Operations;
 pub(super) use record::{former_clusters, record_object};
-pub(super) use restart::current_revision;
 pub(super) use rollout::RolloutPlan;
+pub(super) use secrets::{SecretsPlan, certificate_names};
 pub use step::{PodRequest, Step, VersionedRef};
 pub(super) use verification::{JobWrite, VERIFICATION_SCHEDULED, VerificationPlan};
 pub(super) use volumes::GrowthPlan;
@@ -69,6 +70,8 @@ pub(super) struct Plan<'a> {
     pub(super) operations: Operations<'a>,
     /// Whether backups are verified by a schedule.
     pub(super) verification: VerificationPlan,
+    /// Which Secrets are written.
+    pub(super) secrets: SecretsPlan,
     /// Whether evictions are held back.
     pub(super) holds_evictions: bool,
     /// What comes next in the deletion of the Etcd; absent while it isn't deleted.
@@ -85,7 +88,8 @@ pub(super) struct Plan<'a> {
 
 impl<'a> Plan<'a> {
     /// Plans the next steps.
-    pub(super) fn new(observed: &Observed<'a>, more: &MoreFacts) -> Self {
+    pub(super) fn new(observed: &Observed<'a>) -> Self {
+        let more = observed.more;
         let gate = Gate::new(observed, &more.neighbours);
         let operations = Operations::plan(observed, more.tasks.as_deref());
         let mut plan = if observed.etcd.is_terminating {
@@ -96,6 +100,10 @@ impl<'a> Plan<'a> {
                 ..Self::to_run(observed, &gate, operations)
             }
         };
+        // Members need valid certificates to leave, too.
+        if observed.etcd.has_finalizer() && !(observed.etcd.is_terminating && observed.pods.is_empty()) {
+            plan.secrets = secrets::plan(observed);
+        }
         plan.requests.append(&mut plan.operations.requests);
         plan.requests.extend(revocation::of_snapshots(observed, &plan.operations));
         // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
@@ -120,6 +128,7 @@ impl<'a> Plan<'a> {
             departure: DeparturePlan::Done,
             operations,
             verification: VerificationPlan::default(),
+            secrets: SecretsPlan::default(),
             holds_evictions: false,
             deletion: Some(deletion),
             orphaned_members: deletion::orphaned_members(observed),
@@ -134,7 +143,7 @@ impl<'a> Plan<'a> {
         let mut problems: Vec<Problem> = failures.cloned().collect();
         let (mut steps, config) = match objects::wanted(observed) {
             Ok(rendered) => {
-                let config = config(observed.etcd, &observed.render_inputs).ok();
+                let config = observed.installation.config(observed.etcd, &observed.render_inputs).ok();
                 (objects::apply(observed, &rendered, &mut problems), config)
             }
             Err(problem) => {
@@ -172,6 +181,7 @@ impl<'a> Plan<'a> {
             departure: DeparturePlan::Done,
             operations,
             verification: VerificationPlan::default(),
+            secrets: SecretsPlan::default(),
             holds_evictions: false,
             deletion: None,
             orphaned_members: None,

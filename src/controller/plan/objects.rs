@@ -45,7 +45,7 @@ fn without_hold(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
     }
     let inputs = &observed.render_inputs;
     let rendered = |inputs: &RenderInputs| {
-        render_for(observed.installation, observed.etcd, observed.settings, inputs)
+        render_for(&observed.installation, observed.etcd, observed.settings, inputs)
             .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
     };
     let Some(live) = observed.stateful_set().map(|set| &set.object) else { return rendered(inputs) };
@@ -83,7 +83,7 @@ fn has_same_pods(wanted: &Value, live: &Value) -> bool {
 }
 
 /// Returns a step for each object that isn't as rendered. Creates no pods while another owner's object has a name that the
-/// members need: they would be led wherever that object leads.
+/// members need: they would be led wherever that object leads. Nor before their Secrets are issued.
 pub(super) fn apply(
     observed: &Observed<'_>,
     rendered: &[Rendered],
@@ -101,7 +101,9 @@ pub(super) fn apply(
             Some(live) => steps.push(Step::Apply { kind, name, uid: Some(live.uid.clone()), object }),
         }
     }
-    if problems.iter().skip(before).any(|problem| problem.code.hinders_others()) {
+    if observed.security.is_pending
+        || problems.iter().skip(before).any(|problem| problem.code.hinders_others())
+    {
         steps.retain(|step| !matches!(step, Step::Apply { kind: Kind::StatefulSet, uid: None, .. }));
     }
     steps

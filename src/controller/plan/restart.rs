@@ -1,18 +1,10 @@
 //! Which pod restarts next, and what that costs the cluster: for rollouts, restarts on request, and repairs during a deletion.
 
-use serde_json::Value;
-
 use super::proposal::{Cost, Disruption, Priority, Proposal};
 use crate::controller::observe::{Observed, Pod, SnapshotFirst};
+use crate::controller::render::current_revision;
 use crate::etcd::Minor;
 use crate::member::Role;
-
-/// Returns the revision of a StatefulSet's present template, once its controller has seen it.
-pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
-    let generation = set.pointer("/metadata/generation")?;
-    let observed = set.pointer("/status/observedGeneration")?;
-    set.pointer("/status/updateRevision")?.as_str().filter(|_| generation == observed)
-}
 
 /// Checks that a pod which is deleted now would be created again, and that no other one is being replaced.
 pub(super) fn check_replaceable(observed: &Observed<'_>) -> Result<(), String> {
@@ -32,7 +24,10 @@ pub(super) fn next_pod<'a>(observed: &Observed<'a>, pods: &[&'a Pod]) -> Result<
         return Ok(pod);
     }
     let snapshot = observed.snapshot_first.as_ref().and_then(SnapshotFirst::why);
-    if let Some(wait) = snapshot.or_else(|| image_jumps(observed)) {
+    let hazard = || {
+        observed.security.hazard.as_ref().map(|why| format!("a member that restarts wouldn't return: {why}"))
+    };
+    if let Some(wait) = snapshot.or_else(|| image_jumps(observed)).or_else(hazard) {
         return Err(wait);
     }
     let next = pods.iter().max_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal));

@@ -5,9 +5,10 @@ use serde_json::Value;
 
 use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::{RESIZING, Resize, resize};
-use super::restart::{check_replaceable, current_revision, next_pod, propose};
+use super::restart::{check_replaceable, next_pod, propose};
 use crate::controller::observe::{NOSPACE, Observed, Pod, SnapshotFirst};
-use crate::controller::render::CONFIG_HASH;
+use crate::controller::render::protection::Port;
+use crate::controller::render::{CONFIG_HASH, current_revision};
 use crate::member::Role;
 
 /// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a kubelet syncs a pod about
@@ -69,7 +70,10 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> RolloutPlan<'a> {
     let snapshot = || observed.snapshot_first.as_ref().and_then(SnapshotFirst::why);
     if outdated.is_empty() {
         let retained = || observed.retained_image.as_ref().map(|retained| retained.why.clone());
-        return snapshot().or_else(retained).map_or(RolloutPlan::Done, RolloutPlan::Waits);
+        return snapshot()
+            .or_else(retained)
+            .or_else(|| switch(observed))
+            .map_or(RolloutPlan::Done, RolloutPlan::Waits);
     }
     if let Err(why) = check_replaceable(observed) {
         return RolloutPlan::Waits(why);
@@ -100,6 +104,21 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> RolloutPlan<'a> {
         }
         Err(why) => RolloutPlan::Waits(why),
     }
+}
+
+/// Says which port has yet to get the TLS that the spec wants.
+fn switch(observed: &Observed<'_>) -> Option<String> {
+    let port = Port::ALL
+        .into_iter()
+        .find(|port| observed.security.is_switching(*port) && !observed.pods.is_empty())?;
+    Some(
+        observed
+            .security
+            .faults
+            .first()
+            .cloned()
+            .unwrap_or_else(|| format!("TLS for {} is being changed", port.name())),
+    )
 }
 
 /// Why a pod has to be replaced; nothing if it is up to date.

@@ -40,7 +40,7 @@ pub(super) fn plan(observed: &Observed<'_>, more: &MoreFacts) -> VerificationPla
     };
     let own = live.filter(is_own);
     let uid = own.and_then(|job| text(job, "/metadata/uid"));
-    let wanted = verification(observed.installation, etcd, observed.settings, &observed.render_inputs);
+    let wanted = verification(&observed.installation, etcd, observed.settings, &observed.render_inputs);
     let pending =
         || more.verification_fault.clone().unwrap_or_else(|| format!("the CronJob {name} is being written"));
     let (write, scheduled) = match wanted.map(|wanted| wanted.map(with_hash)) {

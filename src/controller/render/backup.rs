@@ -9,12 +9,14 @@ use serde_json::{Value, json};
 use crate::controller::etcd::Etcd;
 use crate::controller::render::names::{apart, template};
 use crate::controller::render::pod::{container_security, environment, resources};
+use crate::controller::render::protection::Certificates;
 use crate::controller::render::tls::Mounted;
 use crate::controller::render::volumes::DATA;
 use crate::controller::render::{Render, with};
 use crate::etcd::checks::Duration;
 use crate::etcd::{OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
-use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, Scheme, TlsFiles};
+use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
+use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
 use crate::moment::Moment;
 
 /// Name of the container, the same as etcd-druid's.
@@ -178,10 +180,12 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     let mut flag = |name: &str, value: &str| arguments.extend([format!("--{name}={value}")]);
     flag("data-dir", &format!("{DATA}/new.etcd"));
     flag("endpoint", &endpoint);
-    if endpoints.client_scheme == Scheme::Https {
+    if render.protection.authentication.is_some() {
+        flag("token-key", &format!("{TOKEN_DIRECTORY}/{TOKEN_KEY}"));
+    }
+    if let Some(names) = render.protection.clients.secrets() {
         let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
-        let tls = render.etcd.spec.etcd.client_url_tls.as_ref();
-        let own = if tls.is_some_and(|tls| tls.client_tls_secret_ref.is_some()) { client } else { server };
+        let own = if names.client.is_some() { client } else { server };
         let (name, namespace) = (&render.etcd.name, &render.etcd.namespace);
         flag("server-name", &format!("$(POD_NAME).{name}-peer.{namespace}.svc"));
         flag("cacert", &format!("{ca}/ca.crt"));
@@ -208,6 +212,8 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     flag("keep-log", backup.delta_snapshot_retention_period.as_deref().unwrap_or("48h"));
     let never =
         backup.garbage_collection_period.as_deref().and_then(Duration::read).is_some_and(Duration::is_zero);
+    let is_automatic = render.protection.clients.certificates == Some(Certificates::Automatic);
+    arguments.extend(is_automatic.then(|| "--insecure-skip-tls-verify".to_owned()));
     arguments.extend(never.then(|| "--keep-all".to_owned()));
     arguments.extend([
         "--report".to_owned(),

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::json;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::render::{Kind, Part, Render, RenderError, RenderInputs};
+use crate::controller::render::protection::{Level, Protection, Side};
+use crate::controller::render::{Kind, Part, Render, RenderError, RenderInputs, with};
 use crate::etcd::checks::Quantity;
 use crate::etcd::{
     CLIENT_PORT, IntOrText, OwnedAdvertisedUrls, OwnedBootstrap, OwnedSpec, PEER_PORT, READINESS_PORT,
@@ -17,12 +18,13 @@ const INITIAL_CLUSTER: &str = "initial-cluster";
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
-    let config = render.config;
-    let written = config.text();
-    let initial_cluster = initial_cluster(config);
+    let (mut config, protection) = (render.config.clone(), render.protection);
+    config.set_peer_scheme(protection.peers.shared_scheme());
+    config.endpoints.client_scheme = protection.clients.shared_scheme();
     let starts = render.inputs.starts.text();
-    let content =
-        json!({"data": {Config::KEY: written, INITIAL_CLUSTER: initial_cluster, Starts::KEY: starts}});
+    let data =
+        json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
+    let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
     Ok(Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content))
 }
 
@@ -33,10 +35,11 @@ fn initial_cluster(config: &Config) -> String {
     own.into_iter().chain(sources).collect::<Vec<_>>().join(",")
 }
 
-/// Returns the configuration of an Etcd's members.
-pub(in crate::controller) fn config(
+/// Returns the configuration of the pods in the template. A port has `https` if it has certificates.
+pub(super) fn config(
     etcd: &Etcd,
     render_inputs: &RenderInputs,
+    protection: &Protection,
 ) -> Result<Config, RenderError> {
     let spec = &etcd.spec;
     Ok(Config {
@@ -47,7 +50,7 @@ pub(in crate::controller) fn config(
             member_name_prefix: spec.member_name_prefix.clone(),
         },
         replicas: spec.replicas,
-        endpoints: endpoints(spec, render_inputs),
+        endpoints: endpoints(spec, render_inputs, protection),
         etcd: settings(spec)?,
         source: spec
             .source()
@@ -59,35 +62,33 @@ pub(in crate::controller) fn config(
     })
 }
 
-/// Returns the endpoints that the spec asks for. Members that are registered keep the peer URLs that they are
-/// registered with.
-fn endpoints(spec: &OwnedSpec, render_inputs: &RenderInputs) -> Endpoints {
+/// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and ports of their peer URLs.
+fn endpoints(spec: &OwnedSpec, render_inputs: &RenderInputs, protection: &Protection) -> Endpoints {
     let etcd = &spec.etcd;
-    let scheme = |tls: bool| if tls { Scheme::Https } else { Scheme::Http };
+    let scheme = |side: &Side| Scheme::with_tls(side.level > Level::Plain);
     let mut endpoints = Endpoints {
-        peer_scheme: scheme(etcd.peer_url_tls.is_some()),
+        peer_scheme: scheme(&protection.peers),
         peer_port: etcd.server_port.unwrap_or(PEER_PORT),
-        client_scheme: scheme(etcd.client_url_tls.is_some()),
+        client_scheme: scheme(&protection.clients),
         client_port: etcd.client_port.unwrap_or(CLIENT_PORT),
         readiness_port: etcd.wrapper_port.unwrap_or(READINESS_PORT),
         additional_peer_urls: additional(&etcd.additional_advertise_peer_urls),
-        skip_client_san_verification: etcd
-            .peer_url_tls
-            .as_ref()
-            .is_some_and(|tls| tls.skip_client_san_verification),
+        skip_client_san_verification: protection
+            .peers
+            .secrets()
+            .is_some_and(|names| names.skips_san_verification),
     };
     if let Some(frozen) = &render_inputs.frozen {
         let registered = &frozen.config;
-        if endpoints.peer_scheme != registered.endpoints.peer_scheme {
-            endpoints.skip_client_san_verification = registered.endpoints.skip_client_san_verification;
-        }
-        endpoints.peer_scheme = registered.endpoints.peer_scheme;
         endpoints.peer_port = registered.endpoints.peer_port;
         for member in (0..registered.replicas).map(|ordinal| registered.member(ordinal)) {
             match registered.endpoints.additional_peer_urls.get(&member) {
                 Some(urls) => endpoints.additional_peer_urls.insert(member, urls.clone()),
                 None => endpoints.additional_peer_urls.remove(&member),
             };
+        }
+        for url in endpoints.additional_peer_urls.values_mut().flatten() {
+            *url = endpoints.peer_scheme.applied_to(url);
         }
     }
     endpoints

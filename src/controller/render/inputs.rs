@@ -8,7 +8,7 @@ use crate::member::{Config, MemberId, Starts};
 
 use crate::controller::render::backup::is_of_store;
 use crate::controller::render::names::CONTAINER;
-use crate::controller::render::tls::PeerSecrets;
+use crate::controller::render::protection::Protection;
 
 /// What the rendered objects depend on, next to the Etcd itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,8 +54,8 @@ pub struct Others {
 pub struct Frozen {
     /// The configuration that was rendered last.
     pub config: Config,
-    /// The Secrets for peer TLS that the existing pods mount.
-    pub(super) peer_secrets: Option<PeerSecrets>,
+    /// How the existing pods use TLS and authentication.
+    pub(in crate::controller) protection: Protection,
 }
 
 impl Frozen {
@@ -63,7 +63,7 @@ impl Frozen {
     pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
         let text = config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
         let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
-        Ok(Self { config, peer_secrets: stateful_set.and_then(PeerSecrets::of) })
+        Ok(Self { protection: Protection::read(config_map, &config, stateful_set)?, config })
     }
 }
 
@@ -100,4 +100,11 @@ pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Ve
     let command: Vec<&str> = container["command"].as_array()?.iter().filter_map(Value::as_str).collect();
     let at = command.iter().position(|word| *word == SERVICE_ENDPOINTS)?;
     Some(command.get(at + 1)?.split(',').skip(1).map(str::to_owned).collect())
+}
+
+/// Returns the revision of a StatefulSet's present template, once its controller has seen it.
+pub(in crate::controller) fn current_revision(set: &Value) -> Option<&str> {
+    let generation = set.pointer("/metadata/generation")?;
+    let observed = set.pointer("/status/observedGeneration")?;
+    set.pointer("/status/updateRevision")?.as_str().filter(|_| generation == observed)
 }

@@ -3,17 +3,15 @@
 
 use serde_json::json;
 
+use crate::controller::render::protection::{Level, Side};
 use crate::controller::render::{Kind, Part, Render, RenderError, pod_selector};
-use crate::member::Scheme;
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let endpoints = &render.config.endpoints;
     // Kubernetes names the records after the ports: `_etcd-client._tcp`, and with TLS `_etcd-client-ssl._tcp`.
-    let name = match endpoints.client_scheme {
-        Scheme::Http => "etcd-client",
-        Scheme::Https => "etcd-client-ssl",
-    };
+    let Side { level, before, .. } = render.protection.clients;
+    let name = if level.min(before) > Level::Plain { "etcd-client-ssl" } else { "etcd-client" };
     let port = endpoints.client_port;
     let content = json!({"spec": {
         "clusterIP": "None",

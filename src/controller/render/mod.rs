@@ -14,6 +14,7 @@ mod members_service;
 mod names;
 mod peer_service;
 mod pod;
+pub(super) mod protection;
 mod role;
 mod role_binding;
 mod service_account;
@@ -31,16 +32,19 @@ use crate::member::{ClusterRecord, Config};
 
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, restore_request};
-pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
 pub use inputs::{Frozen, Others, RenderInputs};
-pub(super) use inputs::{can_restore, image, source_endpoints, storage};
+pub(super) use inputs::{can_restore, current_revision, image, source_endpoints, storage};
 pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
-pub(super) use names::CONTAINER;
+pub(crate) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
+pub(super) use pod::is_spread;
+pub(crate) use protection::root_password;
+use protection::{Level, Protection};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
 pub(super) use verification::{verification, verification_name};
+pub(crate) use volumes::PROGRAM_DIRECTORY;
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = "etcd-warden";
@@ -84,6 +88,28 @@ pub(crate) struct Installation {
     pub(crate) local_stores: LocalStores,
     /// Why that forbids the store of the Etcd that is being reconciled.
     pub(crate) refused_store: Option<String>,
+    /// How its pods use TLS and authentication for now. `None` if they have what its spec asks for.
+    pub(crate) protection: Option<Protection>,
+    /// Whether they prefer different nodes and zones, unless its spec says where they run.
+    pub(crate) spreads: bool,
+}
+
+impl Installation {
+    /// Returns how the pods of an Etcd use TLS and authentication. Registered members need stages to switch their peer URLs.
+    fn protection(&self, etcd: &Etcd, inputs: &RenderInputs) -> Protection {
+        self.protection.clone().unwrap_or_else(|| {
+            let wanted = Protection::wanted(etcd);
+            let kept = inputs.frozen.as_ref().map(|frozen| &frozen.protection.peers);
+            let kept =
+                kept.filter(|kept| (kept.level == Level::Plain) != (wanted.peers.level == Level::Plain));
+            Protection { peers: kept.unwrap_or(&wanted.peers).clone(), ..wanted }
+        })
+    }
+
+    /// Returns the configuration of an Etcd's members.
+    pub(super) fn config(&self, etcd: &Etcd, inputs: &RenderInputs) -> Result<Config, RenderError> {
+        config_map::config(etcd, inputs, &self.protection(etcd, inputs))
+    }
 }
 
 /// An object in its desired state.
@@ -121,6 +147,7 @@ pub(super) struct Render<'a> {
     pub(super) installation: &'a Installation,
     pub(super) inputs: &'a RenderInputs,
     pub(super) config: &'a Config,
+    pub(super) protection: &'a Protection,
 }
 
 /// A part of an Etcd: an object before the metadata that all objects share is added.
@@ -164,8 +191,16 @@ pub(super) fn render_for(
     settings: &Settings,
     render_inputs: &RenderInputs,
 ) -> Result<Vec<Rendered>, RenderError> {
-    let config = config(etcd, render_inputs)?;
-    let render = Render { etcd, settings, installation, inputs: render_inputs, config: &config };
+    let (config, protection) =
+        (installation.config(etcd, render_inputs)?, installation.protection(etcd, render_inputs));
+    let render = Render {
+        etcd,
+        settings,
+        installation,
+        inputs: render_inputs,
+        config: &config,
+        protection: &protection,
+    };
     PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect()
 }
 
@@ -260,7 +295,7 @@ fn own_labels(name: &str, etcd: &str, component: &str) -> Map<String, Value> {
     object(json!({NAME: label, COMPONENT: component}))
 }
 
-fn owner(etcd: &Etcd) -> Value {
+pub(super) fn owner(etcd: &Etcd) -> Value {
     json!({
         "apiVersion": format!("{GROUP}/{VERSION}"), "kind": KIND, "name": etcd.name, "uid": etcd.uid,
         "controller": true, "blockOwnerDeletion": true,

@@ -4,7 +4,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::Render;
 
 /// Name of the container that runs etcd.
-pub(in crate::controller) const CONTAINER: &str = "etcd";
+pub(crate) const CONTAINER: &str = "etcd";
 
 /// Returns the name of the volume claim template.
 pub fn template(etcd: &Etcd) -> &str {

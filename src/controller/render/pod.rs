@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::names::CONTAINER;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
-use crate::controller::render::{Render, RenderError, backup, with};
+use crate::controller::render::{Render, RenderError, backup, pod_selector, with};
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -30,12 +30,14 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
         "volumes": volumes(render),
     });
+    let is_free = render.installation.spreads && constraints.topology_spread_constraints.is_empty();
+    let spread = || is_free.then(|| default_affinity(&render.etcd.name));
     let optional = [
         (
             "nodeSelector",
             render.installation.architecture.as_ref().map(|name| json!({"kubernetes.io/arch": name})),
         ),
-        ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity))),
+        ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity)).or_else(spread)),
         ("priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class))),
         (
             "topologySpreadConstraints",
@@ -44,6 +46,19 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         ("tolerations", Some(json!(constraints.tolerations)).filter(|list| *list != json!([]))),
     ];
     Ok(optional.into_iter().fold(spec, |spec, (name, value)| with(spec, name, value)))
+}
+
+/// Prefers different nodes, and then different zones. It keeps no pod from being scheduled.
+fn default_affinity(etcd: &str) -> Value {
+    let terms = [(100, "kubernetes.io/hostname"), (50, "topology.kubernetes.io/zone")].map(|(weight, key)| {
+        json!({"weight": weight, "podAffinityTerm": {"topologyKey": key, "labelSelector": {"matchLabels": pod_selector(etcd)}}})
+    });
+    json!({"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}})
+}
+
+/// Whether the pods of an Etcd's StatefulSet have that preference.
+pub(in crate::controller) fn is_spread(etcd: &str, stateful_set: &Value) -> bool {
+    stateful_set.pointer("/spec/template/spec/affinity") == Some(&default_affinity(etcd))
 }
 
 pub(super) fn pod_security(root: bool) -> Value {
@@ -88,15 +103,14 @@ pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
 
 fn container(render: Render<'_>) -> Result<Value, RenderError> {
     let (wanted, image) = (&render.etcd.spec.etcd, image(render)?);
+    let (program, endpoints) = (format!("{PROGRAM_DIRECTORY}/etcd-warden"), service_endpoints(render));
+    let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints]
+        .map(str::to_owned);
     Ok(json!({
         "name": CONTAINER,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "command": [
-            format!("{PROGRAM_DIRECTORY}/etcd-warden"), "agent",
-            "--etcd-name", render.etcd.name,
-            SERVICE_ENDPOINTS, service_endpoints(render),
-        ],
+        "command": command.into_iter().chain(render.protection.flags()).collect::<Vec<_>>(),
         "env": environment(),
         "ports": ports(render),
         "resources": resources(wanted.resources.as_ref()),

@@ -1,7 +1,8 @@
-//! Renders the Role that lets members report their state, see the other members' pods, and read their configuration.
+//! Renders the Role that lets members report their state, see the other members' pods, and read their configuration and passwords.
 
 use serde_json::json;
 
+use crate::controller::render::protection::binding_secret;
 use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
 use crate::member::{ClusterRecord, Config};
 
@@ -18,6 +19,12 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         rules.push(json!({
             "apiGroups": [""], "resources": ["pods"], "verbs": ["get", "patch"], "resourceNames": pods,
         }));
+    }
+    if let Some(credentials) = &render.protection.authentication {
+        let secrets = [credentials.root.secret.clone(), binding_secret(render.etcd)];
+        rules.push(
+            json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),
+        );
     }
     Ok(Part::new(Kind::Role, role_name(name), "etcd-role", json!({"rules": rules})))
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
+use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::volumes::claim_template;
 use crate::controller::render::{
     COMPONENT, Kind, MEMBERS, NAME, Part, Render, RenderError, common_labels, object, pod,
@@ -64,6 +65,7 @@ fn pod_labels(render: Render<'_>) -> Map<String, Value> {
 fn pod_annotations(render: Render<'_>) -> Map<String, Value> {
     let mut annotations = object(json!(render.etcd.spec.annotations));
     annotations.insert(CONFIG_HASH.to_owned(), config_hash(render.config).into());
+    annotations.extend(render.protection.hash().map(|hash| (SECURITY_HASH.to_owned(), hash.into())));
     annotations
 }
 

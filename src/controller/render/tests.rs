@@ -206,7 +206,7 @@ fn registered_peer_urls_and_claims_stay() {
     // New members are registered with the URLs in the spec.
     let grown = json!({"replicas": 3, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
-    let config = config(&etcd(grown), &render_inputs).unwrap();
+    let config = Installation::default().config(&etcd(grown), &render_inputs).unwrap();
     assert_eq!(config.peer_urls(0)[1], "https://10.0.0.1:2380");
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
 }

@@ -1,16 +1,12 @@
-//! Mounts the Secrets for TLS into the members' pods.
+//! Mounts the Secrets for TLS and for tokens into the members' pods.
 
 use serde_json::{Value, json};
 
-use crate::controller::etcd::Etcd;
-use crate::etcd::OwnedTls;
-use crate::member::{Scheme, TlsFiles};
-
-use crate::controller::render::names::{CONTAINER, apart};
+use crate::controller::render::names::apart;
+use crate::controller::render::protection::{CA_KEY, Port, SecretNames, token_secret};
 use crate::controller::render::{Render, with};
-
-/// Default key of the CA certificate in its Secret.
-const CA_KEY: &str = "ca.crt";
+use crate::member::TlsFiles;
+use crate::member::security::{CHECKED, TOKEN_DIRECTORY};
 
 /// A Secret that a pod mounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,46 +18,24 @@ pub(super) struct Mounted {
     key: Option<String>,
 }
 
-const PEER_CA: &str = "etcd-peer-ca";
-const PEER_SERVER: &str = "etcd-peer-server-tls";
-
-/// The Secrets for peer TLS that the existing pods mount.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct PeerSecrets {
-    ca: String,
-    key: String,
-    server: String,
-}
-
-impl PeerSecrets {
-    /// Reads the Secrets from a StatefulSet. Returns `None` if its pods mount none for peer TLS.
-    pub(super) fn of(stateful_set: &Value) -> Option<Self> {
-        let pod = stateful_set.pointer("/spec/template/spec")?;
-        let volumes = pod.get("volumes")?.as_array()?;
-        let container =
-            pod.get("containers")?.as_array()?.iter().find(|container| container["name"] == CONTAINER)?;
-        let mounts = container.get("volumeMounts")?.as_array()?;
-        // Finds a Secret by its mount path, since the name of its volume can differ.
-        let secret = |path: &str| {
-            let mount = mounts.iter().find(|mount| mount["mountPath"] == path)?;
-            volumes.iter().find(|volume| volume["name"] == mount["name"])?.get("secret")
-        };
-        let name = |secret: &Value| Some(secret.get("secretName")?.as_str()?.to_owned());
-        let ca = secret(TlsFiles::PEER.ca)?;
-        let key = ca.pointer("/items/0/key").and_then(Value::as_str).unwrap_or(CA_KEY).to_owned();
-        Some(Self { ca: name(ca)?, key, server: name(secret(TlsFiles::PEER.server)?)? })
-    }
-}
-
 impl Mounted {
     /// Returns every Secret that an Etcd's pods mount.
     pub(super) fn all(render: Render<'_>) -> Vec<Self> {
-        Self::of_clients(render).into_iter().chain(peer(render)).collect()
+        let peer = render.protection.peers.secrets().into_iter();
+        let peer = peer
+            .flat_map(|names| of_port(names, TlsFiles::PEER, ["etcd-peer-ca", "etcd-peer-server-tls", ""]));
+        Self::of_clients(render).into_iter().chain(peer).collect()
     }
 
     /// Returns those that a client of the members needs.
     pub(super) fn of_clients(render: Render<'_>) -> Vec<Self> {
-        render.etcd.spec.etcd.client_url_tls.iter().flat_map(client).collect()
+        let tls = render.protection.clients.secrets().into_iter();
+        let tls = tls.flat_map(|names| {
+            of_port(names, TlsFiles::CLIENT, ["etcd-ca", "etcd-server-tls", "etcd-client-tls"])
+        });
+        let token = render.protection.authentication.as_ref();
+        tls.chain(token.map(|_| whole("etcd-token-key", TOKEN_DIRECTORY, &token_secret(render.etcd))))
+            .collect()
     }
 
     /// Returns the volume for the pod.
@@ -78,46 +52,21 @@ impl Mounted {
     }
 }
 
-fn client(tls: &OwnedTls) -> Vec<Mounted> {
-    let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
-    let mut mounted = vec![
-        authority(
-            "etcd-ca",
-            ca,
-            &tls.tls_ca_secret_ref.secret.name,
-            tls.tls_ca_secret_ref.data_key.as_deref(),
-        ),
-        pair("etcd-server-tls", server, &tls.server_tls_secret_ref.name),
-    ];
-    mounted.extend(
-        tls.client_tls_secret_ref.as_ref().map(|secret| pair("etcd-client-tls", client, &secret.name)),
-    );
-    mounted
+/// Returns the volume for the agent's checked copies of the certificates, and its mount.
+pub(super) fn copies(render: Render<'_>) -> Option<(Value, Value)> {
+    let name = apart(render, "etcd-checked-tls");
+    let has_secrets = Port::ALL.iter().any(|port| render.protection.side(*port).secrets().is_some());
+    has_secrets.then(|| {
+        (json!({"name": name, "emptyDir": {"medium": "Memory"}}), json!({"name": name, "mountPath": CHECKED}))
+    })
 }
 
-/// Returns the Secrets for peer TLS, if members are registered with HTTPS. The spec may no longer ask for TLS.
-fn peer(render: Render<'_>) -> Vec<Mounted> {
-    let Some(PeerSecrets { ca, key, server }) = peer_secrets(render.etcd, render) else { return Vec::new() };
-    let files = TlsFiles::PEER;
-    vec![authority(PEER_CA, files.ca, &ca, Some(&key)), pair(PEER_SERVER, files.server, &server)]
+fn of_port(names: &SecretNames, files: TlsFiles, [ca, server, client]: [&'static str; 3]) -> Vec<Mounted> {
+    let ca = Mounted { key: Some(names.ca_key.clone()), ..whole(ca, files.ca, &names.ca) };
+    let client = names.client.as_ref().map(|secret| whole(client, files.client, secret));
+    [ca, whole(server, files.server, &names.server)].into_iter().chain(client).collect()
 }
 
-fn peer_secrets(etcd: &Etcd, render: Render<'_>) -> Option<PeerSecrets> {
-    if render.config.endpoints.peer_scheme == Scheme::Http {
-        return None;
-    }
-    let wanted = etcd.spec.etcd.peer_url_tls.as_ref().map(|tls| &tls.secrets).map(|tls| PeerSecrets {
-        ca: tls.tls_ca_secret_ref.secret.name.clone(),
-        key: tls.tls_ca_secret_ref.data_key.clone().unwrap_or_else(|| CA_KEY.to_owned()),
-        server: tls.server_tls_secret_ref.name.clone(),
-    });
-    wanted.or_else(|| render.inputs.frozen.as_ref()?.peer_secrets.clone())
-}
-
-fn authority(volume: &'static str, path: &'static str, secret: &str, key: Option<&str>) -> Mounted {
-    Mounted { volume, path, secret: secret.to_owned(), key: Some(key.unwrap_or(CA_KEY).to_owned()) }
-}
-
-fn pair(volume: &'static str, path: &'static str, secret: &str) -> Mounted {
+fn whole(volume: &'static str, path: &'static str, secret: &str) -> Mounted {
     Mounted { volume, path, secret: secret.to_owned(), key: None }
 }

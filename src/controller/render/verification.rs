@@ -6,7 +6,7 @@ use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
 use super::names::apart;
 use super::pod::{container_security, copy, image, pod_security, resources};
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
-use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, config, owner, with};
+use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, owner, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::text::sha256;
@@ -31,9 +31,10 @@ pub(in crate::controller) fn verification(
     inputs: &RenderInputs,
 ) -> Option<Result<Value, String>> {
     let schedule = etcd.spec.backup.verification_schedule.as_deref()?;
-    let config = config(etcd, inputs).map_err(|error| error.to_string());
+    let config = installation.config(etcd, inputs).map_err(|error| error.to_string());
+    let protection = &installation.protection(etcd, inputs);
     Some(config.and_then(|config| {
-        cron_job(Render { etcd, settings, installation, inputs, config: &config }, schedule)
+        cron_job(Render { etcd, settings, installation, inputs, config: &config, protection }, schedule)
     }))
 }
 

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::controller::render::names::{apart, template};
-use crate::controller::render::tls::Mounted;
+use crate::controller::render::tls::{Mounted, copies};
 use crate::controller::render::{Render, backup, with};
 
 /// Directory of a member's data.
@@ -12,14 +12,18 @@ pub(super) const DATA: &str = "/var/etcd/data";
 const PROGRAM: &str = "etcd-warden";
 
 /// Directory into which the init container copies the agent.
-pub(super) const PROGRAM_DIRECTORY: &str = "/warden";
+pub(crate) const PROGRAM_DIRECTORY: &str = "/warden";
 
 /// Returns the volumes of a pod, except for its persistent volume claim.
 pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
     let program = json!({"name": apart(render, PROGRAM), "emptyDir": {}});
     let secrets = Mounted::all(render);
     let secrets = secrets.iter().map(|secret| secret.volume(render));
-    std::iter::once(program).chain(secrets).chain(backup::volumes(render)).collect()
+    std::iter::once(program)
+        .chain(secrets)
+        .chain(copies(render).map(|(volume, _)| volume))
+        .chain(backup::volumes(render))
+        .collect()
 }
 
 /// Returns the mounts of the container that runs etcd.
@@ -30,7 +34,11 @@ pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
     ];
     let secrets = Mounted::all(render);
     let secrets = secrets.iter().map(|secret| secret.mount(render));
-    own.into_iter().chain(secrets).chain(backup::restore_mounts(render)).collect()
+    own.into_iter()
+        .chain(secrets)
+        .chain(copies(render).map(|(_, mount)| mount))
+        .chain(backup::restore_mounts(render))
+        .collect()
 }
 
 /// Returns the mount of the init container that copies the agent.

@@ -21,11 +21,14 @@ use serde_json::Value;
 
 use super::observe::Observed;
 use super::observe::membership::other_voters;
-use super::plan::{BootstrapPlan, Plan, current_revision, former_clusters};
-use super::render::selector;
-use crate::etcd::{BOOTSTRAPPED, CrossVersionRef, OwnedSnapshot, OwnedStatus};
+use super::plan::operation::authentication_revision;
+use super::plan::{BootstrapPlan, Plan, former_clusters};
+use super::render::protection::{Level, binding_secret};
+use super::render::{current_revision, selector};
+use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
 
 pub use conditions::conditions_written;
+pub(super) use conditions::{AUTHENTICATION_READY, TLS_READY};
 pub use events::EtcdEvent;
 pub(super) use events::events;
 pub(super) use phase::phases;
@@ -45,6 +48,14 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     status.former_clusters = former_clusters(observed, &plan.operations);
     status.other_voters = other_voters(observed);
     status.operations.clone_from(&plan.operations.records);
+    status.authentication_revision = authentication_revision(observed, &plan.operations.records);
+    let peers = &observed.security.next.peers;
+    status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
+    if let Some(secrets) = &observed.more.secrets {
+        let binding =
+            secrets.iter().find(|secret| secret.name == binding_secret(etcd) && secret.etcd.is_some());
+        status.binding = binding.map(|secret| Binding { name: secret.name.clone() });
+    }
     status.last_errors = last_operation::last_errors(observed, plan);
     status.last_operation = Some(last_operation::last_operation(observed, plan));
 
@@ -83,8 +94,15 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     let all = ["Ready", "AllMembersReady", "AllMembersUpdated", "Writable"];
     // Members can have a quorum a moment before their cluster is recorded.
     let is_new = status.phase.as_deref() == Some(phase::BOOTSTRAPPING);
+    let is_secured = [TLS_READY, AUTHENTICATION_READY]
+        .iter()
+        .all(|kind| status.condition(kind).is_none() || status.is_true(kind));
     status.ready = Some(
-        is_current && !is_new && observed.succession.is_none() && all.iter().all(|kind| status.is_true(kind)),
+        is_current
+            && is_secured
+            && !is_new
+            && observed.succession.is_none()
+            && all.iter().all(|kind| status.is_true(kind)),
     );
     status
 }

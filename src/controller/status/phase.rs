@@ -2,6 +2,7 @@
 
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{Join, Observed};
+use crate::controller::plan::operation::pending_authentication;
 use crate::controller::plan::{BootstrapPlan, DeparturePlan, Plan, RolloutPlan};
 
 /// What the phase depends on.
@@ -39,6 +40,7 @@ const PHASES: [Phase; 9] = [
             || !matches!(inputs.plan.rollout, RolloutPlan::Done)
             || inputs.plan.operations.restart().is_some()
             || inputs.plan.growth.is_under_way()
+            || pending_authentication(inputs.observed).is_some()
     }),
 ];
 

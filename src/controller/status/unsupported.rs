@@ -2,6 +2,7 @@
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
+use crate::controller::observe::security::{DORMANT, Security};
 use crate::controller::plan::GrowthPlan;
 use crate::controller::plan::operation::unusable_requests;
 use crate::controller::render::RenderInputs;
@@ -59,6 +60,10 @@ fn references(etcd: &Etcd) -> Vec<String> {
     let credentials = etcd.spec.backup.store.as_ref().and_then(|store| store.secret_ref.as_ref());
     let namespace = credentials.and_then(|secret| secret.namespace.as_deref());
     references.push(("spec.backup.store.secretRef".to_owned(), namespace));
+    references.push((
+        "spec.etcd.authSecretRef".to_owned(),
+        etcd_spec.auth_secret_ref.as_ref().and_then(|secret| secret.namespace.as_deref()),
+    ));
     let others = references.into_iter().filter_map(|(reference, namespace)| Some((reference, namespace?)));
     others
         .filter(|(_, namespace)| !namespace.is_empty() && *namespace != etcd.namespace)
@@ -79,18 +84,30 @@ fn frozen(etcd: &Etcd, render_inputs: &RenderInputs) -> Vec<String> {
         if spec.server_port.unwrap_or(PEER_PORT) != registered.peer_port {
             add("etcd.serverPort", registered.peer_port.to_string());
         }
-        if spec.peer_url_tls.is_some() != (registered.peer_scheme == Scheme::Https) {
-            add("etcd.peerUrlTls", registered.peer_scheme.name().to_owned());
-        }
         for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
             let wanted = urls(&spec.additional_advertise_peer_urls, &member);
             let kept = registered.additional_peer_urls.get(&member).cloned().unwrap_or_default();
-            if wanted != kept {
+            if !wanted
+                .iter()
+                .map(|url| Scheme::Http.applied_to(url))
+                .eq(kept.iter().map(|url| Scheme::Http.applied_to(url)))
+            {
                 add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
             }
         }
     }
     found
+}
+
+/// Lists what the spec asks of TLS and authentication in vain.
+pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
+    let dormant = "an earlier release ignored it, so it stays without effect until you set spec.security.authentication: {}";
+    let shared = "spec.etcd.peerUrlTls: peers keep their scheme while the cluster has members of others";
+    let all = [
+        security.is_dormant.then(|| format!("{DORMANT}{dormant}")),
+        security.keeps_peer_scheme.then(|| shared.to_owned()),
+    ];
+    all.into_iter().flatten().collect()
 }
 
 /// Says which volumes don't get the wanted size, and why.

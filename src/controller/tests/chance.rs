@@ -45,7 +45,7 @@ fn is_idle(pod: &Pod) -> bool {
 
 fn initial_cluster() -> String {
     let world = World::new(&three());
-    let config: Config = config(&world.etcd, &RenderInputs::default()).unwrap();
+    let config: Config = Installation::default().config(&world.etcd, &RenderInputs::default()).unwrap();
     config.initial_cluster()
 }
 

@@ -28,7 +28,7 @@ use super::observe::{
 use super::ops_task::OpsTask;
 use super::plan::Step;
 use super::problem::{Problem, ProblemCode};
-use super::render::{Hold, RenderInputs, Settings, config, render};
+use super::render::{Hold, Installation, RenderInputs, Settings, render_for};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts, Volume,
@@ -200,15 +200,15 @@ impl World {
 
     /// Replaces the objects with those that the controller renders now. Keeps the record of the cluster.
     fn make(&mut self) {
-        let (etcd, inputs) =
-            Observed::with(&self.facts(), &super::render::Installation::default(), |observed| {
-                (observed.etcd.clone(), observed.render_inputs.clone())
+        let (installation, etcd, inputs) =
+            Observed::with(&self.facts(), &self.more, &Installation::default(), |observed| {
+                (observed.installation.clone(), observed.etcd.clone(), observed.render_inputs.clone())
             });
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
         let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
-        self.objects = render(&etcd, &settings(), &inputs)
+        self.objects = render_for(&installation, &etcd, &settings(), &inputs)
             .unwrap()
             .into_iter()
             .map(|mut rendered| {

@@ -71,6 +71,9 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuch
             node::set(schema, bound.path, keyword, value)?;
         }
     }
+    for block in super::defaults::BLOCKS {
+        node::set(schema, &format!("spec.{block}"), "default", json!({}))?;
+    }
     Ok(())
 }
 
@@ -119,12 +122,16 @@ const TLS: Keyword = Required(&["tlsCASecretRef", "serverTLSSecretRef"]);
 
 /// All constraints, in the order of the resource's fields.
 pub const BOUNDS: &[Bound] = &[
-    rule("spec", "required", Required(&["etcd", "backup", "labels", "replicas"])),
+    rule("spec", "required", Required(&["replicas"])),
     rule("spec.replicas", "replicas-range", Minimum(0)),
     full("spec.memberNamePrefix", Characters(63)),
     full("spec.labels", LABELS),
     rule("spec.labels{}", "labels", LABEL_VALUE),
     full("spec.annotations", LABELS),
+    full("spec.security.tls.certificateLifetime", PERIOD),
+    full("spec.security.tls.caLifetime", PERIOD),
+    rule("spec.security.tls.issuerRef", "security", Required(&["name"])),
+    rule("spec.security.tls.peerIssuerRef", "security", Required(&["name"])),
     rule("spec.sharedConfig.autoCompactionMode", "enums", Words(words::AUTO_COMPACTION_MODE)),
     full("spec.sharedConfig.autoCompactionRetention", PERIOD),
     full("spec.etcd.defragmentationSchedule", PERIOD),

@@ -22,6 +22,18 @@ pub fn fill_in(object: &mut Value) {
     }
 }
 
+/// The blocks that etcd-druid's CRD requires. In ours they are empty by default.
+pub(super) const BLOCKS: [&str; 3] = ["labels", "etcd", "backup"];
+
+/// Adds those of them that an object lacks.
+pub(crate) fn fill_in_blocks(object: &mut Value) {
+    if let Some(Value::Object(spec)) = object.get_mut("spec") {
+        for name in BLOCKS {
+            spec.entry(name).or_insert_with(|| Map::new().into());
+        }
+    }
+}
+
 fn fill_in_fields(value: &mut Value, schema: &Value) {
     let (Value::Object(fields), Some(Value::Object(properties))) = (value, schema.get("properties")) else {
         return;

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 
 pub use bounds::{BOUNDS, Bound, Keyword};
 pub use defaults::fill_in;
+pub(crate) use defaults::fill_in_blocks;
 pub(crate) use defaults::spec_schema;
 
 /// How much of the catalogue the CRD enforces.

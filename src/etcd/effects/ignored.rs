@@ -21,7 +21,6 @@ const NOT_ACTED_ON: &[(&str, &str)] = &[
     ("spec.backup.snapshotCompaction", "full snapshots are taken by their schedule alone"),
     ("spec.backup.tls", "the backup process has no port"),
     ("spec.etcd.heartbeatDuration", "members report changes, not that they live"),
-    ("spec.etcd.authSecretRef", "no credentials are read"),
     (
         "spec.etcd.peerUrlTls.clientTLSSecretRef",
         "members connect to each other with their serving certificate",

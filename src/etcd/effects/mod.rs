@@ -28,6 +28,8 @@ pub(crate) struct Cluster<'a> {
     pub(crate) has_members: bool,
     /// The members that a complete join has recorded, unless all have left.
     pub(crate) sources: Vec<&'a str>,
+    /// Whether it has voters of others.
+    pub(crate) is_shared: bool,
     /// Whether etcd-warden's controller runs it. What etcd-druid restarts or ignores isn't known.
     pub(crate) has_controller: bool,
 }
@@ -84,7 +86,7 @@ pub(crate) fn effects(old: &Value, new: &Value, cluster: &Cluster<'_>) -> Effect
         }
     }
     if cluster.has_controller && cluster.has_members {
-        effects.ineffective = ineffective(old, new);
+        effects.ineffective = ineffective(old, new, cluster);
     }
     effects
 }
@@ -116,17 +118,21 @@ pub(crate) fn quantity(value: &Value) -> Option<Quantity> {
 }
 
 /// Lists the changes of what members keep for good.
-fn ineffective(old: &Value, new: &Value) -> Vec<(&'static str, &'static str)> {
+fn ineffective(old: &Value, new: &Value, cluster: &Cluster<'_>) -> Vec<(&'static str, &'static str)> {
     const REGISTERED: &str = "members keep the peer URLs that they are registered with";
     let both = |path| (at(old, path), at(new, path));
     let port = |port: &Value| port.as_u64().unwrap_or_else(|| PEER_PORT.into());
-    let (ports, tls) = (both("spec.etcd.serverPort"), both("spec.etcd.peerUrlTls"));
+    let (ports, tls) = (both("spec.etcd.serverPort"), (pods::peer_tls(old), pods::peer_tls(new)));
     let sizes = both("spec.storageCapacity");
-    let tls_stays = if tls.0.is_null() { "the peers stay unencrypted" } else { "the peers stay encrypted" };
+    let tls_stays = if tls.0.is_null() {
+        "the peers stay unencrypted while the cluster has members of others"
+    } else {
+        "the peers stay encrypted while the cluster has members of others"
+    };
     let members = replicas(old).min(replicas(new));
     let changes = [
         ("spec.etcd.serverPort", port(ports.0) != port(ports.1), REGISTERED),
-        ("spec.etcd.peerUrlTls", tls.0.is_null() != tls.1.is_null(), tls_stays),
+        ("spec.etcd.peerUrlTls", cluster.is_shared && tls.0.is_null() != tls.1.is_null(), tls_stays),
         (
             "spec.etcd.additionalAdvertisePeerURLs",
             advertised(old, members) != advertised(new, members),
@@ -145,7 +151,7 @@ fn ineffective(old: &Value, new: &Value) -> Vec<(&'static str, &'static str)> {
 fn advertised(object: &Value, members: u64) -> BTreeSet<(u64, String)> {
     let entries = items_of(at(object, "spec.etcd.additionalAdvertisePeerURLs")).iter().filter_map(|entry| {
         let ordinal = entry["memberName"].as_str()?.rsplit('-').next()?.parse().ok()?;
-        (ordinal < members).then(|| (ordinal, entry["urls"].to_string()))
+        (ordinal < members).then(|| (ordinal, entry["urls"].to_string().replace("https:", "http:")))
     });
     entries.collect()
 }

@@ -13,7 +13,6 @@ type Row = (&'static str, fn(&Value) -> Value);
 
 const RESOURCES: &str = "spec.etcd.resources";
 const BACKUP_RESOURCES: &str = "spec.backup.resources";
-const PEER_TLS: Row = ("spec.etcd.peerUrlTls", |tls| secrets(tls, "/skipClientSANVerification"));
 
 const OF_MEMBERS: &[Row] = &[
     ("spec.labels", labels),
@@ -33,7 +32,6 @@ const OF_MEMBERS: &[Row] = &[
     ("spec.etcd.backendBboltFreelistType", Value::clone),
     ("spec.etcd.clientPort", |port| or(port, CLIENT_PORT)),
     ("spec.etcd.wrapperPort", |port| or(port, READINESS_PORT)),
-    ("spec.etcd.clientUrlTls", |tls| secrets(tls, "/clientTLSSecretRef/name")),
     (RESOURCES, |resources| sizes(resources, false)),
 ];
 
@@ -55,19 +53,29 @@ pub(super) fn changes(
     cluster: &Cluster<'_>,
 ) -> (Vec<&'static str>, Vec<&'static str>) {
     let differs = |(field, read): &Row| read(at(old, field)) != read(at(new, field));
-    let is_in_both = |field| !at(old, field).is_null() && !at(new, field).is_null();
     let stores = [old, new].map(|object| place(object, cluster).map(|(kind, _)| store(kind, object)));
     let has_backups = stores.iter().all(Option::is_some);
     let keeps_a_number =
         [old, new].map(|object| at(object, "spec.backup.garbageCollectionPolicy") == "LimitBased");
-    let sometimes: [(Row, bool); 3] = [
+    let sometimes: [(Row, bool); 2] = [
         (("spec.etcd.serverPort", |port| or(port, PEER_PORT)), !cluster.has_members),
-        (PEER_TLS, !cluster.has_members || is_in_both(PEER_TLS.0)),
         (("spec.backup.maxBackupsLimitBasedGC", Value::clone), has_backups && keeps_a_number == [true; 2]),
     ];
     let rows = OF_MEMBERS.iter().chain(OF_BACKUPS.iter().filter(|_| has_backups));
     let rows = rows.chain(sometimes.iter().filter(|(_, counts)| *counts).map(|(row, _)| row));
     let mut restart: Vec<&str> = rows.filter(|row| differs(row)).map(|(field, _)| *field).collect();
+    let peers = [old, new].map(peer_tls);
+    let keeps_peers = cluster.has_members && cluster.is_shared && peers[0].is_null() != peers[1].is_null();
+    for (own, is_changed) in [
+        ("spec.etcd.clientUrlTls", client_tls(old) != client_tls(new)),
+        ("spec.etcd.peerUrlTls", peers[0] != peers[1] && !keeps_peers),
+        ("spec.etcd.authSecretRef", password(old) != password(new)),
+    ] {
+        let field = if at(old, own) == at(new, own) { "spec.security" } else { own };
+        if is_changed && !restart.contains(&field) {
+            restart.push(field);
+        }
+    }
     restart.extend((stores[0] != stores[1]).then_some("spec.backup.store"));
     let resizable = [RESOURCES].into_iter().chain(has_backups.then_some(BACKUP_RESOURCES));
     let resize =
@@ -91,11 +99,47 @@ fn labels(labels: &Value) -> Value {
     all.filter(|(key, _)| !is_own(key)).map(|(key, value)| (key, value.clone())).collect()
 }
 
-/// Returns the Secrets of a TLS block, and one further value of it.
-fn secrets(tls: &Value, further: &str) -> Value {
-    let (ca, server) = (&tls["tlsCASecretRef"], &tls["serverTLSSecretRef"]);
-    let further = tls.pointer(further).unwrap_or(&Value::Bool(false));
-    json!([ca["name"], or(&ca["dataKey"], "ca.crt"), server["name"], further])
+/// Returns what the pods have for TLS between peers, or null.
+pub(super) fn peer_tls(object: &Value) -> Value {
+    tls(object, ["peerUrlTls", "/skipClientSANVerification", "peerAutoTLS", "peerIssuerRef"])
+}
+
+fn client_tls(object: &Value) -> Value {
+    let tls = tls(object, ["clientUrlTls", "/clientTLSSecretRef/name", "clientAutoTLS", "issuerRef"]);
+    if tls.is_null() { tls } else { json!([tls, at(object, "spec.security.plainClients") == true]) }
+}
+
+/// Returns the user's Secrets of a port with one further value of their block, or else where its certificates come from.
+fn tls(object: &Value, [own, further, automatic, issuer]: [&str; 4]) -> Value {
+    let (own, security) = (at(at(object, "spec.etcd"), own), at(object, "spec.security"));
+    if !own.is_null() {
+        let further = own.pointer(further).unwrap_or(&Value::Bool(false));
+        json!([
+            at(own, "tlsCASecretRef.name"),
+            or(at(own, "tlsCASecretRef.dataKey"), "ca.crt"),
+            at(own, "serverTLSSecretRef.name"),
+            further
+        ])
+    } else if at(security, automatic) == true {
+        "automatic".into()
+    } else if at(security, "tls").is_null() {
+        Value::Null
+    } else if at(at(security, "tls"), issuer).is_null() {
+        json!([at(security, "tls.caSecretName")])
+    } else {
+        "cert-manager".into()
+    }
+}
+
+/// Returns where the password of root is, or null.
+fn password(object: &Value) -> Value {
+    let (secret, wanted) =
+        (at(object, "spec.etcd.authSecretRef.name"), at(object, "spec.security.authentication"));
+    if secret.is_null() && wanted.is_null() {
+        Value::Null
+    } else {
+        json!([secret, or(at(wanted, "passwordKey"), "password")])
+    }
 }
 
 /// Returns the settings of the store that the backup container gets.

@@ -5,6 +5,7 @@ mod effects;
 mod joining;
 mod life;
 mod object;
+mod security;
 mod values;
 
 pub(crate) use druid::overlapping_prefix;
@@ -239,6 +240,24 @@ pub const WARNINGS: &[WarningRule] = &[
         Rest,
         Object(effects::field_ignored),
         "etcd-warden's controller doesn't act on a field."
+    ),
+    warning!(
+        "weak-security",
+        Rest,
+        Object(security::weak),
+        "A setting of `spec.security` protects less than it seems to."
+    ),
+    warning!(
+        "client-access-changed",
+        Rest,
+        Changed(security::clients_locked_out),
+        "Clients need another scheme or a user, or no user any more.",
+    ),
+    warning!(
+        "druid-security",
+        Rest,
+        Object(security::under_druid),
+        "Under etcd-druid, an Etcd has `spec.security`."
     ),
     warning!(
         "druid-probe-tls",

@@ -60,6 +60,13 @@ pub fn spec(replicas: u32, image: &str) -> Value {
     })
 }
 
+/// Returns the spec of a small Etcd with issued certificates and authentication.
+pub fn secure(replicas: u32, image: &str) -> Value {
+    let mut spec = spec(replicas, image);
+    spec["security"] = json!({"tls": {}, "authentication": {}});
+    spec
+}
+
 /// Returns the spec of a small Etcd that joins an existing cluster.
 pub fn joining(replicas: u32, image: &str, bootstrap: &Value) -> Value {
     let mut spec = spec(replicas, image);
@@ -77,7 +84,7 @@ impl<'a> Etcd<'a> {
             "metadata": {"name": name, "namespace": shop.name}, "spec": spec,
         });
         etcd.api.post(&etcd.path("etcds", ""), &object).ok();
-        if spec["etcd"]["clientUrlTls"].is_object() {
+        if spec["etcd"]["clientUrlTls"].is_object() || spec["security"]["tls"].is_object() {
             let flags = [("cacert", "ca/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
             let flags = flags.map(|(flag, file)| format!("--{flag}=/var/etcd/ssl/{file}"));
             return Self { flags: flags.into(), ..etcd };

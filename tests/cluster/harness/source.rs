@@ -16,17 +16,30 @@ pub struct Source<'a> {
     shop: &'a Namespace<'a>,
     name: String,
     size: u32,
+    /// Whether its peers use etcd's automatic TLS.
+    has_auto_tls: bool,
 }
 
 impl<'a> Source<'a> {
     /// Starts the cluster. Its pods find each other at once; clients find it only after [`Self::publish`].
     pub fn start(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
-        let source = Self { shop, name: name.to_owned(), size };
-        let pods: Vec<Value> = (0..size).map(|ordinal| source.pod(ordinal, image)).collect();
-        let list = json!({"apiVersion": "v1", "kind": "List", "items": pods});
-        shop.apply(&list.to_string());
-        source.service(name);
+        Self { shop, name: name.to_owned(), size, has_auto_tls: false }.create(image)
+    }
+
+    /// Starts a cluster whose peers use etcd's automatic TLS, and waits until it serves.
+    pub fn with_auto_tls(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
+        let source = Self { shop, name: name.to_owned(), size, has_auto_tls: true }.create(image);
+        source.publish();
+        source.until_ready();
         source
+    }
+
+    fn create(self, image: &str) -> Self {
+        let pods: Vec<Value> = (0..self.size).map(|ordinal| self.pod(ordinal, image)).collect();
+        let list = json!({"apiVersion": "v1", "kind": "List", "items": pods});
+        self.shop.apply(&list.to_string());
+        self.service(&self.name);
+        self
     }
 
     /// Starts a cluster that clients can find, and waits until it serves.
@@ -59,8 +72,12 @@ impl<'a> Source<'a> {
         format!("{}-{ordinal}", self.name)
     }
 
+    const fn peer_scheme(&self) -> &'static str {
+        if self.has_auto_tls { "https" } else { "http" }
+    }
+
     fn peer_url(&self, ordinal: u32) -> String {
-        format!("http://{}.{}.{}.svc:2380", self.member(ordinal), self.name, self.shop.name)
+        format!("{}://{}.{}.{}.svc:2380", self.peer_scheme(), self.member(ordinal), self.name, self.shop.name)
     }
 
     /// Returns its client endpoint.
@@ -83,7 +100,8 @@ impl<'a> Source<'a> {
             "--data-dir=/data".to_owned(),
             "--listen-client-urls=http://0.0.0.0:2379".to_owned(),
             format!("--advertise-client-urls=http://{name}.{}.{}.svc:2379", self.name, self.shop.name),
-            "--listen-peer-urls=http://0.0.0.0:2380".to_owned(),
+            format!("--listen-peer-urls={}://0.0.0.0:2380", self.peer_scheme()),
+            format!("--peer-auto-tls={}", self.has_auto_tls),
             format!("--initial-advertise-peer-urls={url}"),
             format!("--initial-cluster={}", all.collect::<Vec<_>>().join(",")),
         ];

@@ -38,6 +38,16 @@ touch /tmp/ended
 exec sleep 100000
 ";
 
+/// An etcdctl that reads the Secret for applications for each request, and uses `ENDPOINTS` while there is none.
+const BOUND: &str = r#"#!/bin/sh
+cd -P /binding/..data 2>/dev/null && [ -e uri ] && read -r ENDPOINTS <uri
+case $ENDPOINTS in
+https:*) export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=tls.crt ETCDCTL_KEY=tls.key ;;
+*) [ ! -e password ] || export ETCDCTL_USER=$(cat username) ETCDCTL_PASSWORD=$(cat password) ;;
+esac
+ETCDCTL_ENDPOINTS=$ENDPOINTS exec /usr/local/bin/etcdctl "$@"
+"#;
+
 /// How coarse the times are.
 const TICK: Duration = Duration::from_millis(10);
 
@@ -61,29 +71,59 @@ impl<'a> Writer<'a> {
         secret: Option<&str>,
         clients: u32,
     ) -> Self {
-        let mut env = vec![
-            json!({"name": "ETCDCTL_ENDPOINTS", "value": endpoints}),
-            // Each operation is a process of its own.
-            json!({"name": "GOGC", "value": "off"}),
-            json!({"name": "GOMAXPROCS", "value": "1"}),
-            json!({"name": "CLIENTS", "value": clients.to_string()}),
-        ];
-        let mut volumes = Vec::new();
-        if let Some(secret) = secret {
-            for (name, file) in [("CACERT", "ca.crt"), ("CERT", "tls.crt"), ("KEY", "tls.key")] {
-                env.push(json!({"name": format!("ETCDCTL_{name}"), "value": format!("/tls/{file}")}));
-            }
-            volumes.push(json!({"name": "tls", "secret": {"secretName": secret}}));
+        let mut env = vec![json!({"name": "ETCDCTL_ENDPOINTS", "value": endpoints})];
+        for (name, file) in [("CACERT", "ca.crt"), ("CERT", "tls.crt"), ("KEY", "tls.key")] {
+            env.extend(
+                secret.map(|_| json!({"name": format!("ETCDCTL_{name}"), "value": format!("/tls/{file}")})),
+            );
         }
+        Self::run(shop, env, secret.map(|secret| ("tls", secret)), clients, SCRIPT)
+    }
+
+    /// Starts clients of an Etcd that have nothing but its Secret for applications, and follow its changes.
+    #[track_caller]
+    pub fn of(etcd: &Etcd<'a>, clients: u32) -> Self {
+        let env = [
+            ("ENDPOINTS", &*format!("http://{}-client:2379", etcd.name)),
+            ("BOUND", BOUND),
+            ("PATH", "/tmp/bin:/usr/local/bin:/usr/bin:/bin"),
+        ]
+        .map(|(name, value)| json!({"name": name, "value": value}));
+        let script =
+            format!("mkdir /tmp/bin; echo \"$BOUND\" >/tmp/bin/etcdctl; chmod +x /tmp/bin/etcdctl{SCRIPT}");
+        Self::run(
+            etcd.shop,
+            env.into(),
+            Some(("binding", &format!("{}-binding", etcd.name))),
+            clients,
+            &script,
+        )
+    }
+
+    #[track_caller]
+    fn run(
+        shop: &'a Namespace<'a>,
+        mut env: Vec<Value>,
+        secret: Option<(&str, &str)>,
+        clients: u32,
+        script: &str,
+    ) -> Self {
+        // Each operation is a process of its own.
+        let tuning = [("GOGC", "off"), ("GOMAXPROCS", "1"), ("CLIENTS", &clients.to_string())];
+        env.extend(tuning.map(|(name, value)| json!({"name": name, "value": value})));
+        let volumes: Vec<Value> = secret
+            .iter()
+            .map(|(name, secret)| json!({"name": name, "secret": {"secretName": secret, "optional": true}}))
+            .collect();
         let mounts: Vec<Value> =
-            volumes.iter().map(|_| json!({"name": "tls", "mountPath": "/tls"})).collect();
+            secret.iter().map(|(name, _)| json!({"name": name, "mountPath": format!("/{name}")})).collect();
         let pod = json!({
             "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"},
             "spec": {
                 "terminationGracePeriodSeconds": 0,
                 "containers": [{
                     "name": "writer", "image": super::IMAGE_3_6, "imagePullPolicy": "Never",
-                    "command": ["sh", "-c", SCRIPT], "env": env, "volumeMounts": mounts,
+                    "command": ["sh", "-c", script], "env": env, "volumeMounts": mounts,
                 }],
                 "volumes": volumes,
             },

@@ -61,12 +61,13 @@ impl Victim {
         match self {
             Self::Source(ordinal) => shop.kill(&format!("src-{ordinal}"), "etcd"),
             Self::Agent(ordinal) => shop.kill(&format!("c2-{ordinal}"), "etcd"),
-            Self::Pod(ordinal) => {
-                let pod = format!("c2-{ordinal}");
-                shop.kubectl(&["delete", "pod", &pod, "--grace-period=0", "--force", "--wait=false"])
-            }
+            Self::Pod(ordinal) => delete_at_once(shop, &format!("c2-{ordinal}")),
         }
     }
+}
+
+fn delete_at_once(shop: &Namespace<'_>, pod: &str) -> Output {
+    shop.kubectl(&["delete", "pod", pod, "--grace-period=0", "--force", "--wait=false"])
 }
 
 impl fmt::Display for Victim {
@@ -146,9 +147,15 @@ pub(super) fn while_killing(
                 if ordinal == 3 {
                     installed.kill_controllers();
                     kills.push("the controllers".to_owned());
-                } else if Victim::Pod(ordinal).kill(etcd.shop).status.success() {
-                    kills.push(etcd.pod_name(ordinal));
+                    continue;
                 }
+                let pod = etcd.pod_name(ordinal);
+                let killed = if dice.below(2) == 0 {
+                    etcd.shop.kill(&pod, "etcd")
+                } else {
+                    delete_at_once(etcd.shop, &pod)
+                };
+                kills.extend(killed.status.success().then_some(pod));
             }
         });
         change();

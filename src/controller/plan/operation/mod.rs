@@ -1,4 +1,4 @@
-//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule or an alarm.
+//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule, an alarm or the spec.
 //!
 //! A kind of operation is one file and one row of [`KINDS`]. It decides what is next from what is observed, and from the record
 //! in `status.operations`, which is written before each step. So any controller can go on after a crash.
@@ -10,6 +10,7 @@
 //! | `progress` | the records: admission, stages, deadlines, cancellation, history |
 //! | `succession` | the stages that `restore`, `recover` and `revert` share |
 
+mod authenticate;
 mod compact;
 mod defragment;
 mod discard;
@@ -21,6 +22,7 @@ mod replace_member;
 mod restart;
 mod restore;
 mod revert;
+mod rotate_ca;
 mod snapshot;
 mod sources;
 mod succession;
@@ -30,9 +32,11 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
+pub(in crate::controller) use authenticate::{authentication_revision, pending_authentication};
 use kind::Kind;
 pub(crate) use kind::{Fault, NO_MEMBER};
 pub(in crate::controller) use progress::Operations;
+pub(super) use rotate_ca::Rotation;
 pub(crate) use sources::annotation_of;
 pub(in crate::controller) use sources::unusable_requests;
 
@@ -51,6 +55,8 @@ const KINDS: &[(&str, Read)] = &[
     (restart::NAME, read::<restart::Restart>),
     (restore::NAME, read::<restore::Restore>),
     (revert::NAME, read::<revert::Revert>),
+    (rotate_ca::NAME, read::<rotate_ca::RotateCa>),
+    (authenticate::NAME, read::<authenticate::SyncAuthentication>),
 ];
 
 fn read<K: Kind + DeserializeOwned + 'static>(parameters: &Value) -> serde_json::Result<Box<dyn Kind>> {

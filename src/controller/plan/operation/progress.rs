@@ -58,9 +58,9 @@ impl<'a> Operations<'a> {
         all
     }
 
-    /// Whether a request has no record yet. A schedule or an alarm asks for nothing more until its last operation has ended.
+    /// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
     fn is_new(&self, new: &Requested) -> bool {
-        let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm);
+        let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
         let covers = |known: &Operation| is_automatic && known.is_active() && known.is_from(new.source);
         self.records.iter().all(|known| known.id != new.id && !covers(known))
     }

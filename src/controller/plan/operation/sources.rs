@@ -1,11 +1,11 @@
-//! Which operations are requested now: by tasks, by annotations, by the schedule, and by a full database.
+//! Which operations are requested now: by tasks, by annotations, by the schedule, by a full database, and by the spec.
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::{Request, defragment, lead, restart};
+use super::{Request, authenticate, defragment, lead, restart};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
@@ -42,7 +42,7 @@ pub(super) fn requested(observed: &Observed<'_>, tasks: Option<&[OpsTask]>) -> V
     if observed.etcd.spec.replicas > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(observed.etcd).filter(|requested| is_due(observed, requested)));
         if matches!(observed.record, Some(Ok(_))) {
-            all.extend(scheduled(observed).into_iter().chain(full(observed)));
+            all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
         }
     }
     all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
@@ -126,6 +126,15 @@ fn full(observed: &Observed<'_>) -> Option<Requested> {
     pods.truncate(6);
     let id = format!("the database is full at {hour}, pods {pods}");
     Some(Requested::new(Source::Alarm, id, Request::new(defragment::NAME, json!({})), observed.now))
+}
+
+/// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
+fn authentication(observed: &Observed<'_>) -> Option<Requested> {
+    let revision = authenticate::pending_authentication(observed)?;
+    let minute = Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
+    let id =
+        format!("generation {} at {minute}, {:.8}", observed.etcd.generation, sha256(revision.as_bytes()));
+    Some(Requested::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
 }
 
 /// Reads the time in an annotation with a request.

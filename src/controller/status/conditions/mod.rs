@@ -1,25 +1,31 @@
 //! The conditions: what is proved, what isn't so, and what can't be seen.
 
 mod backup;
+mod security;
 
 use std::collections::BTreeSet;
 
 use super::phase::in_progress;
-use super::unsupported::{unsupported_fields, unsupported_sizes};
+use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time, up_to_date};
 use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
 use crate::controller::observe::{Join, Observed, Pod, clusters};
 use crate::controller::plan::{
-    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, VERIFICATION_SCHEDULED, current_revision,
+    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, VERIFICATION_SCHEDULED,
     incomplete_bootstrap,
 };
 use crate::controller::problem::ProblemCode;
+use crate::controller::render::current_revision;
 use crate::etcd::operation::State;
 use crate::etcd::{BOOTSTRAPPED, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use crate::member::{Alarm, ClusterId, Volume, WaitReason};
 use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
+use security::{authentication_ready, tls_ready};
+
+pub(in crate::controller) const TLS_READY: &str = "TLSReady";
+pub(in crate::controller) const AUTHENTICATION_READY: &str = "AuthenticationReady";
 
 /// A condition's reason, which decides its status, and its message.
 struct Finding {
@@ -35,9 +41,10 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 type Check = fn(&Observed<'_>, &Plan<'_>) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of others are left as they are.
-const CONDITIONS: [(&str, Check); 15] = [
+const CONDITIONS: [(&str, Check); 17] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
+    (AUTHENTICATION_READY, authentication_ready),
     ("BackupReady", backup_ready),
     ("BackupVerified", backup_verified),
     (BOOTSTRAPPED, bootstrapped),
@@ -49,6 +56,7 @@ const CONDITIONS: [(&str, Check); 15] = [
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
     (SOURCES_LEFT, sources_left),
     ("Supported", supported),
+    (TLS_READY, tls_ready),
     (VERIFICATION_SCHEDULED, verification_scheduled),
     ("Writable", writable),
 ];
@@ -65,6 +73,7 @@ enum Reason {
     AllMembersReady,
     AllMembersUpdated,
     AllObjectsDeleted,
+    AsWanted,
     BackupFailed,
     BackupSucceeded,
     BackupVerified,
@@ -72,10 +81,13 @@ enum Reason {
     BootstrapInProgress,
     BootstrapMembersRemoval,
     BootstrapSucceeded,
+    Changing,
+    EnabledByHand,
     FieldsNotSupported,
     GivingUp,
     Hibernated,
     InProgress,
+    InvalidSecret,
     LeaveInProgress,
     MembersDiffer,
     MultipleClusterIDsDetected,
@@ -101,6 +113,7 @@ enum Reason {
     ScalingIn,
     ScalingOut,
     Scheduled,
+    SharedCluster,
     SourceMembersRemoved,
     StatefulSetNotFound,
     Terminating,
@@ -116,6 +129,7 @@ impl Reason {
             | Self::AllMembersReady
             | Self::AllMembersUpdated
             | Self::AllObjectsDeleted
+            | Self::AsWanted
             | Self::BackupSucceeded
             | Self::BackupVerified
             | Self::BootstrapSucceeded
@@ -132,8 +146,11 @@ impl Reason {
             | Self::BackupVerifiedLongAgo
             | Self::BootstrapInProgress
             | Self::BootstrapMembersRemoval
+            | Self::Changing
+            | Self::EnabledByHand
             | Self::FieldsNotSupported
             | Self::GivingUp
+            | Self::InvalidSecret
             | Self::LeaveInProgress
             | Self::MembersDiffer
             | Self::NoClusterIDMismatchDetected
@@ -148,6 +165,7 @@ impl Reason {
             | Self::Restoring
             | Self::ScalingIn
             | Self::ScalingOut
+            | Self::SharedCluster
             | Self::VerificationFailed
             | Self::VolumeUnreadable => "False",
             Self::Hibernated
@@ -309,6 +327,7 @@ fn no_cluster_yet(observed: &Observed<'_>, plan: &Plan<'_>) -> String {
     let restoring = observed.pods.iter().find(restores);
     let restoring = restoring.and_then(Pod::waits_for);
     match &plan.bootstrap {
+        _ if observed.security.is_pending => "no cluster is formed before its Secrets are issued".to_owned(),
         BootstrapPlan::Granted if restoring.is_some() => restoring.unwrap_or_default(),
         BootstrapPlan::Waits(waits) if !waits.is_empty() => {
             format!("no cluster is formed yet; {}", waits.join("; "))
@@ -547,7 +566,9 @@ fn left(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 fn supported(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    let mut unsupported = unsupported_fields(observed.etcd, &observed.render_inputs);
+    // This comes first, since the message is read back, and may be shortened.
+    let mut unsupported = unsupported_security(&observed.security);
+    unsupported.extend(unsupported_fields(observed.etcd, &observed.render_inputs));
     unsupported.extend(unsupported_sizes(observed, &plan.growth));
     Some(if unsupported.is_empty() {
         finding(Reason::AllFieldsSupported, "every field of the spec is supported")

@@ -2,7 +2,7 @@
 //! can fail if neither spec nor status changes.
 
 use super::fragments::{
-    ADVERTISED, BOOTSTRAP, has, matches, not_joining, same_urls, takes_members_out, urls_within,
+    ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out, urls_within,
 };
 use super::{Validation, literal};
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
@@ -130,7 +130,8 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
         };
         format!("{} == {}", port_of("self"), port_of("oldSelf"))
     };
-    let presence = |name: &str| format!("has(self.spec.etcd.{name}) == has(oldSelf.spec.etcd.{name})");
+    let presence =
+        |name: &str| format!("{} == {}", has_tls("self.spec", name), has_tls("oldSelf.spec", name));
     let same = |path: &str| {
         let (new, old) = (has("self", path), has("oldSelf", path));
         format!("{new} == {old} && (!{new} || self.{path} == oldSelf.{path})")

@@ -89,3 +89,11 @@ pub(super) fn unchanged(path: &str) -> String {
         has("oldSelf.value()", path)
     )
 }
+
+/// Returns the condition that a spec asks for TLS at the port of `peerUrlTls` or `clientUrlTls`.
+pub(super) fn has_tls(spec: &str, own: &str) -> String {
+    let automatic = own.replace("UrlTls", "AutoTLS");
+    format!(
+        "({spec}.?etcd.?{own}.hasValue() || {spec}.?security.?tls.hasValue() || {spec}.?security.?{automatic}.orValue(false))"
+    )
+}

@@ -1,6 +1,6 @@
 //! CEL rules about URLs: those of the existing cluster, and the further peer URLs of the Etcd's own members.
 
-use super::fragments::{ADVERTISED, has, is_plain, matches, quoted, unchanged, with_plain};
+use super::fragments::{ADVERTISED, has, has_tls, is_plain, matches, quoted, unchanged, with_plain};
 use super::{Reason, Validation, literal};
 
 const MEMBERS: &str = "spec.etcd.bootstrapWithExistingCluster.members";
@@ -116,22 +116,22 @@ fn schemes() -> [Validation; 3] {
         scheme(
             "bootstrap-peer-url-scheme",
             "peerUrlTls",
-            "bootstrapWithExistingCluster.members",
-            ".bootstrapWithExistingCluster.members",
+            "etcd.bootstrapWithExistingCluster.members",
+            ".etcd.bootstrapWithExistingCluster.members",
             |list, test| format!("{list}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {test}))"),
         ),
         scheme(
             "bootstrap-client-endpoint-scheme",
             "clientUrlTls",
-            "bootstrapWithExistingCluster.clientEndpoints",
-            ".bootstrapWithExistingCluster.clientEndpoints",
+            "etcd.bootstrapWithExistingCluster.clientEndpoints",
+            ".etcd.bootstrapWithExistingCluster.clientEndpoints",
             |list, test| format!("{list}.all(u, {test})"),
         ),
         scheme(
             "advertise-peer-urls",
             "peerUrlTls",
-            "additionalAdvertisePeerURLs",
-            ".additionalAdvertisePeerURLs",
+            "etcd.additionalAdvertisePeerURLs",
+            ".etcd.additionalAdvertisePeerURLs",
             |list, test| format!("{list}.all(m, !has(m.urls) || m.urls.all(u, {test}))"),
         ),
     ]
@@ -146,13 +146,16 @@ fn scheme(
     field: &'static str,
     every: fn(&str, &str) -> String,
 ) -> Validation {
+    let (has_tls, before) = (has_tls("self", tls), has_tls("oldSelf.value()", tls));
     // Another rule reports URLs that can't be parsed.
-    let fits = format!(
-        "!{} || {} == has(self.{tls})",
-        matches("u", "^(?i)https?://"),
-        matches("u", "^(?i)https://")
-    );
-    let stored = format!("(has(oldSelf.value().{tls}) == has(self.{tls}) && {})", unchanged(list));
+    let fits =
+        format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
+    let stored = format!("({before} == {has_tls} && {})", unchanged(list));
+    let either = if tls == "clientUrlTls" {
+        format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
+    } else {
+        String::new()
+    };
     let remedy = |is: &str, with: &str, scheme: &str, then: &str| {
         literal(&format!(
             "spec.etcd.{tls} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
@@ -161,15 +164,17 @@ fn scheme(
     };
     Validation::new(
         rule,
-        "spec.etcd",
+        "spec",
         format!(
-            "!{} || (oldSelf.hasValue() && {stored}) || {}",
+            "!{} || {either}(oldSelf.hasValue() && {stored}) || {}",
             has("self", list),
             every(&format!("self.{list}"), &fits)
         ),
         format!(
-            "(has(self.{tls}) ? {} : {})",
+            "({} ? {} : {has_tls} ? {} : {})",
+            has("self", &format!("etcd.{tls}")),
             remedy("is", "with", "https", "remove"),
+            literal("spec.security asks for TLS: write \"https://\" in every URL"),
             remedy("is not", "without", "http", "set")
         ),
     )

@@ -32,6 +32,7 @@ fn tls_secret_refs() -> Vec<Validation> {
         "spec.etcd.clientUrlTls.clientTLSSecretRef",
         "spec.etcd.peerUrlTls.tlsCASecretRef",
         "spec.etcd.peerUrlTls.serverTLSSecretRef",
+        "spec.etcd.authSecretRef",
         "spec.backup.tls.tlsCASecretRef",
         "spec.backup.tls.serverTLSSecretRef",
         "spec.backup.store.secretRef",

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use super::{ANSWER, NO_DATA, Origin, Successor, shared, size};
 use crate::controller::observe::succession::{INSPECT, JOIN, PREPARE, START, STOP, Succession};
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::current_revision;
 use crate::controller::plan::operation::kind::{
     Fault, MEMBER_FAILED, NOT_READY, Next, Stage, follow, why_no_voter,
 };
 use crate::controller::plan::proposal::{Cost, Disruption, Priority, Proposal};
+use crate::controller::render::current_revision;
 use crate::etcd::Operation;
 use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
 
@@ -196,15 +196,13 @@ fn ask_to_prepare<'a>(
     let member = observed.etcd.member(pod.ordinal);
     let config = observed.config().filter(|_| can_work(pod));
     let config = config.ok_or_else(|| Next::Waits(why_no_voter(observed, &member)))?;
-    let urls: Vec<String> =
-        config.peer_urls(pod.ordinal).iter().map(|url| format!("{member}={url}")).collect();
     let (restore, from) = match origin {
         Origin::Backup(backup) => (Some(backup), None),
         Origin::Volumes { cluster, .. } => (None, Some(cluster)),
     };
     let permit = BootstrapPermit {
         token: format!("{}/{}", observed.etcd.uid, operation.id),
-        initial_cluster: urls.join(","),
+        initial_cluster: config.initial_entries(pod.ordinal),
         restore,
     };
     let stage = Stage::new(PREPARE, Some(member), format!("{} prepares the new cluster", pod.name));

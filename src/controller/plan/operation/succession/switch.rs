@@ -5,8 +5,8 @@ use jiff::Timestamp;
 use super::ANSWER;
 use crate::controller::observe::succession::{JOIN, PREPARE, START, SWITCH, Succession};
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::current_revision;
 use crate::controller::plan::operation::kind::{Next, Stage, why_no_voter};
+use crate::controller::render::current_revision;
 use crate::etcd::Operation;
 use crate::member::WaitReason;
 

@@ -1,0 +1,120 @@
+//! Keeps a changed Secret from a running etcd until it is known to work. etcd reads copies in the pod's memory, and the agent
+//! replaces them.
+
+use std::path::Path;
+use std::{fs, io};
+
+use jiff::Timestamp;
+use zeroize::Zeroizing;
+
+use super::tls::Paths;
+use crate::pki::check::{Flaw, Pair};
+
+/// The content of the files of a TLS endpoint, in the order of [`Paths::all`].
+#[derive(PartialEq, Eq)]
+struct Content([Zeroizing<Vec<u8>>; 5]);
+
+/// What became of the mounted files.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::agent) enum Checked {
+    /// They are in use.
+    Adopted,
+    /// They are in use, and replace files that didn't work any more.
+    Repaired,
+    /// They are valid, but the running etcd doesn't trust their CA.
+    OfAnotherCa,
+    Rejected(Flaw),
+}
+
+impl Content {
+    fn read(paths: &Paths) -> io::Result<Self> {
+        let [ca, certificate, key, client, client_key] =
+            paths.all().map(|path| fs::read(path).map(Zeroizing::new));
+        Ok(Self([ca?, certificate?, key?, client?, client_key?]))
+    }
+
+    fn authorities(&self) -> &[u8] {
+        &self.0[0]
+    }
+
+    fn check(&self, authorities: &[u8], hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
+        let [_, certificate, key, client, client_key] = &self.0;
+        Pair { certificate, key, authorities }.check_server(hosts, now)?;
+        Pair { certificate: client, key: client_key, authorities }.check_client(now)
+    }
+
+    /// Writes a directory, and lets `link` lead to it in one step.
+    fn write(&self, link: &Path) -> io::Result<()> {
+        let (directory, draft) =
+            (link.with_extension(fastrand::u64(..).to_string()), link.with_extension("new"));
+        fs::create_dir(&directory)?;
+        for (path, content) in Paths::within(&directory).all().into_iter().zip(&self.0) {
+            fs::write(path, content)?;
+        }
+        let before = fs::read_link(link);
+        drop(fs::remove_file(&draft));
+        std::os::unix::fs::symlink(&directory, &draft)?;
+        fs::rename(&draft, link)?;
+        before.map_or(Ok(()), fs::remove_dir_all)
+    }
+}
+
+/// Copies the mounted files to `link`, unless they would harm a member whose present ones work. `trusted` has the CAs that the
+/// running etcd has read.
+pub(super) fn adopt(
+    mounted: &Paths,
+    link: &Path,
+    trusted: Option<&[u8]>,
+    hosts: &[String],
+    now: Timestamp,
+) -> io::Result<Checked> {
+    let (new, old) = (Content::read(mounted), Content::read(&Paths::within(link)));
+    let (new, old) = match (new, old) {
+        (Ok(new), Ok(old)) if new == old => return Ok(Checked::Adopted),
+        (Ok(new), Ok(old)) => (new, old),
+        (Ok(new), Err(_)) => return new.write(link).map(|()| Checked::Adopted),
+        (Err(_), Ok(_)) => return Ok(Checked::Rejected(Flaw::NoCertificate)),
+        (Err(error), Err(_)) => return Err(error),
+    };
+    let checked = match new.check(new.authorities(), hosts, now) {
+        _ if old.check(old.authorities(), hosts, now).is_err() => Checked::Repaired,
+        Err(flaw) => return Ok(Checked::Rejected(flaw)),
+        Ok(()) if new.check(trusted.unwrap_or_else(|| old.authorities()), hosts, now).is_err() => {
+            return Ok(Checked::OfAnotherCa);
+        }
+        Ok(()) => Checked::Adopted,
+    };
+    new.write(link).map(|()| checked)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+    use crate::pki::cluster::{Authority, Subject};
+
+    #[test]
+    fn only_files_that_work_replace_files_that_work() {
+        let (day, now) = (Duration::from_hours(24), Timestamp::now());
+        let [ca, other] = [(); 2].map(|()| Authority::create("CA", "", None, now, day * 9).unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let (mounted, link) = (Paths::within(root.path()), root.path().join("peer"));
+        let offer = |ca: &Authority, host: &str, now| {
+            let subject = Subject { common_name: "main".to_owned(), hosts: [host.to_owned()].into() };
+            let (certificate, key) = ca.issue(&subject, now, day).unwrap();
+            for (path, content) in
+                mounted.all().into_iter().zip([&ca.certificate, &certificate, &key, &certificate, &key])
+            {
+                fs::write(path, content).unwrap();
+            }
+            let checked = adopt(&mounted, &link, None, &["a".to_owned()], now).unwrap();
+            (checked, fs::read_to_string(Paths::within(&link).certificate).unwrap() == certificate)
+        };
+        assert_eq!(offer(&ca, "a", now), (Checked::Adopted, true));
+        assert_eq!(offer(&ca, "b", now), (Checked::Rejected(Flaw::OtherNames("a".to_owned())), false));
+        assert_eq!(offer(&other, "a", now), (Checked::OfAnotherCa, false));
+        assert_eq!(offer(&ca, "a", now), (Checked::Adopted, true));
+        assert_eq!(offer(&other, "a", now + day * 2), (Checked::Repaired, true));
+    }
+}

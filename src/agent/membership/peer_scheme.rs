@@ -1,0 +1,103 @@
+//! Switches a member between `http` and `https` for its peers.
+//!
+//! etcd's listener follows the URL that the member is registered with, never the spec. So a member starts as it was, registers the
+//! new URL once it has a quorum, and restarts etcd. If it is interrupted in between, its own connections still carry both
+//! directions.
+
+use crate::agent::decide::entry::{is_of, places};
+use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::etcd::peer;
+use crate::agent::run::Agent;
+use crate::etcd_client::{Endpoint, Fault, List};
+use crate::member::{Config, MemberId, Scheme};
+
+/// Returns the scheme of the pod's own URL among those of its entry.
+fn registered(facts: &Facts, urls: &[String]) -> Option<Scheme> {
+    let own = places(facts.config.peer_urls(facts.ordinal).get(..1)?);
+    urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::of(url))
+}
+
+/// Returns the scheme that the member is known by: in the member list, or else when etcd last ran on its data.
+fn known(facts: &Facts) -> Option<Scheme> {
+    let mut members = facts.live().into_iter().flat_map(|live| &live.members);
+    let entry = members.find(|member| is_of(&facts.config, facts.ordinal, member));
+    let before = facts
+        .own_record()
+        .filter(|_| matches!(facts.data, Data::Log { .. }))
+        .and_then(|record| record.config.as_ref());
+    entry
+        .and_then(|entry| registered(facts, &entry.peer_urls))
+        .or_else(|| Some(before?.endpoints.peer_scheme))
+}
+
+impl Agent {
+    /// Notes the scheme that this pod is to have.
+    pub(in crate::agent) fn want_peer_scheme(&mut self, config: &Config) {
+        let is_plain = self.context.mounted.modes.peers.is_plain;
+        self.peer_scheme = if is_plain { Scheme::Http } else { config.endpoints.peer_scheme };
+    }
+
+    /// Gives the configuration the scheme that etcd must start with.
+    pub(in crate::agent) fn choose_peer_scheme(&mut self, facts: &mut Facts) {
+        self.want_peer_scheme(&facts.config);
+        let known = known(facts).filter(|scheme| self.can_listen(*scheme));
+        facts.config.set_peer_scheme(known.unwrap_or(self.peer_scheme));
+    }
+
+    fn can_listen(&self, scheme: Scheme) -> bool {
+        scheme == Scheme::Http || self.context.mounted.has_peer_tls()
+    }
+
+    /// Registers a voter with the wanted scheme. Returns whether etcd must restart with that.
+    pub(in crate::agent) async fn register_peer_scheme(
+        &self,
+        facts: &Facts,
+        own: MemberId,
+        endpoint: &Endpoint,
+        list: &List,
+    ) -> Result<bool, Fault> {
+        let wanted = self.peer_scheme;
+        let entry = list.members.iter().find(|member| member.id == own.0);
+        if let Some(entry) =
+            entry.filter(|entry| registered(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted))
+        {
+            endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
+            tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
+        }
+        Ok(facts.config.endpoints.peer_scheme != wanted)
+    }
+
+    /// Whether an etcd without a quorum has the wanted scheme in its member list, and not yet in its listener.
+    pub(in crate::agent) async fn was_registered(&self, facts: &Facts) -> bool {
+        if facts.config.endpoints.peer_scheme == self.peer_scheme {
+            return false;
+        }
+        let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
+        let members = peer::ask(&self.context.mounted, &url).await.map(|own| own.members).unwrap_or_default();
+        members.iter().any(|member| registered(facts, &member.peer_urls) == Some(self.peer_scheme))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::agent::testing::{CLUSTER, facts, live, record, voter};
+    use crate::agent::volume::record::{MembershipState, Record, RecordState};
+
+    #[test]
+    fn member_list_counts_before_the_last_start() {
+        let (id, mut facts) = (MemberId(7), facts());
+        let before = Record {
+            config: Some(facts.config.clone()),
+            ..record(MembershipState::Running { id, cluster: CLUSTER })
+        };
+        (facts.record, facts.cluster) = (RecordState::Record(Box::new(before)), Ok(live(Vec::new())));
+        facts.config.set_peer_scheme(Scheme::Https);
+        assert_eq!(known(&facts), None);
+        facts.data = Data::Log { member: id, cluster: CLUSTER };
+        assert_eq!(known(&facts), Some(Scheme::Http));
+        facts.cluster =
+            Ok(live(vec![voter(7, "main-0", &["http://a:1", "https://main-0.main-peer.shop.svc:2380"])]));
+        assert_eq!(known(&facts), Some(Scheme::Https));
+    }
+}

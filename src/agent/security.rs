@@ -1,0 +1,90 @@
+//! Checks changed certificates, and whether the cluster demands a user. The results go into the report.
+
+use crate::agent::decide::facts::Facts;
+use crate::agent::etcd::checked::Checked;
+use crate::agent::etcd::tls::Authorities;
+use crate::agent::run::Agent;
+use crate::etcd::MemberUrl;
+use crate::etcd_client::{Endpoint, Kind};
+use crate::member::{Authentication, Config, TlsFiles};
+
+/// What a running etcd needs after a check of the certificates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Need {
+    Nothing,
+    /// A restart when the cluster can bear it, to read other CAs.
+    Rollout,
+    /// A restart at once: its former certificates didn't work any more.
+    Restart,
+}
+
+impl Agent {
+    /// Hands the mounted certificates to etcd, if they work. `running` has the CAs that etcd has read.
+    pub(super) fn check_certificates(
+        &mut self,
+        config: &Config,
+        ordinal: u32,
+        running: Option<&Authorities>,
+    ) -> Need {
+        let mounted = &self.context.mounted;
+        let hosts: Vec<String> =
+            config.peer_urls(ordinal).iter().map(|url| MemberUrl::read(url).host()).collect();
+        let peer = mounted.adopt(&TlsFiles::PEER, running, &hosts);
+        let client = mounted.adopt(&TlsFiles::CLIENT, running, &[config.host(ordinal)]);
+        let rejected = match (&peer, &client) {
+            (Some(Checked::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
+            (Some(Checked::OfAnotherCa), _) => Some(
+                "the Secret for peers has a certificate of a CA that the members don't trust yet. Put back the former one, and \
+                 add the new CA first; or delete all pods at once"
+                    .to_owned(),
+            ),
+            (_, Some(Checked::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
+            _ => None,
+        };
+        if let Some(reporter) = &mut self.reporter {
+            reporter.security().rejected = rejected;
+        }
+        match running.is_some_and(Authorities::have_changed) {
+            true if [&peer, &client].contains(&&Some(Checked::Repaired)) => Need::Restart,
+            false if client != Some(Checked::OfAnotherCa) => Need::Nothing,
+            _ => Need::Rollout,
+        }
+    }
+
+    /// Finds out whether the cluster demands a user, by a voter with a quorum.
+    pub(super) async fn check_authentication(&mut self, endpoint: &Endpoint) {
+        // Each question about the status is an entry in the WAL, and a read is none.
+        let found = if self.context.mounted.token_key().is_some() {
+            let is_enabled = endpoint.has_authentication().await;
+            is_enabled.map(|is_enabled| {
+                Some(if is_enabled { Authentication::Enabled } else { Authentication::Disabled })
+            })
+        } else {
+            endpoint.read().await.map(|()| None)
+        };
+        match found {
+            Ok(found) => self.report_authentication(found),
+            Err(fault) if fault.kind == Kind::Authentication => {
+                self.report_authentication(Some(Authentication::Denied));
+            }
+            Err(_) => {}
+        }
+    }
+
+    pub(super) const fn report_authentication(&mut self, found: Option<Authentication>) {
+        if let Some(reporter) = &mut self.reporter {
+            reporter.security().authentication = found;
+        }
+    }
+
+    /// Reports what the certificates of a running etcd need. Returns whether it must restart at once.
+    pub(super) fn report_certificates(&mut self, facts: &Facts, running: &Authorities) -> bool {
+        let need = self.check_certificates(&facts.config, facts.ordinal, Some(running));
+        if let Some(reporter) = &mut self.reporter {
+            let report = reporter.report();
+            report.ca_changed = need != Need::Nothing;
+            report.expiring = self.context.mounted.expiring(&facts.config, jiff::Timestamp::now());
+        }
+        need == Need::Restart
+    }
+}

@@ -1,0 +1,127 @@
+//! `etcdctl`: runs etcdctl as root against an Etcd. It runs in a member's pod, so keys and passwords stay in the cluster.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
+
+use super::which::EtcdArgs;
+use super::{Failure, run_until_done};
+use crate::agent::etcd::tls::Mounted;
+use crate::agent::report::api::{ApiServer, Identity};
+use crate::controller::Etcd;
+use crate::controller::render::{CONTAINER, PROGRAM_DIRECTORY, root_password};
+use crate::kubernetes::Cluster;
+use crate::member::security::ROOT;
+use crate::member::{PasswordRef, TlsFiles};
+use crate::text::escaped;
+
+/// The flags of `etcdctl`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  etcd-warden etcdctl main -n shop -- get --prefix /orders
+  etcd-warden etcdctl main -n shop -- endpoint status --cluster -w table
+
+It needs kubectl, and the permission to run commands in the members' pods. Files are those of the pod.")]
+pub(super) struct Args {
+    #[command(flatten)]
+    etcd: EtcdArgs,
+    /// Member to ask, such as main-1 [default: one that is ready]
+    #[arg(long, value_name = "MEMBER")]
+    member: Option<String>,
+    /// Secret and key of root's password, for the part that runs in the pod
+    #[arg(long, hide = true, num_args = 0..=2)]
+    in_pod: Option<Vec<String>>,
+    /// Command and flags of etcdctl
+    #[arg(last = true, required = true, value_name = "ARGUMENT")]
+    arguments: Vec<OsString>,
+}
+
+pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    run_until_done(async {
+        let (mut command, remedy) = match &args.in_pod {
+            Some(password) => {
+                (in_pod(&args.etcd.name, password).await?, "use an image of etcd that contains it")
+            }
+            None => (through_kubectl(args).await?, "install it"),
+        };
+        let error = command.args(&args.arguments).exec();
+        Err(Failure::Failed(format!("can't run {}: {error}; {remedy}", command.get_program().display())))
+    })
+}
+
+async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
+    let named = args.etcd.connect().await?;
+    let etcd = named.etcd().await?;
+    let pod = format!("{}-{}", etcd.name, ordinal(&etcd, args.member.as_deref())?);
+    let mut command = args.etcd.kubectl();
+    command.args(["exec", "--stdin", &pod, "--namespace", &named.namespace, "--container", CONTAINER]);
+    command.args((io::stdin().is_terminal() && io::stdout().is_terminal()).then_some("--tty"));
+    command.args(["--", &format!("{PROGRAM_DIRECTORY}/etcd-warden"), "etcdctl", &etcd.name, "--in-pod"]);
+    command.args(root_password(&etcd).into_iter().flat_map(|place| [place.secret, place.key])).arg("--");
+    Ok(command)
+}
+
+/// Chooses a member. Without a quorum none is ready, and each can still show its status.
+fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
+    if etcd.spec.replicas == 0 {
+        return Err(Failure::Failed(format!("{} is hibernated: set its spec.replicas", etcd.name)));
+    }
+    let Some(member) = member else {
+        let mut ready = etcd.status.members.iter().filter(|member| member.status == "Ready");
+        return Ok(ready.find_map(|member| etcd.ordinal(&member.name)).unwrap_or_default());
+    };
+    etcd.ordinal(member).filter(|ordinal| *ordinal < etcd.spec.replicas).ok_or_else(|| {
+        let all: Vec<String> = (0..etcd.spec.replicas).map(|ordinal| etcd.member(ordinal)).collect();
+        Failure::Usage(escaped(&format!("{member:?} is no member: {}", all.join(", "))))
+    })
+}
+
+/// Returns etcdctl with the settings of this pod's etcd. They are variables, since other processes can read arguments.
+async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
+    let variable = |name| {
+        std::env::var(name).map_err(|_| Failure::Usage("--in-pod only works in a member's pod".to_owned()))
+    };
+    let identity = Identity {
+        etcd: etcd.to_owned(),
+        namespace: variable("POD_NAMESPACE")?,
+        pod: variable("POD_NAME")?,
+        uid: variable("POD_UID")?,
+    };
+    let file = std::fs::read("/var/etcd/data/etcd.conf.yaml").unwrap_or_default();
+    let settings: serde_json::Value = serde_json::from_slice(&file).unwrap_or_default();
+    let url = settings.get("advertise-client-urls").and_then(|urls| urls.as_str()?.split(',').next());
+    let url = url.ok_or_else(|| {
+        Failure::Failed(format!("etcd hasn't started in {}: see etcd-warden status {etcd}", identity.pod))
+    })?;
+    let mut command = Command::new("etcdctl");
+    let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);
+    // etcdctl rejects a flag that a variable sets, too.
+    if !std::env::args().any(|argument| argument.starts_with("--endpoints")) {
+        command.env("ETCDCTL_ENDPOINTS", url);
+    }
+    if paths.ca.exists() {
+        command.envs([
+            ("ETCDCTL_CACERT", paths.ca),
+            ("ETCDCTL_CERT", paths.client_certificate),
+            ("ETCDCTL_KEY", paths.client_key),
+        ]);
+    } else if url.starts_with("https:") {
+        command.envs([("ETCDCTL_INSECURE_SKIP_TLS_VERIFY", "true"), ("ETCDCTL_INSECURE_TRANSPORT", "false")]);
+    }
+    if let [secret, key] = password
+        && !std::env::args().any(|argument| argument.starts_with("--user"))
+    {
+        let cluster = Cluster::connect(None).await.map_err(|error| Failure::Failed(error.to_string()))?;
+        let cluster =
+            cluster.ok_or_else(|| Failure::Failed("the pod has no service account token".to_owned()))?;
+        let password = ApiServer::new(cluster.client, identity)
+            .password(&PasswordRef::new(secret, key))
+            .await
+            .map_err(Failure::Failed)?;
+        command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
+    }
+    Ok(command)
+}

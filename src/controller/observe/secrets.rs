@@ -1,0 +1,151 @@
+//! Whether the members can use the Secrets that a spec names.
+
+use std::collections::BTreeSet;
+
+use aws_lc_rs::hmac;
+use zeroize::Zeroizing;
+
+use super::facts::{Facts, MoreFacts};
+use crate::controller::etcd::Etcd;
+use crate::controller::render::protection::{
+    Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, token_secret,
+};
+use crate::controller::secret::Secret;
+use crate::etcd::MemberUrl;
+use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY, without_line_end};
+use crate::member::{Config, PasswordRef};
+use crate::pki::check::{Flaw, Pair};
+use crate::text::{hexadecimal, sha256};
+
+pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
+pub(in crate::controller) const KEY: &str = "tls.key";
+
+/// Names the Secrets that a decision depends on. `present` is what the pods have.
+pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
+    let (wanted, mut names) = (Protection::wanted(etcd), BTreeSet::new());
+    for protection in present.into_iter().chain([&wanted]) {
+        for side in Port::ALL.iter().filter_map(|port| protection.side(*port).secrets()) {
+            names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
+        }
+        if let Some(credentials) = &protection.authentication {
+            names.extend([credentials.root.secret.clone(), token_secret(etcd), binding_secret(etcd)]);
+        }
+    }
+    names.extend(Port::ALL.iter().any(|port| port.has_own_ca(etcd)).then(|| ca_secret(etcd)));
+    names.extend(
+        (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some()).then(|| binding_secret(etcd)),
+    );
+    if let Some((issuer @ Issuer::CertManager(_), _)) = Port::Clients.issuer(etcd) {
+        names.insert(issuer.secret(etcd, "app"));
+    }
+    names
+}
+
+/// The Secrets of an Etcd.
+#[derive(Clone, Copy)]
+pub(in crate::controller) struct Secrets<'a> {
+    pub(in crate::controller) facts: &'a Facts<'a>,
+    pub(in crate::controller) all: &'a [Secret],
+}
+
+impl<'a> Secrets<'a> {
+    /// Returns them, if they could be read.
+    pub(in crate::controller) fn of(facts: &'a Facts<'a>, more: &'a MoreFacts) -> Option<Self> {
+        more.secrets.as_deref().map(|all| Self { facts, all })
+    }
+
+    pub(in crate::controller) fn find(self, name: &str) -> Option<&'a Secret> {
+        self.all.iter().find(|secret| secret.name == name)
+    }
+
+    fn existing(self, name: &str) -> Result<&'a Secret, String> {
+        self.find(name).ok_or_else(|| format!("the Secret {name} doesn't exist"))
+    }
+
+    fn value(self, name: &str, key: &str) -> Result<&'a [u8], String> {
+        self.existing(name)?.get(key).ok_or_else(|| format!("the Secret {name} has no key {key}"))
+    }
+
+    /// Returns the certificate in a Secret, with the CAs of a port.
+    fn pair(self, name: &str, trusted: &SecretNames) -> Result<Pair<'a>, String> {
+        let authorities = self.value(&trusted.ca, &trusted.ca_key)?;
+        Ok(Pair { certificate: self.value(name, CERTIFICATE)?, key: self.value(name, KEY)?, authorities })
+    }
+
+    /// Checks that every member can use the Secrets of a port.
+    pub(super) fn check(self, port: Port, names: &SecretNames, config: &Config) -> Result<(), String> {
+        let explained = |name: &str, flaw: Flaw| match flaw {
+            Flaw::Untrusted => format!(
+                "the Secret {name} has a certificate that no CA in the Secret {} has signed",
+                names.ca
+            ),
+            flaw => format!("the Secret {name} {flaw}"),
+        };
+        let (server, now) = (self.pair(&names.server, names)?, self.facts.now);
+        for ordinal in 0..config.replicas.max(1) {
+            let hosts = match port {
+                Port::Peers => {
+                    config.peer_urls(ordinal).iter().map(|url| MemberUrl::read(url).host()).collect()
+                }
+                Port::Clients => vec![config.host(ordinal)],
+            };
+            server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
+        }
+        let client = names.client.as_ref().unwrap_or(&names.server);
+        self.pair(client, names)?.check_client(now).map_err(|flaw| explained(client, flaw))
+    }
+
+    /// Checks that members with the one Secrets and members with the others accept each other.
+    pub(super) fn check_mutual(self, one: &SecretNames, other: &SecretNames) -> Result<(), String> {
+        for (own, trusted) in [(one, other), (other, one)] {
+            if self
+                .pair(&own.server, trusted)
+                .is_ok_and(|pair| pair.check_client(self.facts.now) == Err(Flaw::Untrusted))
+            {
+                return Err(format!(
+                    "members wouldn't trust each other while they change over: add the CA of the Secret {} to the Secret {} \
+                     first, or switch TLS off in between",
+                    own.server, trusted.ca
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a text that changes with the CAs of a port, and with the one that has signed its certificate.
+    pub(super) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
+        let pair = self.pair(&names.server, names).ok()?;
+        Some(format!("{:.16}", sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())))
+    }
+
+    /// Returns a text that changes with the key that signs tokens.
+    pub(super) fn revision_of_token_key(self) -> Result<String, String> {
+        self.keyed(&[b"key"])
+    }
+
+    /// Returns a text that changes with the passwords. Without the key that signs tokens, it reveals nothing about them.
+    pub(super) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, String> {
+        let user = without_line_end(self.existing(&root.secret)?.text("username"));
+        if !user.is_empty() && user != ROOT {
+            return Err(format!(
+                "the Secret {} has another username than {ROOT}: correct it, or remove that key",
+                root.secret
+            ));
+        }
+        let application = PasswordRef::new(binding_secret(self.facts.etcd), PASSWORD);
+        self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])
+    }
+
+    fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {
+        place.read(self.existing(&place.secret)?.get(&place.key))
+    }
+
+    fn keyed(self, parts: &[&[u8]]) -> Result<String, String> {
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.value(&token_secret(self.facts.etcd), TOKEN_KEY)?);
+        let mut context = hmac::Context::with_key(&key);
+        for part in parts {
+            context.update(part);
+        }
+        Ok(format!("{:.16}", hexadecimal(context.sign().as_ref())))
+    }
+}

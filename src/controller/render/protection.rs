@@ -1,0 +1,325 @@
+//! How the pods use TLS and authentication: what the spec wants, and what they have on their way there.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::names::CONTAINER;
+use super::stateful_set::hash;
+use crate::controller::etcd::Etcd;
+use crate::etcd::{OwnedIssuedTls, OwnedIssuerRef, OwnedTls};
+use crate::member::security::PASSWORD;
+use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
+
+/// Key of the CA certificate in a Secret, unless the spec names another.
+pub(in crate::controller) const CA_KEY: &str = "ca.crt";
+/// Annotation of the pods with a hash of their protection.
+pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
+
+/// What the pod template has. It is stored in the members' ConfigMap.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Protection {
+    pub(in crate::controller) peers: Side,
+    pub(in crate::controller) clients: Side,
+    pub(in crate::controller) authentication: Option<Credentials>,
+}
+
+/// One of the two ports.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::controller) struct Side {
+    pub(in crate::controller) level: Level,
+    /// The level that pods may still have. It is never more than one step away.
+    pub(in crate::controller) before: Level,
+    /// `None` at the level `Plain`.
+    pub(in crate::controller) certificates: Option<Certificates>,
+    /// Changes with the issued CAs, which etcd reads only when it starts.
+    pub(in crate::controller) revision: String,
+}
+
+/// How far a port uses TLS. Members whose levels are next to each other can work together.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::controller) enum Level {
+    #[default]
+    Plain,
+    /// It has certificates and uses them with others, but still listens without TLS.
+    Both,
+    Tls,
+}
+
+/// Where the certificates of a port come from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::controller) enum Certificates {
+    Automatic,
+    Secrets(SecretNames),
+}
+
+/// The Secrets of a port.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(in crate::controller) struct SecretNames {
+    pub(in crate::controller) ca: String,
+    pub(in crate::controller) ca_key: String,
+    pub(in crate::controller) server: String,
+    pub(in crate::controller) client: Option<String>,
+    pub(in crate::controller) skips_san_verification: bool,
+}
+
+/// What pods need for authentication.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::controller) struct Credentials {
+    pub(in crate::controller) root: PasswordRef,
+    /// Changes with the key that signs tokens, which etcd reads only when it starts.
+    #[serde(default)]
+    pub(in crate::controller) revision: String,
+}
+
+/// One of the two ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::controller) enum Port {
+    Peers,
+    Clients,
+}
+
+/// Who issues the certificates of a port.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(in crate::controller) enum Issuer<'a> {
+    Controller,
+    CertManager(&'a OwnedIssuerRef),
+}
+
+impl Port {
+    pub(in crate::controller) const ALL: [Self; 2] = [Self::Peers, Self::Clients];
+
+    pub(in crate::controller) const fn name(self) -> &'static str {
+        match self {
+            Self::Peers => "peers",
+            Self::Clients => "clients",
+        }
+    }
+
+    /// Returns the user's own Secrets for it, and whether etcd's automatic TLS is wanted.
+    fn own(self, etcd: &Etcd) -> (Option<&OwnedTls>, bool) {
+        let (config, security) = (&etcd.spec.etcd, &etcd.spec.security);
+        match self {
+            Self::Peers => (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls),
+            Self::Clients => (config.client_url_tls.as_ref(), security.client_auto_tls),
+        }
+    }
+
+    /// Returns who issues its certificates, if the spec asks for that.
+    pub(in crate::controller) fn issuer(self, etcd: &Etcd) -> Option<(Issuer<'_>, &OwnedIssuedTls)> {
+        let tls = etcd.spec.security.tls.as_ref().filter(|_| self.own(etcd) == (None, false))?;
+        let named = if self == Self::Peers { &tls.peer_issuer_ref } else { &tls.issuer_ref };
+        Some((named.as_ref().map_or(Issuer::Controller, Issuer::CertManager), tls))
+    }
+
+    /// Whether the controller's own CA issues them.
+    pub(in crate::controller) fn has_own_ca(self, etcd: &Etcd) -> bool {
+        matches!(self.issuer(etcd), Some((Issuer::Controller, _)))
+    }
+
+    fn wanted(self, etcd: &Etcd) -> Option<Certificates> {
+        let names = match self.own(etcd) {
+            (Some(own), _) => SecretNames {
+                ca: own.tls_ca_secret_ref.secret.name.clone(),
+                ca_key: own.tls_ca_secret_ref.data_key.as_deref().unwrap_or(CA_KEY).to_owned(),
+                server: own.server_tls_secret_ref.name.clone(),
+                client: own
+                    .client_tls_secret_ref
+                    .as_ref()
+                    .filter(|_| self == Self::Clients)
+                    .map(|secret| secret.name.clone()),
+                skips_san_verification: self == Self::Peers
+                    && etcd
+                        .spec
+                        .etcd
+                        .peer_url_tls
+                        .as_ref()
+                        .is_some_and(|tls| tls.skip_client_san_verification),
+            },
+            (None, true) => return Some(Certificates::Automatic),
+            (None, false) => {
+                let (issuer, _) = self.issuer(etcd)?;
+                let server = issuer.secret(etcd, if self == Self::Peers { "peer" } else { "server" });
+                let client = (self == Self::Clients).then(|| issuer.secret(etcd, "agent"));
+                SecretNames {
+                    ca: server.clone(),
+                    ca_key: CA_KEY.to_owned(),
+                    server,
+                    client,
+                    skips_san_verification: false,
+                }
+            }
+        };
+        Some(Certificates::Secrets(names))
+    }
+}
+
+impl Issuer<'_> {
+    /// Returns the name of one of its Secrets. The two issuers never write the same one.
+    pub(in crate::controller) fn secret(self, etcd: &Etcd, purpose: &str) -> String {
+        format!("{}-{purpose}-{}", etcd.name, if self == Self::Controller { "tls" } else { "cert" })
+    }
+}
+
+/// Returns where the password of root is, if a client in a member's pod needs it. The certificate that the controller issues for
+/// agents is root's, and works without a quorum.
+pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
+    let has_certificate = Port::Clients.issuer(etcd).is_some() && etcd.status.is_true("TLSReady");
+    let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
+    Protection::wanted(etcd).authentication.filter(|_| is_needed).map(|credentials| credentials.root)
+}
+
+/// Returns the name of the Secret with the CAs.
+pub(in crate::controller) fn ca_secret(etcd: &Etcd) -> String {
+    let named = etcd.spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone());
+    named.unwrap_or_else(|| format!("{}-ca", etcd.name))
+}
+
+/// Returns the name of the Secret with the key that signs tokens.
+pub(in crate::controller) fn token_secret(etcd: &Etcd) -> String {
+    format!("{}-token-key", etcd.name)
+}
+
+/// Returns the name of the Secret for applications.
+pub(in crate::controller) fn binding_secret(etcd: &Etcd) -> String {
+    format!("{}-binding", etcd.name)
+}
+
+impl Side {
+    const fn at(level: Level, certificates: Option<Certificates>) -> Self {
+        let level = if certificates.is_some() { level } else { Level::Plain };
+        Self { level, before: level, certificates, revision: String::new() }
+    }
+
+    pub(in crate::controller) const fn secrets(&self) -> Option<&SecretNames> {
+        match &self.certificates {
+            Some(Certificates::Secrets(names)) => Some(names),
+            Some(Certificates::Automatic) | None => None,
+        }
+    }
+
+    /// Returns the scheme that pods at the level `Both` don't contradict: they ignore it, and all others need it.
+    pub(super) fn shared_scheme(&self) -> Scheme {
+        Scheme::with_tls(self.level.max(self.before) == Level::Tls)
+    }
+
+    /// Reads the Secrets of a port from pods of a release that stored no protection.
+    fn of_pods(scheme: Scheme, files: TlsFiles, stateful_set: Option<&Value>) -> Self {
+        let pod = stateful_set.and_then(|set| set.pointer("/spec/template/spec"));
+        // Finds a Secret by its mount path, since the name of its volume can differ.
+        let secret = |path: &str| {
+            let container = pod?
+                .get("containers")?
+                .as_array()?
+                .iter()
+                .find(|container| container["name"] == CONTAINER)?;
+            let mount =
+                container.get("volumeMounts")?.as_array()?.iter().find(|mount| mount["mountPath"] == path)?;
+            pod?.get("volumes")?
+                .as_array()?
+                .iter()
+                .find(|volume| volume["name"] == mount["name"])?
+                .get("secret")
+        };
+        let name = |path| Some(secret(path)?.get("secretName")?.as_str()?.to_owned());
+        let names = name(files.ca).zip(name(files.server)).map(|(ca, server)| SecretNames {
+            ca,
+            ca_key: secret(files.ca)
+                .and_then(|ca| ca.pointer("/items/0/key")?.as_str())
+                .unwrap_or(CA_KEY)
+                .to_owned(),
+            server,
+            client: name(files.client).filter(|_| files.client != files.server),
+            skips_san_verification: false,
+        });
+        let level = if scheme == Scheme::Https { Level::Tls } else { Level::Plain };
+        let certificates = names.filter(|_| level == Level::Tls).map(Certificates::Secrets);
+        Self { level, before: level, certificates, revision: String::new() }
+    }
+}
+
+impl Protection {
+    /// Key of it in the ConfigMap.
+    pub(super) const KEY: &'static str = "security.json";
+
+    /// Returns what the spec asks for.
+    pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
+        let security = &etcd.spec.security;
+        let named = etcd.spec.etcd.auth_secret_ref.as_ref().map(|secret| secret.name.clone());
+        let secret =
+            named.or_else(|| security.authentication.as_ref().map(|_| format!("{}-root", etcd.name)));
+        let key = security.authentication.as_ref().map_or(PASSWORD, |wanted| &wanted.password_key);
+        Self {
+            peers: Side::at(Level::Tls, Port::Peers.wanted(etcd)),
+            clients: Side::at(
+                if security.plain_clients { Level::Both } else { Level::Tls },
+                Port::Clients.wanted(etcd),
+            ),
+            authentication: secret
+                .map(|secret| Credentials { root: PasswordRef::new(secret, key), revision: String::new() }),
+        }
+    }
+
+    /// Reads what the existing objects have.
+    pub(super) fn read(
+        config_map: &Value,
+        config: &Config,
+        stateful_set: Option<&Value>,
+    ) -> Result<Self, String> {
+        if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
+            return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
+        }
+        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, stateful_set);
+        if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
+            names.skips_san_verification = config.endpoints.skip_client_san_verification;
+        }
+        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, stateful_set);
+        Ok(Self { peers, clients, authentication: None })
+    }
+
+    /// Returns the text for the ConfigMap, unless there is nothing to store.
+    pub(super) fn text(&self) -> Option<String> {
+        (*self != Self::default()).then(|| format::encode_pretty(self))
+    }
+
+    /// Returns the value of the annotation [`SECURITY_HASH`]. Pods without any protection have none.
+    pub(in crate::controller) fn hash(&self) -> Option<String> {
+        let sides = [&self.peers, &self.clients];
+        let is_plain = sides.iter().all(|side| side.level == Level::Plain) && self.authentication.is_none();
+        (!is_plain).then(|| {
+            hash(&json!([
+                sides.map(|side| json!([side.level, side.certificates, side.revision])),
+                self.authentication
+            ]))
+        })
+    }
+
+    pub(in crate::controller) const fn side(&self, port: Port) -> &Side {
+        match port {
+            Port::Peers => &self.peers,
+            Port::Clients => &self.clients,
+        }
+    }
+
+    /// Returns the agent's flags.
+    pub(super) fn flags(&self) -> Vec<String> {
+        let mut flags = Vec::new();
+        for (port, side) in Port::ALL.map(|port| (port.name(), self.side(port))) {
+            flags.extend((side.level == Level::Both).then(|| format!("--plain={port}")));
+            flags.extend(
+                (side.certificates == Some(Certificates::Automatic)).then(|| format!("--auto-tls={port}")),
+            );
+        }
+        if let Some(Credentials { root, .. }) = &self.authentication {
+            flags.extend([
+                format!("--password-secret={}", root.secret),
+                format!("--password-key={}", root.key),
+            ]);
+        }
+        flags
+    }
+}

@@ -1,0 +1,104 @@
+//! The conditions about TLS and authentication. An Etcd has each only if it uses the feature, or is to.
+
+use super::{Finding, Reason, finding};
+use crate::controller::observe::Observed;
+use crate::controller::plan::Plan;
+use crate::controller::plan::operation::{authentication_revision, pending_authentication};
+use crate::controller::render::protection::{Level, Port};
+use crate::etcd::operation::Source;
+use crate::member::Authentication;
+
+/// Returns why a Secret can't be read, written or issued. That is the cause of whatever is wrong with its content.
+fn cause<'a>(observed: &'a Observed<'_>, plan: &'a Plan<'_>) -> Option<&'a String> {
+    observed.more.secrets_fault.as_ref().or_else(|| plan.secrets.faults.first())
+}
+
+fn is_being_written(plan: &Plan<'_>) -> bool {
+    !plan.secrets.writes.is_empty() || !plan.secrets.certificates.is_empty()
+}
+
+pub(super) fn tls_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    let security = &observed.security;
+    let is_used = |port| security.next.side(port).before.max(security.wanted.side(port).level) > Level::Plain;
+    if !Port::ALL.into_iter().any(is_used) {
+        return None;
+    }
+    let fault = security.faults.first().or(security.hazard.as_ref());
+    let switching = Port::ALL.into_iter().filter(|port| security.is_switching(*port));
+    let switching: Vec<&str> = switching.map(Port::name).collect();
+    let describe = |port: Port| {
+        let how = match security.next.side(port).level {
+            Level::Plain => "no TLS",
+            Level::Both => "TLS, or none",
+            Level::Tls if security.is_automatic(port) => "automatic TLS, which authenticates no one",
+            Level::Tls => "TLS",
+        };
+        format!("{} use {how}", port.name())
+    };
+    Some(match (cause(observed, plan), fault) {
+        (None, Some(_)) if is_being_written(plan) => {
+            finding(Reason::Changing, "the certificates are being issued")
+        }
+        (Some(why), _) | (None, Some(why)) => finding(Reason::InvalidSecret, why),
+        (None, None) if !switching.is_empty() => finding(
+            Reason::Changing,
+            format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")),
+        ),
+        (None, None) if security.keeps_peer_scheme => finding(
+            Reason::SharedCluster,
+            format!("{} while the cluster has members of others", describe(Port::Peers)),
+        ),
+        (None, None) => finding(Reason::AsWanted, Port::ALL.map(describe).join("; ")),
+    })
+}
+
+pub(super) fn authentication_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+    const STOPPED: &str = "backups, operations, scaling and the repair of a lost disk have stopped";
+    let security = &observed.security;
+    let is_denied = security.authentication == Some(Authentication::Denied);
+    if security.wanted.authentication.is_none() && security.next.authentication.is_none() {
+        let message = format!(
+            "authentication was enabled by hand, and the agents have no user: {STOPPED}. Put root's password into the key \
+             password of a Secret, name that in spec.etcd.authSecretRef, and set spec.security.authentication: {{}}. Or run etcdctl \
+             auth disable"
+        );
+        return is_denied.then(|| finding(Reason::EnabledByHand, message));
+    }
+    let last = plan.operations.records.iter().rfind(|operation| operation.is_from(Source::Spec));
+    let is_applied = authentication_revision(observed, &plan.operations.records)
+        != observed.etcd.status.authentication_revision;
+    Some(match (&security.passwords, cause(observed, plan)) {
+        (Some(Err(_)), None) if is_being_written(plan) => {
+            finding(Reason::Changing, "the passwords are being generated")
+        }
+        (Some(Err(_)), Some(why)) | (Some(Err(why)), None) => finding(Reason::InvalidSecret, why),
+        _ if is_denied => finding(
+            Reason::Changing,
+            format!("until a member has restarted with its credentials, its {STOPPED}"),
+        ),
+        _ if observed.pods.is_empty() => finding(Reason::NotReported, "no member runs"),
+        _ if security.is_shared => match (security.authentication, &security.wanted.authentication) {
+            (Some(Authentication::Enabled), Some(_)) => finding(
+                Reason::AsWanted,
+                "enabled; the users stay as they are while the cluster has members of others",
+            ),
+            _ => finding(
+                Reason::SharedCluster,
+                "authentication stays as it is while the cluster has members of others",
+            ),
+        },
+        _ if let Some(last) = last.filter(|_| pending_authentication(observed).is_some() && !is_applied) => {
+            finding(Reason::Changing, format!("{}: {}", last.kind, last.message))
+        }
+        (Some(Ok(_)), _)
+            if security.authentication == Some(Authentication::Enabled)
+                && (is_applied || pending_authentication(observed).is_none()) =>
+        {
+            finding(Reason::AsWanted, "enabled, with the passwords in the Secrets")
+        }
+        (Some(Ok(_)), _) if pending_authentication(observed).is_none() => {
+            finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
+        }
+        _ => finding(Reason::Changing, "authentication is being changed"),
+    })
+}

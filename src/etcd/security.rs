@@ -1,0 +1,81 @@
+//! `spec.security`: issued certificates, etcd's automatic TLS, and authentication.
+
+use super::checks;
+use super::fields::{owned, resource};
+use super::scalar::Text;
+use validator::Validate;
+
+resource! {
+    impl 'a;
+    /// `spec.security`.
+    pub struct Security<'a>, OwnedSecurity = "an object" {
+        /// TLS for peers and clients, with certificates that the controller issues and renews. {} means the defaults.
+        /// peerUrlTls and clientUrlTls take precedence.
+        #[validate(nested)]
+        "tls" => tls: IssuedTls<'a>?,
+        /// Lets clients also connect without TLS, while they move from one scheme to the other.
+        "plainClients" => plain_clients: bool,
+        /// Lets etcd create its own certificates for peers. They encrypt, and authenticate no one.
+        "peerAutoTLS" => peer_auto_tls: bool,
+        /// Lets etcd create its own certificates for clients. They encrypt, and authenticate no one.
+        "clientAutoTLS" => client_auto_tls: bool,
+        /// Enables etcd's authentication. {} generates the password of root, unless spec.etcd.authSecretRef names one.
+        "authentication" => authentication: Authentication<'a>?,
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// `spec.security.tls`.
+    pub struct IssuedTls<'a>, OwnedIssuedTls = "an object" {
+        /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca.
+        "caSecretName" => ca_secret_name: Text<'a>?,
+        /// Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA.
+        "issuerRef" => issuer_ref: IssuerRef<'a>?,
+        /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the
+        /// controller's own CA.
+        "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>?,
+        /// More host names and IP addresses by which clients reach the members, such as that of a load balancer.
+        "extraNames" => extra_names: [Text<'a>],
+        /// How long a certificate is valid: 10m or more, and 1h or more with cert-manager.
+        #[validate(custom(function = "checks::durations"))]
+        "certificateLifetime" => certificate_lifetime: Text<'a> = "2160h",
+        /// How long a CA is valid: 30m or more. It is rotated after two thirds of that.
+        #[validate(custom(function = "checks::durations"))]
+        "caLifetime" => ca_lifetime: Text<'a> = "87600h",
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// A reference to an issuer of cert-manager.
+    pub struct IssuerRef<'a>, OwnedIssuerRef = "an object" {
+        /// Name of the issuer.
+        "name" => name: Text<'a>,
+        /// Its kind, such as ClusterIssuer.
+        "kind" => kind: Text<'a> = "Issuer",
+        /// Its API group.
+        "group" => group: Text<'a> = "cert-manager.io",
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// `spec.security.authentication`.
+    pub struct Authentication<'a>, OwnedAuthentication = "an object" {
+        /// Key of root's password in its Secret.
+        "passwordKey" => password_key: Text<'a> = "password",
+    }
+    unread {}
+}
+
+owned! {
+    /// `status.binding`.
+    pub struct Binding {
+        /// Name of the Secret.
+        "name" => name: Text<'a>,
+    }
+}

@@ -1,0 +1,112 @@
+//! Defines what the controller and the agents share about TLS and authentication.
+
+use serde::{Deserialize, Serialize};
+use zeroize::Zeroizing;
+
+use super::format::{decode, known};
+
+/// etcd's user and role with all permissions.
+pub(crate) const ROOT: &str = "root";
+/// The user and the role of the Secret for applications.
+pub(crate) const APPLICATION: &str = "etcd-warden-app";
+/// Key of a password in a Secret, unless the spec names another.
+pub(crate) const PASSWORD: &str = "password";
+/// Directory in a pod's memory with the certificates that the agent has checked.
+pub(crate) const CHECKED: &str = "/var/etcd/ssl-checked";
+/// Directory of the Secret with the key that signs tokens.
+pub(crate) const TOKEN_DIRECTORY: &str = "/var/etcd/token";
+/// Name of that key.
+pub(crate) const TOKEN_KEY: &str = "key";
+
+/// Where a password is. An agent reads it from the API server, and stores it nowhere.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct PasswordRef {
+    /// Name of the Secret.
+    pub secret: String,
+    /// Key in it.
+    pub key: String,
+}
+
+impl PasswordRef {
+    pub(crate) fn new(secret: impl Into<String>, key: impl Into<String>) -> Self {
+        Self { secret: secret.into(), key: key.into() }
+    }
+
+    /// Reads the password from the value of its key. The error names the Secret, and never the value.
+    pub(crate) fn read(&self, value: Option<&[u8]>) -> Result<Zeroizing<String>, String> {
+        /// bcrypt's limit, in bytes.
+        const LONGEST: usize = 72;
+        let fault = |what: &str| format!("the Secret {} {what} {}", self.secret, self.key);
+        let value = value.ok_or_else(|| fault("has no key"))?;
+        match str::from_utf8(value).map(without_line_end) {
+            Err(_) => Err(fault("has a password that isn't UTF-8 in its key")),
+            Ok("") => Err(fault("has an empty password in its key")),
+            Ok(text) if text.len() > LONGEST => Err(fault("has a password of more than 72 bytes in its key")),
+            Ok(text) => Ok(Zeroizing::new(text.to_owned())),
+        }
+    }
+}
+
+/// Removes what an editor or `echo` adds to a password.
+pub(crate) fn without_line_end(password: &str) -> &str {
+    password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n'])
+}
+
+/// The part `security` of a member's report.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct SecurityReport {
+    /// Why the member keeps its former certificates instead of the mounted ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rejected: Option<String>,
+    /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
+    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
+    pub authentication: Option<Authentication>,
+}
+
+/// Whether a cluster demands a user.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub enum Authentication {
+    /// It doesn't.
+    Disabled,
+    /// It does, and the agent is root.
+    Enabled,
+    /// It does, and rejects the agent.
+    Denied,
+}
+
+impl SecurityReport {
+    /// Reads it from the annotation with a member's report.
+    pub(crate) fn read(annotation: &str) -> Self {
+        #[derive(Deserialize)]
+        struct Part {
+            security: SecurityReport,
+        }
+        decode(annotation).map(|Part { security }| security).unwrap_or_default()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn password_loses_its_line_end_and_is_in_no_error() {
+        let read = |value: &[u8]| PasswordRef::new("main-root", PASSWORD).read(Some(value));
+        for saved in ["s3 cret", "s3 cret\n", "\u{feff}s3 cret\r\n"] {
+            assert_eq!(read(saved.as_bytes()).unwrap().as_str(), "s3 cret");
+        }
+        for unusable in [&b"\n"[..], b"s3cret\xff", "s3cret".repeat(13).as_bytes()] {
+            let error = read(unusable).unwrap_err();
+            assert!(error.contains("main-root") && !error.contains("s3cret"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,120 @@
+//! Checks a certificate with its key and its CAs before a member gets it.
+//!
+//! Only what etcd would reject, too, counts as a fault: rustls is stricter about the form of certificates than Go.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use rustls::client::WebPkiServerVerifier;
+use rustls::client::danger::ServerCertVerifier as _;
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::server::WebPkiClientVerifier;
+use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, Error, InconsistentKeys, RootCertStore};
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+
+use super::validity;
+
+/// What is wrong with a certificate, in words that follow its name.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Flaw {
+    #[error("has no certificate in PEM")]
+    NoCertificate,
+    #[error("has no private key in PEM")]
+    NoKey,
+    #[error("has a key that doesn't belong to its certificate")]
+    OtherKey,
+    #[error("has a certificate that expired at {0}")]
+    Expired(Timestamp),
+    #[error("has a certificate that isn't valid before {0}")]
+    TooEarly(Timestamp),
+    #[error("has a certificate that none of the trusted CAs has signed")]
+    Untrusted,
+    #[error("has a certificate that isn't valid for {0}")]
+    OtherNames(String),
+    #[error("has a certificate without the extended key usage {0}")]
+    OtherUsage(&'static str),
+}
+
+/// A certificate with its chain, its key, and the CAs that the other side trusts, all in PEM.
+#[derive(Clone, Copy)]
+pub(crate) struct Pair<'a> {
+    pub(crate) certificate: &'a [u8],
+    pub(crate) key: &'a [u8],
+    pub(crate) authorities: &'a [u8],
+}
+
+impl Pair<'_> {
+    /// Checks it for a client.
+    pub(crate) fn check_client(self, now: Timestamp) -> Result<(), Flaw> {
+        let (own, rest) = self.chain(now)?;
+        let verifier =
+            WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
+        let checked = verifier.map_err(|_| Flaw::Untrusted)?.verify_client_cert(&own, &rest, unix(now));
+        flaw(checked.err(), "clientAuth", "")
+    }
+
+    /// Checks it for a server at one of these hosts.
+    pub(crate) fn check_server(self, hosts: &[String], now: Timestamp) -> Result<(), Flaw> {
+        let (own, rest) = self.chain(now)?;
+        let verifier =
+            WebPkiServerVerifier::builder_with_provider(self.roots(), Arc::new(default_provider())).build();
+        let verifier = verifier.map_err(|_| Flaw::Untrusted)?;
+        let checked = hosts.iter().filter_map(|host| {
+            let name = ServerName::try_from(host.trim_matches(['[', ']'])).ok()?;
+            Some(flaw(
+                verifier.verify_server_cert(&own, &rest, &name, &[], unix(now)).err(),
+                "serverAuth",
+                host,
+            ))
+        });
+        checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
+    }
+
+    /// Returns the certificate and the rest of its chain, if it has this key and is valid now.
+    fn chain(self, now: Timestamp) -> Result<(CertificateDer<'static>, Vec<CertificateDer<'static>>), Flaw> {
+        let mut chain = CertificateDer::pem_slice_iter(self.certificate).flatten();
+        let own = chain.next().ok_or(Flaw::NoCertificate)?;
+        let key = PrivateKeyDer::from_pem_slice(self.key).map_err(|_| Flaw::NoKey)?;
+        let certified = CertifiedKey::from_der(vec![own.clone()], key, &default_provider());
+        if matches!(certified, Err(Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
+            return Err(Flaw::OtherKey);
+        }
+        let valid = validity(&own).ok_or(Flaw::NoCertificate)?;
+        let time = |second| Timestamp::from_second(second).unwrap_or(Timestamp::MAX);
+        match now.as_second() {
+            now if now > valid.not_after => Err(Flaw::Expired(time(valid.not_after))),
+            now if now < valid.not_before => Err(Flaw::TooEarly(time(valid.not_before))),
+            _ => Ok((own, chain.collect())),
+        }
+    }
+
+    fn roots(self) -> Arc<RootCertStore> {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(self.authorities).flatten());
+        Arc::new(roots)
+    }
+}
+
+fn unix(time: Timestamp) -> UnixTime {
+    UnixTime::since_unix_epoch(Duration::from_secs(time.as_second().unsigned_abs()))
+}
+
+fn flaw(error: Option<Error>, usage: &'static str, host: &str) -> Result<(), Flaw> {
+    let Some(Error::InvalidCertificate(error)) = error else { return Ok(()) };
+    match error {
+        // The certificate itself is valid now, so an expired one is of its chain.
+        CertificateError::UnknownIssuer
+        | CertificateError::BadSignature
+        | CertificateError::ExpiredContext { .. } => Err(Flaw::Untrusted),
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+            Err(Flaw::OtherNames(host.to_owned()))
+        }
+        CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
+            Err(Flaw::OtherUsage(usage))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,230 @@
+//! The CA of an etcd cluster's peers or clients, and the certificates that it issues.
+//!
+//! A CA certifies its successor. Certificates carry that link in their chain, so a client that only trusts the former CA accepts
+//! them, and no order has to be kept between members and clients.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, SystemTime};
+
+use jiff::Timestamp;
+use rcgen::{BasicConstraints, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose};
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
+use zeroize::Zeroizing;
+
+use super::check::Pair;
+use super::issue::{self, BACKDATED};
+use super::{inspect, issuer, names, validity};
+use crate::text::sha256;
+
+/// So many former CAs are linked to the present one.
+const LINKS_MAX: usize = 3;
+
+/// A CA, in PEM.
+#[derive(Clone, PartialEq, Eq)]
+pub(crate) struct Authority {
+    pub(crate) certificate: String,
+    pub(crate) key: Zeroizing<String>,
+    /// The certificates by which former CAs have certified their successors, the newest first.
+    pub(crate) links: String,
+    /// The former CAs that are still trusted.
+    pub(crate) former: String,
+}
+
+/// What a certificate is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Subject {
+    /// etcd takes it as the name of a user.
+    pub(crate) common_name: String,
+    /// Host names and addresses. Without any, it is only for a client.
+    pub(crate) hosts: BTreeSet<String>,
+}
+
+impl Authority {
+    /// Creates a CA that also trusts `former`. With the key of its predecessor, it is linked to that.
+    pub(crate) fn create(
+        title: &str,
+        former: &str,
+        predecessor: Option<&Self>,
+        now: Timestamp,
+        life: Duration,
+    ) -> Result<Self, rcgen::Error> {
+        let key = Zeroizing::new(issue::key()?);
+        // Chains are built by names, so each CA has its own.
+        let name = format!("{title} {:.8}", sha256(key.public_key_raw()));
+        let mut params = issue::named(&name, Vec::new(), now.into(), life)?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let certificate = params.self_signed(&*key)?.pem();
+        let mut links = String::new();
+        if let Some(predecessor) = predecessor.filter(|predecessor| !predecessor.left(now).is_zero()) {
+            params.not_after = (SystemTime::from(now) + predecessor.left(now)).into();
+            params.use_authority_key_identifier_extension = true;
+            links = predecessor.sign(&params, &key)?;
+            links.extend(unexpired(&predecessor.links, now).take(LINKS_MAX - 1));
+        }
+        Ok(Self {
+            certificate,
+            key: key.serialize_pem().into(),
+            links,
+            former: unexpired(former, now).collect(),
+        })
+    }
+
+    /// Whether its key belongs to its certificate.
+    pub(crate) fn is_usable(&self) -> bool {
+        let key = KeyPair::from_pem(&self.key).map(Zeroizing::new);
+        let public = der(&self.certificate)
+            .and_then(|der| Some(inspect::parse(&der)?.public_key().subject_public_key.data.to_vec()));
+        key.is_ok_and(|key| public.is_some_and(|public| public == key.public_key_raw()))
+    }
+
+    /// Returns everything that is to be trusted.
+    pub(crate) fn bundle(&self) -> String {
+        format!("{}{}", self.certificate, self.former)
+    }
+
+    /// Returns it without what has expired.
+    pub(crate) fn pruned(&self, now: Timestamp) -> Self {
+        Self {
+            links: unexpired(&self.links, now).collect(),
+            former: unexpired(&self.former, now).collect(),
+            ..self.clone()
+        }
+    }
+
+    /// Whether it was created at this time or later.
+    pub(crate) fn is_newer_than(&self, time: Timestamp) -> bool {
+        period(&self.certificate).is_some_and(|(created, _)| created >= time.as_second())
+    }
+
+    /// Whether it needs a successor: after two thirds of its life, or of the wanted one.
+    pub(crate) fn is_due(&self, now: Timestamp, life: Duration) -> bool {
+        age(&self.certificate, now, life).is_none_or(|(age, life)| 3 * age >= 2 * life)
+    }
+
+    /// Whether it has signed a certificate.
+    pub(crate) fn has_signed(&self, certificate: &str) -> bool {
+        issuer(self.certificate.as_bytes()) == issuer(certificate.as_bytes())
+    }
+
+    /// Returns a certificate with its chain, and its key. It expires no later than this CA.
+    pub(crate) fn issue(
+        &self,
+        subject: &Subject,
+        now: Timestamp,
+        life: Duration,
+    ) -> Result<(String, Zeroizing<String>), rcgen::Error> {
+        let (key, hosts) = (Zeroizing::new(issue::key()?), subject.hosts.iter().cloned().collect());
+        let mut params = issue::named(&subject.common_name, hosts, now.into(), life.min(self.left(now)))?;
+        params.use_authority_key_identifier_extension = true;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        // etcd also connects with a serving certificate: to its peers, and to itself for the JSON gateway.
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        params
+            .extended_key_usages
+            .extend((!subject.hosts.is_empty()).then_some(ExtendedKeyUsagePurpose::ServerAuth));
+        Ok((self.sign(&params, &key)? + &self.links, key.serialize_pem().into()))
+    }
+
+    fn sign(&self, params: &rcgen::CertificateParams, key: &KeyPair) -> Result<String, rcgen::Error> {
+        let own = Zeroizing::new(KeyPair::from_pem(&self.key)?);
+        Ok(params.signed_by(key, &Issuer::from_ca_cert_pem(&self.certificate, &*own)?)?.pem())
+    }
+
+    fn left(&self, now: Timestamp) -> Duration {
+        let seconds = period(&self.certificate).map_or(0, |(_, end)| end - now.as_second());
+        Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
+    }
+}
+
+impl Subject {
+    /// Whether a certificate is valid for exactly this, and in the first half of its life and of the wanted one.
+    pub(crate) fn is_served_by(&self, pair: Pair<'_>, now: Timestamp, life: Duration) -> bool {
+        let certificate = String::from_utf8_lossy(pair.certificate);
+        let found: BTreeSet<String> =
+            der(&certificate).map(|der| names(&der)).unwrap_or_default().into_iter().collect();
+        found == self.hosts.iter().chain([&self.common_name]).cloned().collect()
+            && age(&certificate, now, life).is_some_and(|(age, life)| 2 * age < life)
+            && pair.check_client(now).is_ok()
+    }
+}
+
+fn der(pem: &str) -> Option<CertificateDer<'static>> {
+    CertificateDer::from_pem_slice(pem.as_bytes()).ok()
+}
+
+/// Returns when a certificate was created and when it expires, in seconds since 1970.
+fn period(pem: &str) -> Option<(i64, i64)> {
+    let valid = validity(&der(pem)?)?;
+    Some((valid.not_before.saturating_add_unsigned(BACKDATED.as_secs()), valid.not_after))
+}
+
+/// Returns the age of a certificate, and the shorter of its life and the wanted one, in seconds.
+fn age(pem: &str, now: Timestamp, life: Duration) -> Option<(i64, i64)> {
+    let (created, end) = period(pem)?;
+    Some((now.as_second() - created, (end - created).min(i64::try_from(life.as_secs()).ok()?)))
+}
+
+/// Lists the certificates of a bundle that haven't expired.
+fn unexpired(bundle: &str, now: Timestamp) -> impl Iterator<Item = &str> {
+    let all = bundle.split_inclusive("-----END CERTIFICATE-----\n");
+    all.filter(move |pem| period(pem).is_some_and(|(_, end)| end >= now.as_second()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::pki::check::Flaw;
+
+    const DAY: Duration = Duration::from_hours(24);
+
+    fn day(number: u32) -> Timestamp {
+        "2027-01-01T00:00:00Z".parse::<Timestamp>().unwrap() + DAY * number
+    }
+
+    fn subject(hosts: &[&str]) -> Subject {
+        Subject {
+            common_name: "main".to_owned(),
+            hosts: hosts.iter().map(|host| (*host).to_owned()).collect(),
+        }
+    }
+
+    fn pair<'a>((certificate, key): &'a (String, Zeroizing<String>), authorities: &'a str) -> Pair<'a> {
+        Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: authorities.as_bytes() }
+    }
+
+    #[test]
+    fn former_cas_accept_certificates_of_their_successors() {
+        let first = Authority::create("CA", "", None, day(0), DAY * 30).unwrap();
+        let second = Authority::create("CA", &first.bundle(), Some(&first), day(20), DAY * 30).unwrap();
+        let third = Authority::create("CA", &second.bundle(), Some(&second), day(21), DAY * 30).unwrap();
+        let issued = third.issue(&subject(&["a"]), day(21), DAY * 20).unwrap();
+        let check =
+            |ca: &Authority, now| pair(&issued, &ca.certificate).check_server(&["a".to_owned()], day(now));
+        assert_eq!([&first, &second, &third].map(|ca| check(ca, 22)), [Ok(()), Ok(()), Ok(())]);
+        assert_eq!([&first, &second, &third].map(|ca| check(ca, 31)), [Err(Flaw::Untrusted), Ok(()), Ok(())]);
+        assert_eq!(third.pruned(day(31)).former, second.certificate);
+        assert!(third.has_signed(&issued.0) && !second.has_signed(&issued.0));
+    }
+
+    #[test]
+    fn each_flaw_of_a_certificate_is_named() {
+        let [ca, other] = [(); 2].map(|()| Authority::create("CA", "", None, day(1), DAY * 30).unwrap());
+        let [server, client] =
+            [&["a"][..], &[]].map(|hosts| ca.issue(&subject(hosts), day(1), DAY * 9).unwrap());
+        let good = pair(&server, &ca.certificate);
+        for (pair, host, now, flaw) in [
+            (good, "a", 11, Flaw::Expired(day(10))),
+            (good, "a", 0, Flaw::TooEarly(day(1) - BACKDATED)),
+            (good, "b", 2, Flaw::OtherNames("b".to_owned())),
+            (Pair { key: client.1.as_bytes(), ..good }, "a", 2, Flaw::OtherKey),
+            (Pair { key: b"", ..good }, "a", 2, Flaw::NoKey),
+            (Pair { certificate: b"text", ..good }, "a", 2, Flaw::NoCertificate),
+            (pair(&server, &other.certificate), "a", 2, Flaw::Untrusted),
+            (pair(&client, &ca.certificate), "a", 2, Flaw::OtherUsage("serverAuth")),
+        ] {
+            assert_eq!(pair.check_server(&[host.to_owned()], day(now)), Err(flaw));
+        }
+    }
+}

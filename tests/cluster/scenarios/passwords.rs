@@ -1,0 +1,84 @@
+//! Clusters whose authentication was enabled by a person: a source, and an Etcd.
+
+use std::time::{Duration, Instant};
+
+use serde_json::json;
+
+use super::backups::{backed_up, without_proxy};
+use super::security::{etcdctl, set_value, until_password_is, value};
+use super::upkeep::asked;
+use crate::harness::{Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Output, Source, Writer, eventually, joining};
+
+const SOON: Duration = Duration::from_mins(2);
+
+/// Bitnami's chart makes such sources.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_source_with_a_password_and_automatic_tls_is_joined_and_left() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let source = Source::with_auto_tls(&shop, "src", 1, IMAGE_3_5);
+    for command in [&["put", "color", "blue"][..], &["user", "add", "root:secret"], &["auth", "enable"]] {
+        source.etcdctl(0, command);
+    }
+    shop.kubectl(&["create", "secret", "generic", "src", "--from-literal=etcd-root-password=mistyped"]).ok();
+    let mut wanted = joining(3, IMAGE_3_6, &source.bootstrap());
+    wanted["etcd"]["authSecretRef"] = json!({"name": "src"});
+    wanted["security"] =
+        json!({"peerAutoTLS": true, "authentication": {"passwordKey": "etcd-root-password"}});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_held_up(&["the password isn't the one that the cluster has"]);
+    set_value(&shop, "src", "etcd-root-password", "secret\n");
+    main.until_joined();
+    main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    main.until("SourcesLeft", "True", "");
+    main.until("AuthenticationReady", "True", "with the passwords in the Secrets");
+    let writer = Writer::of(&main, 1);
+    main.lose_disk(1);
+    main.until_ready();
+    assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));
+    writer.nothing_is_lost(|arguments| etcdctl(&main, arguments).attempt());
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_password() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    for command in [&["user", "add", "root:first"][..], &["auth", "enable"]] {
+        main.etcdctl(0, command).ok();
+    }
+    let enabled = Instant::now();
+    main.until("AuthenticationReady", "False", "enabled by hand");
+    println!("named after {:.0?}", enabled.elapsed());
+
+    main.change(&json!({"etcd": {"authSecretRef": {"name": "root"}}, "security": {"clientAutoTLS": true}}));
+    main.until("AuthenticationReady", "False", "the Secret root doesn't exist");
+    shop.kubectl(&["create", "secret", "generic", "root", "--from-literal=password=first"]).ok();
+    main.until_ready();
+    let put = etcdctl(&main, &["put", "color", "blue", "--write-out=fields"]).ok();
+    let revision = put.lines().find_map(|line| line.strip_prefix("\"Revision\" : ")).unwrap();
+    etcdctl(&main, &["put", "color", "red"]).ok();
+    set_value(&shop, "root", "password", "second");
+    until_password_is(&main, "second");
+    asked(&main, &["defragment", "main"]);
+    let run = |arguments: &[&str]| {
+        Output::of(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
+            .ok()
+    };
+    run(&["backup", "now", "main"]);
+    run(&["restore", "main", "--yes", "--revision", revision]);
+    until_password_is(&main, "second");
+    assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));
+    main.until("BackupReady", "True", "every second from ");
+    assert_eq!(value(&shop, "root", "password"), "second");
+
+    main.change(&json!({"etcd": {"authSecretRef": null}}));
+    eventually(SOON, "the condition is gone", || main.condition("AuthenticationReady").0.is_empty());
+    main.until_ready();
+    assert!(etcdctl(&main, &["auth", "status"]).ok().contains("false"));
+}
