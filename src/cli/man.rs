@@ -95,7 +95,9 @@ mod tests {
             let file = format!("etcd-warden-{}.1", command.get_name());
             let (_, page) = pages.iter().find(|(name, _)| *name == file).unwrap();
             let page = String::from_utf8(page.clone()).unwrap();
-            for flag in command.get_arguments().filter_map(clap::Arg::get_long) {
+            for flag in
+                command.get_arguments().filter(|flag| !flag.is_hide_set()).filter_map(clap::Arg::get_long)
+            {
                 assert!(page.contains(&flag.replace('-', "\\-")), "{file}: {flag}");
             }
             assert!(!page.contains("EXTRA"), "{page}");

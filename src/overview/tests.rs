@@ -181,6 +181,13 @@ fn advice_names_what_will_do_harm() {
         assert!(!text.contains(only_later), "{only_later}");
     }
     etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+    for (security, advice) in
+        [("{}", "set spec.security.tls"), (r#"{"tls": {}}"#, "set spec.security.authentication")]
+    {
+        etcd.spec.security = serde_json::from_str(security).unwrap();
+        assert!(Overview::of(&etcd, &[], None).advice[1].starts_with(advice));
+    }
+    etcd.spec.security = serde_json::from_str(r#"{"tls": {}, "authentication": {}}"#).unwrap();
     assert_eq!(
         Overview::of(&etcd, &[], None).advice,
         ["name a store in spec.backup.store: there are no backups"]

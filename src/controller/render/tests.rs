@@ -162,7 +162,10 @@ fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
     let spec = &sample["spec"];
     let before = rendered(spec.clone(), &RenderInputs::default());
-    for place in sample::places(spec, "spec") {
+    // `controller::tests::security` checks the fields that act on Secrets.
+    for place in
+        sample::places(spec, "spec").into_iter().filter(|place| !place.path.starts_with("spec.security"))
+    {
         let mut changed = spec.clone();
         let at = changed.pointer_mut(&place.pointer).unwrap();
         *at = other(at, &place.path);
@@ -225,7 +228,7 @@ fn volume_names_are_unique() {
         assert!(mounts.iter().all(|mount| names.iter().any(|name| mount["name"] == **name)), "{name}");
         names.sort();
         names.dedup();
-        assert_eq!(names.len(), 7, "{names:?}");
+        assert_eq!(names.len(), 8, "{names:?}");
     }
 }
 

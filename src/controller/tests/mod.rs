@@ -9,6 +9,7 @@ mod gate;
 mod operations;
 mod ops_task;
 mod rollout;
+mod security;
 mod status;
 mod succession;
 mod volumes;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, IMAGE_3_7, Installed, Listed, Namespace, Source, Writer, eventually, joining, spec,
+    Etcd, IMAGE_3_6, IMAGE_3_7, Installed, Listed, Namespace, Source, Writer, eventually, joining, secure,
+    spec,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -41,12 +42,12 @@ fn events(shop: &Namespace<'_>, reason: &str) -> Vec<String> {
 fn five_members_become_three_and_one_and_three_again_while_clients_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(5, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(5, IMAGE_3_6));
     main.until_ready();
     let five = main.members(0).1;
     let urls: Vec<String> = (0..5).map(|ordinal| main.client_url(ordinal)).collect();
     main.lead(4, &urls);
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
 
     let three = scale(&main, 3);
     assert_eq!(three, five[..3], "the members that remain are the same");

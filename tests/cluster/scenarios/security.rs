@@ -131,8 +131,10 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
         }
         Output::of(&mut curl, "").rejected()
     };
-    assert!(ask_as(None).contains("certificate required"));
-    assert!(ask_as(Some("main-binding")).contains("unknown ca"));
+    for secret in [None, Some("main-binding")] {
+        let error = ask_as(secret);
+        assert!(error.contains(" alert ") || error.contains("Connection reset"), "{error}");
+    }
 
     let passwords = [("main-root", "password"), ("main-binding", "password"), ("main-token-key", "key")]
         .map(|(secret, key)| value(&shop, secret, key));

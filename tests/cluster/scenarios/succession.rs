@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::backups::{backed_up, without_proxy};
 use super::operations::refused;
 use super::upkeep::asked;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Volume, Writer, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Volume, Writer, eventually, secure};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -20,12 +20,12 @@ fn has_former_data(volume: &Volume<'_>) -> bool {
 fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     main.etcdctl(2, &["put", "first", "write"]).ok();
     assert!(refused(&main, &["recover", "main", "--yes"]).contains("has a quorum"));
     main.lead(0, &[0, 1, 2].map(|ordinal| main.client_url(ordinal)));
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     writer.until_more_than(20);
     let (cluster, _) = main.members(2);
     let lost = [0, 1].map(|ordinal| Volume::of(&main, ordinal));
@@ -70,13 +70,15 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
 fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &backed_up(&shop));
+    let mut wanted = backed_up(&shop);
+    wanted["security"] = secure(3, IMAGE_3_6)["security"].take();
+    let main = Etcd::create(&shop, "main", &wanted);
     let run = |arguments: &[&str]| {
         Output::of(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
     };
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     let (cluster, _) = main.members(0);
     let error = run(&["restore", "main", "--yes", "--unchecked", "--at", "2026-01-02T00:00:00Z"]).rejected();
     assert!(error.contains("the cluster wasn't replaced"), "{error}");

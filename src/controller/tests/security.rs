@@ -1,0 +1,107 @@
+//! Issued Secrets, and what existing clusters keep.
+
+use jiff::SignedDuration;
+use serde_json::{Value, json};
+
+use super::{Kind, Step, World};
+use crate::controller::observe::security::DORMANT;
+use crate::controller::secret::Secret;
+use crate::etcd::OwnedCondition;
+
+fn secured(security: &Value) -> World {
+    let mut world = World::new(&json!({"replicas": 3, "security": security}));
+    world.more.secrets = Some(Vec::new());
+    world
+}
+
+/// Stores what the controller writes, and returns the names.
+fn write_secrets(world: &mut World) -> Vec<String> {
+    let written = world.reconcile_once().secrets;
+    let stored = world.more.secrets.get_or_insert_default();
+    stored.retain(|stored| written.iter().all(|secret| secret.name != stored.name));
+    stored.extend(written.iter().map(|secret| Secret { version: Some("1".to_owned()), ..secret.clone() }));
+    written.into_iter().map(|secret| secret.name).collect()
+}
+
+const LEAVES: [&str; 4] = ["main-peer-tls", "main-server-tls", "main-agent-tls", "main-binding"];
+
+#[test]
+fn certificates_and_cas_are_renewed_when_due_and_not_before() {
+    let mut world = secured(&json!({"tls": {"certificateLifetime": "10h", "caLifetime": "18h"}}));
+    let all = [&["main-ca"][..], &LEAVES].concat();
+    for (hours, expected) in [(0, &all[..]), (4, &[]), (1, &LEAVES), (4, &[]), (3, &all), (0, &[])] {
+        world.now += SignedDuration::from_hours(hours);
+        assert_eq!(write_secrets(&mut world), expected, "{}", world.now);
+    }
+}
+
+#[test]
+fn a_secret_of_another_owner_is_named_and_never_written() {
+    let mut world = secured(&json!({"tls": {}}));
+    world.more.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);
+    assert_eq!(write_secrets(&mut world), ["main-binding"]);
+    let status = world.decide().status;
+    assert!(
+        status.condition("TLSReady").unwrap().message.contains("the Secret main-ca exists"),
+        "{status:?}"
+    );
+}
+
+#[test]
+fn each_field_changes_the_objects_or_the_secrets() {
+    let issuer = |issuer: Value| json!({"tls": {"issuerRef": issuer}});
+    let pairs = [
+        (json!({}), json!({"peerAutoTLS": true})),
+        (json!({}), json!({"clientAutoTLS": true})),
+        (json!({"tls": {}}), json!({"tls": {}, "plainClients": true})),
+        (json!({"tls": {}}), json!({"tls": {"caSecretName": "other"}})),
+        (json!({"tls": {}}), json!({"tls": {"extraNames": ["a.example", "::1"]}})),
+        (json!({"tls": {}}), json!({"tls": {"peerIssuerRef": {"name": "a"}}})),
+        (json!({"tls": {}}), issuer(json!({"name": "a"}))),
+        (json!({"authentication": {}}), json!({"authentication": {"passwordKey": "other"}})),
+    ];
+    for (before, after) in pairs {
+        let mut world = secured(&before);
+        write_secrets(&mut world);
+        world.make();
+        let writes = |world: &World| {
+            let decided = world.reconcile_once();
+            let applies = decided.decision.steps.iter().filter(|step| matches!(step, Step::Apply { .. }));
+            applies.count() + decided.secrets.len() + decided.certificates.len()
+        };
+        assert_eq!(writes(&world), 0, "{before}");
+        world.etcd.spec.security = serde_json::from_value(after.clone()).unwrap();
+        assert!(writes(&world) > 0, "{after}");
+    }
+}
+
+#[test]
+fn a_reference_that_was_ignored_enables_nothing_by_an_upgrade() {
+    let mut world = World::new(&json!({"replicas": 3, "etcd": {"authSecretRef": {"name": "root"}}}));
+    let message = format!("{DORMANT}no credentials are read");
+    world.etcd.status.conditions =
+        vec![OwnedCondition { kind: "Supported".to_owned(), message, ..OwnedCondition::default() }];
+    world.more.secrets = Some(Vec::new());
+    for _ in 0..2 {
+        assert_eq!(write_secrets(&mut world), [""; 0]);
+        world.etcd.status = world.decide().status;
+    }
+    world.etcd.spec.security = serde_json::from_value(json!({"authentication": {}})).unwrap();
+    assert_eq!(write_secrets(&mut world), ["main-token-key", "main-binding"]);
+}
+
+#[test]
+fn only_new_clusters_get_the_default_spread() {
+    let affinity = |world: &World| {
+        let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
+        set.object["spec"]["template"]["spec"]["affinity"].to_string()
+    };
+    let mut world = World::new(&json!({"replicas": 3}));
+    world.objects.clear();
+    world.make();
+    assert!(affinity(&world).contains("topology.kubernetes.io/zone"));
+    let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
+    set.object["spec"]["template"]["spec"]["affinity"].take();
+    world.make();
+    assert_eq!(affinity(&world), "null");
+}
