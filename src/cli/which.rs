@@ -105,9 +105,7 @@ impl Named {
     /// Returns the error for an Etcd that isn't there.
     pub(super) fn missing(&self) -> Failure {
         let Self { namespace, name, .. } = self;
-        Failure::Failed(format!(
-            "there is no Etcd {namespace}/{name}: kubectl get etcd -n {namespace} shows which are"
-        ))
+        Failure::Failed(format!("there is no Etcd {namespace}/{name}: kubectl get etcd -A lists all"))
     }
 
     /// Reads the Etcd.

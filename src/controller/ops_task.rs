@@ -137,6 +137,13 @@ impl OpsTask {
         !self.is_terminating && self.state().is_none_or(State::is_active)
     }
 
+    /// Whether it waits for its record in the status of this Etcd.
+    pub(crate) fn is_new_to(&self, etcd: &Etcd) -> bool {
+        self.spec.etcd_name == etcd.name
+            && self.is_active()
+            && etcd.status.operations.iter().all(|operation| operation.id != self.uid)
+    }
+
     /// Returns what a change of its Etcd waits for.
     pub(super) fn known(&self) -> KnownTask {
         KnownTask { created: self.created, has_ended: !self.is_active() }

@@ -102,7 +102,7 @@ async fn status_errors_are_printed() {
     let bed = Bed::formed().await;
     let shown = status(bed.directory.path(), &["other", "-n", "shop"]);
     assert_eq!((shown.code, shown.out.as_str()), (Some(1), ""));
-    assert_eq!(shown.error, "error: there is no Etcd shop/other: kubectl get etcd -n shop shows which are\n");
+    assert_eq!(shown.error, "error: there is no Etcd shop/other: kubectl get etcd -A lists all\n");
     bed.api.forbid("list", "pods");
     let shown = status(bed.directory.path(), &["main", "-n", "shop"]);
     assert!(shown.code == Some(1) && shown.error.contains("can't list pods"), "{}", shown.error);

@@ -146,7 +146,7 @@ impl StoreArgs {
         let etcd = Etcd::read(&named.read().await?).map_err(failed)?;
         named.store(&etcd).await?.ok_or_else(|| {
             let message =
-                format!("{name} is backed up to a directory of its nodes, which this machine can't see");
+                format!("{name} is backed up to a directory of its nodes, which this machine can't see: run the command on a node, with that directory as the store");
             Failure::Failed(message)
         })
     }

@@ -4,7 +4,7 @@ use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use serde_json::json;
 
 use super::Wait;
-use super::watch::watch;
+use super::watch::{watch, with_all_operations};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::which::{EtcdArgs, Named, failed};
@@ -17,7 +17,14 @@ use crate::text::escaped;
 
 pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &Wait) -> Result<(), Failure> {
     let named = etcd.connect().await?;
-    let etcd = named.etcd().await?;
+    let (etcd, new) = with_all_operations(&named).await?;
+    if !new.is_empty() {
+        return Err(Failure::Failed(escaped(&format!(
+            "no controller has taken a request yet: to take it back, run kubectl delete etcdopstasks {} -n {}",
+            new.join(" "),
+            named.namespace
+        ))));
+    }
     let operation = choose(&etcd, which)?;
     let title = escaped(&operation.title());
     let too_late = |why: String| Failure::Failed(format!("{title} can't be cancelled: {}", escaped(&why)));
@@ -72,6 +79,8 @@ async fn withdraw(named: &Named, operation: &Operation) -> Result<Result<(), Str
         named.request("patch").call(api.patch(&named.name, &params, &patch)).await.map_err(failed)?;
     } else if operation.is_from(Source::Schedule) {
         return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
+    } else if operation.is_from(Source::Spec) {
+        return Ok(Err("the spec asks for it: change that".to_owned()));
     } else {
         return Ok(Err("the cluster rejects writes until its databases have room".to_owned()));
     }

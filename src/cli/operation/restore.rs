@@ -43,19 +43,20 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         let cluster = cluster.or(moment.cluster);
         moment.cluster = Some(cluster.ok_or_else(|| {
             Failure::Usage(
-                "--before and --revision need the --cluster that backup log shows, since the store isn't checked"
+                "--before and --revision need the --cluster that status or backup log shows, since the store isn't checked"
                     .to_owned(),
             )
         })?);
     }
     let until = history.and_then(|history| history.timeline.newest());
     let newest = until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();
+    let unseen = "- The store wasn't checked from here. If it lacks that moment, the restore fails and changes nothing.\n";
     let warning = format!(
         "Etcd {}/{} goes back to {}{newest}.\n- What was written later is not in the new cluster.\n{STOPS}{}",
         named.namespace,
         named.name,
         shown(moment),
-        prepared.as_ref().map(describe_plan).unwrap_or_default()
+        prepared.as_ref().map_or_else(|| unseen.to_owned(), describe_plan)
     );
     request(&named, &etcd, &args.confirmed, &of(moment), &warning).await
 }

@@ -3,15 +3,16 @@
 use jiff::Timestamp;
 use kube::api::{Patch, PatchParams, PostParams};
 use kube::core::DynamicObject;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::Common;
-use super::watch::{Submitted, watch};
+use super::watch::{Submitted, watch, with_all_operations};
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::which::{Named, failed};
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
+use crate::etcd::Operation;
 use crate::etcd::operation::State;
 use crate::kubernetes::{CallError, Target};
 use crate::text::escaped;
@@ -59,9 +60,23 @@ pub(super) async fn submit(
     request: &Request,
 ) -> Result<(), Failure> {
     let effect = admit(etcd, request)?;
+    if let Some(first) = same_operation(named, request).await? {
+        let title = escaped(&first.title());
+        print_as_is(format!("{title} is under way already, and isn't requested again\n").as_bytes())?;
+        if common.dry_run || common.wait.no_wait {
+            return Ok(());
+        }
+        let (state, message) =
+            watch(named, etcd, |operation| operation.id == first.id, None, &common.wait).await?;
+        return if state == State::Succeeded {
+            Ok(())
+        } else {
+            Err(Failure::Failed(format!("{title}: {message}")))
+        };
+    }
     let submitted = store(named, request, common.dry_run).await?;
     if common.dry_run {
-        return print_as_is(dry_run(etcd, &effect).as_bytes());
+        return print_as_is(dry_run(etcd, request, &effect).as_bytes());
     }
     print_as_is(format!("{submitted}: {}\n", escaped(&effect)).as_bytes())?;
     if common.wait.no_wait {
@@ -72,10 +87,39 @@ pub(super) async fn submit(
     if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{submitted}: {message}"))) }
 }
 
-fn dry_run(etcd: &Etcd, effect: &str) -> String {
+/// Finds the operation that a command has requested before it was interrupted, for the kinds that give data up each time.
+async fn same_operation(named: &Named, request: &Request) -> Result<Option<Operation>, Failure> {
+    if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
+        return Ok(None);
+    }
+    let (etcd, _) = with_all_operations(named).await?;
+    // A new cluster that has lost its quorum again needs another one.
+    let is_lost = |operation: &Operation| {
+        operation.cluster_id.is_some()
+            && operation.stage.as_deref() == Some("Join")
+            && !etcd.status.is_true("Ready")
+    };
+    let is_same = |operation: &&Operation| {
+        operation.kind == request.kind
+            && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
+    };
+    Ok(etcd
+        .status
+        .operations
+        .iter()
+        .filter(|operation| operation.is_active() && !is_lost(operation))
+        .find(is_same)
+        .cloned())
+}
+
+fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
     let ahead = active.map(|operation| format!("before it: {}: {}", operation.title(), operation.message));
-    let unready = etcd.status.condition("AllMembersReady").filter(|ready| ready.status != "True");
+    // A recovery doesn't wait for the members that it is about.
+    let unready = etcd
+        .status
+        .condition("AllMembersReady")
+        .filter(|ready| ready.status != "True" && request.kind != "recover");
     let unready = unready.map(|ready| format!("it may have to wait: {}", ready.message));
     let lines = [format!("dry run, nothing was changed: {effect}")].into_iter().chain(ahead).chain(unready);
     lines.map(|line| escaped(&line) + "\n").collect()

@@ -27,6 +27,8 @@ pub(super) const STOPS: &str = "\
 - The present data stays in the members' volumes, until you discard it.
 ";
 
+const EMPTY: &str = "its volume is empty";
+
 pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value {
     if let (Some(fields), Some(member)) = (parameters.as_object_mut(), member) {
         fields.insert("member".to_owned(), member.into());
@@ -51,10 +53,18 @@ pub(super) async fn request(
     if flags.common.dry_run || flags.common.wait.no_wait || request.kind == "discard" {
         return Ok(());
     }
-    let Some(former) = named.etcd().await?.status.former_clusters.pop() else { return Ok(()) };
+    let mut status = named.etcd().await?.status;
+    let Some(former) = status.former_clusters.pop() else { return Ok(()) };
     let which = format!("{} {} -n {}", named.name, escaped(&former.id), named.namespace);
+    // After a recovery, too few members have the former data to compare them.
+    let recovery =
+        status.operations.iter().rfind(|operation| operation.kind == "recover" && request.kind == "recover");
+    let from = recovery
+        .and_then(|recovery| recovery.results.last())
+        .map(|prepared| format!(" --from {}", escaped(&prepared.member)));
     let advice = format!(
-        "To return to the former data:\n  etcd-warden revert {which}\nOnce you don't need it any more:\n  etcd-warden discard {which}\n"
+        "To return to the former data:\n  etcd-warden revert {which}{}\nOnce you don't need it any more:\n  etcd-warden discard {which}\n",
+        from.unwrap_or_default()
     );
     print_as_is(advice.as_bytes())
 }
@@ -65,7 +75,13 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     admit(&etcd, &recovery)?;
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     for ordinal in 0..etcd.spec.replicas {
-        lines.push(format!("  {}: {}", etcd.member(ordinal), survivor(&named, ordinal).await?));
+        let (member, has) = (etcd.member(ordinal), survivor(&named, ordinal).await?);
+        if from == Some(&member) && has == EMPTY {
+            return Err(Failure::Failed(format!(
+                "{member} has no readable data, since {EMPTY}: leave --from out"
+            )));
+        }
+        lines.push(format!("  {member}: {has}"));
     }
     lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
     lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
@@ -90,7 +106,7 @@ async fn survivor(named: &Named, ordinal: u32) -> Result<String, Failure> {
     let report = pod.metadata.annotations.as_ref().and_then(|all| Report::read(all.get(MEMBER_REPORT)?).ok());
     Ok(match report.map(|report| (report.volume, report.committed)) {
         None => "has not reported".to_owned(),
-        Some((Volume::Empty, _)) => "its volume is empty".to_owned(),
+        Some((Volume::Empty, _)) => EMPTY.to_owned(),
         Some((Volume::Unreadable(why), _)) => format!("its data can't be read: {why}"),
         Some((Volume::Data { cluster, .. }, Some(index))) => {
             format!("data of cluster {cluster}, up to entry {index} or later")

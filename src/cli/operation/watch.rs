@@ -3,6 +3,7 @@
 use std::fmt;
 use std::time::{Duration, Instant};
 
+use kube::api::ListParams;
 use tokio::time::sleep;
 
 use super::Wait;
@@ -47,6 +48,23 @@ impl fmt::Display for Submitted {
             Self::Task(task) => write!(formatter, "EtcdOpsTask {}", task.name),
             Self::Annotation { name, .. } => write!(formatter, "annotation {name}"),
         }
+    }
+}
+
+/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also names the tasks that it still lacks.
+pub(super) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<String>), Failure> {
+    const PATIENCE: Duration = Duration::from_secs(10);
+    let began = Instant::now();
+    loop {
+        let etcd = named.etcd().await?;
+        // A user may have no permission to list tasks.
+        let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
+        let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
+        let new: Vec<String> = tasks.filter(|task| task.is_new_to(&etcd)).map(|task| task.name).collect();
+        if new.is_empty() || began.elapsed() > PATIENCE {
+            return Ok((etcd, new));
+        }
+        sleep(EVERY / 2).await;
     }
 }
 

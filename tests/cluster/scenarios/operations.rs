@@ -154,6 +154,10 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
         advice.map(str::to_owned).ok_or_else(|| shown.clone())
     });
     assert!(refused(&main, &["cancel", "main"]).contains("has to join again"));
+    let again = asked(&main, &["replace-member", "main", "main-1", "--new-volume", "--no-wait"]);
+    assert!(again.contains("is under way already"), "{again}");
+    asked(&main, &["compact", "main", "--no-wait"]);
+    assert!(asked(&main, &["cancel", "main", "compact"]).contains("is cancelled"));
     asked(&main, &["restart", "main", "--no-wait"]);
     eventually(SOON, "the restart waits", || main.shown().contains("waits: main-1 is being replaced"));
     assert!(asked(&main, &["cancel", "main", "restart"]).contains("is cancelled"));

@@ -62,10 +62,12 @@ pub(super) fn start<'a>(observed: &Observed<'a>, operation: &Operation) -> Next<
     }
 }
 
-/// Says what a member waits for, unless that is part of every start.
+/// Says what a member waits for, unless that is part of every start. Until the new cluster answers, an empty volume looks lost.
 fn progress_of(observed: &Observed<'_>, member: &str) -> String {
-    let is_usual =
-        |pod: &Pod| pod.trouble.is_none() && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp));
+    let is_usual = |pod: &Pod| {
+        pod.trouble.is_none()
+            && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp | WaitReason::DataLost))
+    };
     if observed.pod_of(member).is_some_and(is_usual) {
         format!("{member} is next")
     } else {
