@@ -1,7 +1,8 @@
 //! A cluster of three is formed: by an Etcd, and beside it by a plain StatefulSet with a static configuration.
 //!
 //! `cargo bench --bench forming` prints for both, counted from the moment when all pods are there, when their etcd
-//! containers ran and when every member said that it is healthy, and the ratio of the whole. It needs what the scenarios on
+//! containers ran and when every member said that it is healthy, and the ratio of the whole. It does the same with TLS and
+//! authentication. It needs what the scenarios on
 //! clusters need: root, `tests/cluster/bed build`, and the image that `manifests/image/build` makes.
 #![allow(
     missing_docs,
@@ -25,7 +26,7 @@ mod harness;
 mod support;
 
 use harness::api::Api;
-use harness::{Etcd, IMAGE_3_6, Installed, Namespace, eventually, spec};
+use harness::{Etcd, IMAGE_3_6, Installed, Namespace, eventually, secure, spec};
 
 const RUNS: usize = 5;
 const SOON: Duration = Duration::from_mins(2);
@@ -44,17 +45,25 @@ fn main() {
     let installed = Installed::start_with_controller();
     // The images' first start is nobody's.
     plain(&installed);
-    by_etcd(&installed);
+    by_etcd(&installed, spec);
+    let mut protected = Vec::new();
     let mut runs: Vec<(f64, f64)> = (1..=RUNS)
         .map(|run| {
-            let (plain, etcd) = (plain(&installed), by_etcd(&installed));
-            println!("run {run}: StatefulSet {}; Etcd {}", shown(plain), shown(etcd));
+            let (plain, etcd) = (plain(&installed), by_etcd(&installed, spec));
+            let secure = by_etcd(&installed, secure);
+            println!("run {run}: StatefulSet {}; Etcd {}", shown(plain), shown(etcd.0));
+            println!("  from the manifest until Ready: plain {:.1} s, secure {:.1} s", etcd.1, secure.1);
+            protected.push(secure.1 / etcd.1);
+            let etcd = etcd.0;
             (etcd.healthy / plain.healthy, plain.healthy.mul_add(-RATIO_MAX, etcd.healthy))
         })
         .collect();
     runs.sort_by(|one, other| one.0.total_cmp(&other.0));
     let (ratio, beyond) = runs[RUNS / 2];
     println!("median: Etcd ÷ StatefulSet {ratio:.2}; beyond {RATIO_MAX} × StatefulSet: {beyond:.1} s");
+    protected.sort_by(f64::total_cmp);
+    println!("median: secure ÷ plain {:.2}", protected[RUNS / 2]);
+    assert!(protected[RUNS / 2] <= RATIO_MAX, "TLS and authentication take too long");
     assert!(beyond <= WORD_MAX, "that is more than the {WORD_MAX} s that the word may take");
 }
 
@@ -62,13 +71,16 @@ fn shown(times: Times) -> String {
     format!("runs after {:.1} s, is healthy after {:.1} s", times.running, times.healthy)
 }
 
-fn by_etcd(installed: &Installed) -> Times {
-    let shop = installed.namespace();
+/// Also returns the seconds from the manifest until the Etcd is ready.
+fn by_etcd(installed: &Installed, spec: fn(u32, &str) -> Value) -> (Times, f64) {
+    let (shop, began) = (installed.namespace(), Instant::now());
     let etcd = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     let times = measured(&shop);
+    etcd.until_ready();
+    let ready = began.elapsed().as_secs_f64();
     etcd.delete();
     etcd.until_gone();
-    times
+    (times, ready)
 }
 
 fn plain(installed: &Installed) -> Times {

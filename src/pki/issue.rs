@@ -84,7 +84,11 @@ pub(super) fn named(
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut params = CertificateParams::new(names)?;
     params.distinguished_name.push(DnType::OrganizationName, "etcd-warden");
-    params.distinguished_name.push(DnType::CommonName, name);
+    if name.is_empty() {
+        params.distinguished_name.remove(DnType::CommonName);
+    } else {
+        params.distinguished_name.push(DnType::CommonName, name);
+    }
     params.not_before = (now - BACKDATED).into();
     params.not_after = (now + life).into();
     Ok(params)

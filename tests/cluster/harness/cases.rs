@@ -104,6 +104,11 @@ impl Case {
         stored
     }
 
+    /// Whether its object lacks a block that the CRD would add.
+    pub fn lacks_a_block(&self) -> bool {
+        with_blocks(&self.object) != self.object
+    }
+
     /// Whether the server only warns about violations instead of rejecting them.
     pub fn only_warns(&self) -> bool {
         self.flags.iter().any(|flag| flag == "--enforcement")
@@ -113,6 +118,19 @@ impl Case {
     pub fn is_terminating(&self) -> bool {
         self.old["metadata"]["deletionTimestamp"].is_string()
     }
+}
+
+/// Adds the blocks that are empty by default in our CRD.
+pub fn with_blocks(object: &Value) -> Value {
+    let mut object = object.clone();
+    if let (true, Some(Value::Object(spec))) = (object["kind"] == "Etcd", object.get_mut("spec")) {
+        for name in ["labels", "etcd", "backup"] {
+            if spec.get(name).is_none_or(Value::is_null) {
+                spec.insert(name.to_owned(), json!({}));
+            }
+        }
+    }
+    object
 }
 
 fn listed(folder: &Path) -> Vec<PathBuf> {

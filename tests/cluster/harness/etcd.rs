@@ -273,6 +273,13 @@ impl<'a> Etcd<'a> {
         self.shop.kubectl(&[&["exec", &pod, "--container=etcd", "--"], &command[..]].concat())
     }
 
+    /// Runs a shell script in a member's pod, in which etcdctl talks to that member.
+    pub fn script(&self, ordinal: u32, script: &str) -> Output {
+        let flags = format!("--endpoints={} {}", self.client_url(ordinal), self.flags.join(" "));
+        let script = format!("etcdctl() {{ /usr/local/bin/etcdctl {flags} \"$@\"; }}\n{script}");
+        self.shop.kubectl(&["exec", &self.pod_name(ordinal), "--container=etcd", "--", "sh", "-c", &script])
+    }
+
     /// Returns the client URL of a member.
     pub fn client_url(&self, ordinal: u32) -> String {
         let scheme = if self.flags.is_empty() { "http" } else { "https" };

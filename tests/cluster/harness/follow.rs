@@ -1,26 +1,30 @@
-//! Runs a kubectl that doesn't end by itself: it watches objects, or follows a log.
+//! Runs a program that doesn't end by itself, such as a kubectl that watches objects.
 
 use std::fs;
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use tempfile::NamedTempFile;
 
 use super::Namespace;
 
-/// A running kubectl, killed when dropped.
+/// A running program, killed when dropped.
 pub struct Follow {
-    kubectl: Child,
+    child: Child,
     output: NamedTempFile,
 }
 
 impl Follow {
     /// Starts kubectl in a namespace.
     pub fn start(shop: &Namespace<'_>, arguments: &[&str]) -> Self {
-        let output = NamedTempFile::new().unwrap();
         let arguments = [&["--namespace", shop.name.as_str()], arguments].concat();
-        let mut command = shop.bed.kubectl_command(&arguments);
-        command.stdin(Stdio::null()).stdout(output.reopen().unwrap()).stderr(Stdio::null());
-        Self { kubectl: command.spawn().unwrap(), output }
+        Self::program(shop.bed.kubectl_command(&arguments).stderr(Stdio::null()))
+    }
+
+    /// Starts any program.
+    pub fn program(command: &mut Command) -> Self {
+        let output = NamedTempFile::new().unwrap();
+        command.stdin(Stdio::null()).stdout(output.reopen().unwrap());
+        Self { child: command.spawn().unwrap(), output }
     }
 
     /// Returns what it has printed so far.
@@ -32,7 +36,7 @@ impl Follow {
 impl Drop for Follow {
     fn drop(&mut self) {
         // It may have ended by itself.
-        let _ = self.kubectl.kill();
-        let _ = self.kubectl.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }

@@ -25,7 +25,7 @@ mod warden;
 mod writer;
 
 pub use audit::{Mark, Write};
-pub use bed::{Bed, FOLDER, Options, is_long};
+pub use bed::{Bed, FOLDER, Options, is_long, part};
 pub use dice::Dice;
 pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec};
 pub use follow::Follow;

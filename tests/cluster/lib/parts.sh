@@ -7,7 +7,7 @@
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
-parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry)
+parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry cert-manager)
 control_plane_packages=(iproute2 openssl)
 node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
@@ -42,6 +42,11 @@ recipe_kubernetes() { # recipe_kubernetes OUTPUT MINOR
 
 recipe_coredns() {
   go_build coredns "$1/coredns" '' .
+}
+
+recipe_cert() {
+  go_build cert-manager "$1/cert-manager" '' . &&
+    cp "$(GOTOOLCHAIN=$go_toolchain go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/cert-manager.io_*.yaml "$1/"
 }
 
 # Object stores for backups.

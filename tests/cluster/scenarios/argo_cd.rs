@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::harness::chart::{kustomized, objects};
 use crate::harness::installed::{manifests, with_image};
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, secure};
 
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
@@ -25,7 +25,7 @@ fn installation_without_leases_runs_on_its_architecture() {
         installed.validates();
     }
     installed.kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=120s"]).ok();
-    Etcd::create(&shop, "main", &spec(1, IMAGE_3_6)).until_ready();
+    Etcd::create(&shop, "main", &secure(1, IMAGE_3_6)).until_ready();
 
     let selectors = r"--output=jsonpath={.items[*].spec.nodeSelector.kubernetes\.io/arch}";
     let selected = bed.kubectl(&["get", "pods", "--all-namespaces", selectors]).ok();

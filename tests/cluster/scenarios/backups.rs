@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::upkeep::asked;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, secure};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -64,7 +64,7 @@ fn documented(shop: &Namespace<'_>, address: &str) -> Vec<String> {
 pub(super) fn backed_up(shop: &Namespace<'_>) -> Value {
     let [secret, ..] = &documented(shop, &store(shop))[..] else { panic!("no Secret") };
     shop.apply(secret);
-    let mut wanted = spec(3, IMAGE_3_6);
+    let mut wanted = secure(3, IMAGE_3_6);
     let store = json!({
         "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
     });
@@ -150,13 +150,13 @@ fn cluster_is_recovered_from_its_backup_and_goes_back_in_time() {
         "deltaSnapshotPeriod": "5s",
         "resources": {"requests": {"cpu": "1m", "memory": "16Mi"}},
     });
-    let mut wanted = spec(3, IMAGE_3_6);
+    let mut wanted = secure(3, IMAGE_3_6);
     wanted["backup"] = backup;
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
     main.until("Supported", "True", "");
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     main.etcdctl(0, &["put", "color", "blue"]).ok();
     snapshots_are_taken_on_request(&shop, &main, &task);
     main.change(&json!({"backup": {"verificationSchedule": "0 3 * * 7"}}));
@@ -269,7 +269,7 @@ fn sudden_loss_of_all_volumes_costs_a_few_seconds() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     main.until("BackupReady", "True", "every second from ");
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     writer.until_more_than(99);
     std::thread::scope(|threads| {
         for ordinal in 0..3 {
@@ -311,7 +311,7 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
     let address = store(&shop);
     let [secret, ..] = &documented(&shop, &address)[..] else { panic!("no Secret") };
     shop.apply(secret);
-    let mut wanted = spec(3, IMAGE_3_6);
+    let mut wanted = secure(3, IMAGE_3_6);
     let store = json!({
         "provider": "aws", "container": "backups", "prefix": "shop/main", "secretRef": {"name": "backups"},
     });
@@ -330,22 +330,12 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
     apply(&secret.replace("endpoint: http://", "endpoint: "), "secret=wrong");
     let (began, mut connections, mut failed) = (Instant::now(), 0, None);
     let message = "--output=jsonpath={.status.conditions[?(@.type==\"BackupReady\")].message}";
-    let put = [
-        "exec",
-        "main-0",
-        "--container=etcd",
-        "--",
-        "etcdctl",
-        "--endpoints=http://main-client:2379",
-        "put",
-        "a",
-        "b",
-    ];
+    let put = format!("command etcdctl --endpoints=https://main-client:2379 {} put a b", main.flags.join(" "));
     while connections < 40 || failed.is_none() {
         let has_failed = shop.kubectl(&["get", "etcd", "main", message]).ok().contains("endpoint is invalid");
         failed = failed.or_else(|| has_failed.then(|| began.elapsed()));
         assert!(failed.is_some() || began.elapsed() < SOON, "BackupReady is still True");
-        shop.kubectl(&put).ok();
+        main.script(0, &put).ok();
         connections += 1;
         std::thread::sleep(Duration::from_secs(1));
     }

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use crate::harness::{
     Etcd, IMAGE_3_6, IMAGE_3_7, Installed, Listed, Namespace, Source, Writer, eventually, joining, secure,
-    spec,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -74,9 +73,9 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
 fn member_without_a_pod_is_removed_by_the_others() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     shop.kubectl(&["create", "quota", "small", "--hard=pods=3"]).ok();
     shop.kubectl(&["delete", "pod", "main-2"]).ok();
     main.until("AllMembersReady", "False", "main-2 has no pod");

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::harness::certificates::{secrets, with_tls};
 use crate::harness::{
-    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Installed, Writer, eventually, spec,
+    Etcd, Follow, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Installed, Writer, eventually, secure, spec,
 };
 use crate::support::pem::Authority;
 
@@ -69,10 +69,10 @@ pub(super) fn status_says_what_etcd_says(etcd: &Etcd<'_>) {
 fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_5));
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_5));
     main.until_ready();
     let formed = main.members(0);
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
 
     main.change(&json!({"replicas": 3}));
     main.until_ready();
@@ -99,7 +99,7 @@ fn one_member_grows_to_three_and_changes_its_version_and_settings_under_writes()
 fn an_image_without_etcd_is_corrected_though_a_member_is_down_by_it() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let all = [1, 3].map(|size| Etcd::create(&shop, &format!("of-{size}"), &spec(size, IMAGE_3_6)));
+    let all = [1, 3].map(|size| Etcd::create(&shop, &format!("of-{size}"), &secure(size, IMAGE_3_6)));
     for etcd in &all {
         etcd.until_ready();
         etcd.etcdctl(0, &["put", "color", "blue"]).ok();
@@ -127,7 +127,7 @@ fn from_3_5_by_3_6_a_cluster_comes_to_3_7_only_once_its_log_can_be_read_there() 
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let pods = Follow::start(&shop, &["get", "pods", "--watch", POD_AND_IMAGE]);
-    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_5));
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_5));
     main.until_ready();
     main.etcdctl(0, &["put", "color", "blue"]).ok();
     main.change(&json!({"etcd": {"image": IMAGE_3_6}}));
@@ -140,7 +140,7 @@ fn from_3_5_by_3_6_a_cluster_comes_to_3_7_only_once_its_log_can_be_read_there() 
     main.change(&json!({"etcd": {"snapshotCount": 10}}));
     let script = "for n in $(seq 30); do etcdctl put filler $n; done";
     eventually(SOON, "it runs 3.7", || {
-        shop.exec("main-0", &["sh", "-c", script]);
+        main.script(0, script);
         let status = main.etcdctl(0, &["endpoint", "status"]).stdout;
         if status.contains("3.7.") { Ok(()) } else { Err(status) }
     });
@@ -172,7 +172,7 @@ fn an_object_of_somebody_else_is_named_and_never_taken_over() {
     shop.kubectl(&["create", "configmap", "main-config", "--from-literal=mine=1"]).ok();
     let get = ["get", "configmap", "main-config", "--output=json", "--show-managed-fields"];
     let before = shop.kubectl(&get).ok();
-    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     let text = eventually(SOON, "status names it", || {
         let errors = main.object()["status"]["lastErrors"].clone();
         let text = errors[0]["description"].as_str().map(str::to_owned);
@@ -207,7 +207,7 @@ fn etcds_at_rest_cost_no_write() {
     let (count, rest) =
         if crate::harness::is_long() { (200, Duration::from_mins(5)) } else { (10, Duration::from_secs(20)) };
     let etcds: Vec<_> = (0..count)
-        .map(|number| Etcd::create(&shop, &format!("rests-{number}"), &spec(0, IMAGE_3_6)))
+        .map(|number| Etcd::create(&shop, &format!("rests-{number}"), &secure(0, IMAGE_3_6)))
         .collect();
     for etcd in &etcds {
         eventually(SOON * 5, "it is looked after", || {

@@ -56,7 +56,8 @@ fn compare(seen: &str) {
 
 /// Returns the place of each rule in the catalogue, and its first rejected fixtures by name.
 fn by_rule() -> Vec<(usize, Vec<Case>)> {
-    let all = Case::all();
+    let mut all = Case::all();
+    all.retain(|case| !case.lacks_a_block());
     let of = |rule: &str| -> Vec<Case> {
         all.iter().filter(|case| case.folder == rule && !case.accepted).take(MOST).cloned().collect()
     };

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::interrupted::while_killing;
 use super::upkeep::asked;
 use crate::harness::{
-    Dice, Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, is_long, spec,
+    Dice, Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, eventually, is_long, secure,
 };
 use crate::seed::seed;
 
@@ -71,9 +71,9 @@ fn operations_in_random_order_outlive_kills_and_lose_nothing() {
 
 fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [usize; 2]) {
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     let (mut dice, mut kinds, began) = (Dice(seed), Vec::new(), Instant::now());
     while_killing(installed, &main, seed, respite, || {
         for number in 0..count {
@@ -118,7 +118,7 @@ fn operate_at_random(installed: &Installed, count: usize, seed: u64, respite: [u
 fn no_pod_is_evicted_while_a_member_has_a_task() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     let evict = |ordinal: u32| {
         let pod = main.pod_name(ordinal);
@@ -177,11 +177,11 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
 fn a_higher_quota_helps_a_full_cluster_that_lost_a_disk() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let mut small = spec(3, IMAGE_3_6);
+    let mut small = secure(3, IMAGE_3_6);
     small["etcd"]["quota"] = json!("8Mi");
     let main = Etcd::create(&shop, "main", &small);
     main.until_ready();
-    let full = shop.kubectl(&["exec", "main-0", "--container=etcd", "--", "sh", "-c", FILL]);
+    let full = main.script(0, FILL);
     assert!(full.stderr.contains("database space exceeded"), "{full:?}");
     shop.kubectl(&["delete", &format!("pvc/{}", main.claim(2)), "pod/main-2"]).ok();
     main.until("AllMembersReady", "False", "NOSPACE");
@@ -199,7 +199,7 @@ fn a_higher_quota_helps_a_full_cluster_that_lost_a_disk() {
 fn a_task_needs_the_permission_to_change_its_etcd() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     let allow = |user: &str, verbs: &str, resource: &str| {
         let (role, resource) =
             (format!("{user}-{resource}"), format!("--resource={resource}.druid.gardener.cloud"));

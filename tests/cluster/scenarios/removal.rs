@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, eventually, secure};
 
 const SOON: Duration = Duration::from_mins(2);
 const DEFINITION: &str = "etcds.druid.gardener.cloud";
@@ -12,7 +12,7 @@ const DEFINITION: &str = "etcds.druid.gardener.cloud";
 fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with_its_data() {
     let installed = Installed::start_with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     main.etcdctl(0, &["put", "kept", "yes"]).ok();
     let (cluster, _) = main.members(0);
@@ -51,7 +51,7 @@ fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with
 
     installed.apply("crd");
     installed.validates();
-    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
     assert_eq!(main.members(0).0, cluster);
     assert_eq!(main.get(2, "kept"), "yes");

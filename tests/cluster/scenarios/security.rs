@@ -53,7 +53,7 @@ pub(super) fn until_password_is(etcd: &Etcd<'_>, password: &str) {
 
 /// Waits until the spec is carried out, and the writer has the Secret for it.
 #[track_caller]
-fn settle(etcd: &Etcd<'_>) {
+pub(super) fn settle(etcd: &Etcd<'_>) {
     eventually(IN_THE_END, "the spec is carried out", || {
         let object = etcd.object();
         let status = &object["status"];
@@ -65,7 +65,7 @@ fn settle(etcd: &Etcd<'_>) {
     refresh_writer(etcd.shop);
 }
 
-fn refresh_writer(shop: &Namespace<'_>) {
+pub(super) fn refresh_writer(shop: &Namespace<'_>) {
     for key in ["uri", "tls.crt", "password"] {
         let value = value(shop, "main-binding", key);
         if !value.is_empty() {

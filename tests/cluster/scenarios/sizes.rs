@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Writer, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Writer, eventually, secure};
 
 const SOON: Duration = Duration::from_mins(3);
 
@@ -51,13 +51,13 @@ fn size(etcd: &Etcd<'_>, ordinal: u32) -> u64 {
 fn volumes_grow_while_clients_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let mut wanted = spec(3, IMAGE_3_6);
+    let mut wanted = secure(3, IMAGE_3_6);
     wanted["storageClass"] = growing_volumes(&shop, 3, 192).into();
     wanted["storageCapacity"] = "192Mi".into();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let before = main.members(0);
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     let full = shop.exec("main-2", &["sh", "-c", "cat /dev/zero >/var/etcd/data/much"]);
     assert!(full.stderr.contains("No space left"), "{full:?}");
 
@@ -79,7 +79,7 @@ fn volumes_grow_while_clients_write() {
 fn class_that_can_not_grow_is_told_in_the_api_servers_words() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
     main.until_ready();
     main.change(&json!({"storageCapacity": "128Mi"}));
     main.until("Supported", "False", "the storageclass that provisions the pvc must support resize");
@@ -94,12 +94,12 @@ fn members_get_other_cpu_and_memory_without_a_restart() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let resources = |cpu: &str, memory: &str| json!({"requests": {"cpu": cpu, "memory": memory}, "limits": {"memory": "1Gi"}});
-    let mut wanted = spec(3, IMAGE_3_6);
+    let mut wanted = secure(3, IMAGE_3_6);
     wanted["etcd"]["resources"] = resources("10m", "16Mi");
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let pods = || [0, 1, 2].map(|ordinal| main.pod_uid(ordinal));
-    let (before, writer) = (pods(), Writer::start(&shop, "http://main-client:2379", None));
+    let (before, writer) = (pods(), Writer::of(&main, 1));
 
     main.change(&json!({"etcd": {"resources": resources("20m", "32Mi")}}));
     eventually(SOON, "all members have the new resources", || {

@@ -70,9 +70,7 @@ fn one_of_three_disks_is_enough_and_the_others_never_serve_again() {
 fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let mut wanted = backed_up(&shop);
-    wanted["security"] = secure(3, IMAGE_3_6)["security"].take();
-    let main = Etcd::create(&shop, "main", &wanted);
+    let main = Etcd::create(&shop, "main", &backed_up(&shop));
     let run = |arguments: &[&str]| {
         Output::of(&mut without_proxy(main.program(&[arguments, &["--namespace", &shop.name]].concat())), "")
     };

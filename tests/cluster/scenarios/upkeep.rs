@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Writer, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Writer, secure};
 
 /// Writes until the quota is reached, deletes all of it, and compacts the history.
 const FILL: &str = r#"
@@ -34,11 +34,11 @@ fn renew_a_lease(etcd: &Etcd<'_>) -> &'static str {
 fn members_restart_lead_and_defragment_on_request_while_clients_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let mut small = spec(3, IMAGE_3_6);
+    let mut small = secure(3, IMAGE_3_6);
     small["etcd"]["quota"] = json!("8Mi");
     let main = Etcd::create(&shop, "main", &small);
     main.until_ready();
-    let writer = Writer::start(&shop, "http://main-client:2379", None);
+    let writer = Writer::of(&main, 1);
     let renewed = renew_a_lease(&main);
     let (members, pods) = (main.members(0), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 
@@ -55,7 +55,7 @@ fn members_restart_lead_and_defragment_on_request_while_clients_write() {
     assert_eq!(status["leader"], status["header"]["member_id"]);
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
 
-    let full = shop.kubectl(&["exec", "main-0", "--container=etcd", "--", "sh", "-c", FILL]);
+    let full = main.script(0, FILL);
     assert!(full.stderr.contains("database space exceeded"), "{full:?}");
     // The members have defragmented by themselves, perhaps before there was anything to gain.
     let said = asked(&main, &["defragment", "main"]);

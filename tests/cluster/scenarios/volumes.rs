@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::forming::status_says_what_etcd_says;
 use crate::harness::certificates::{secrets, with_tls};
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec};
 use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(2);
@@ -16,7 +16,7 @@ const SOON: Duration = Duration::from_mins(2);
 type Members = (u64, Vec<Listed>);
 
 /// Bootstraps a cluster with three members, and writes a value.
-fn three<'a>(shop: &'a Namespace<'a>) -> (Etcd<'a>, Members) {
+fn three<'a>(shop: &'a Namespace<'a>, spec: fn(u32, &str) -> Value) -> (Etcd<'a>, Members) {
     let main = Etcd::create(shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
     main.etcdctl(0, &["put", "color", "blue"]).ok();
@@ -36,7 +36,7 @@ fn goes_on(main: &Etcd<'_>, formed: &Members) {
 fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let (main, formed) = three(&shop);
+    let (main, formed) = three(&shop, secure);
     let volumes = [0, 1, 2].map(|ordinal| Volume::of(&main, ordinal));
 
     volumes[1].swap(&volumes[2]);
@@ -52,8 +52,8 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
         volume.empty();
     }
     main.restart_pods(&[1, 2]);
-    main.until("Ready", "False", "main-1: waits for http://main-client:2379");
-    main.until("Ready", "False", "main-2: waits for http://main-client:2379");
+    main.until("Ready", "False", "main-1: waits for https://main-client:2379");
+    main.until("Ready", "False", "main-2: waits for https://main-client:2379");
     let read = ["get", "color", "--print-value-only", "--consistency=s"];
     assert_eq!(main.etcdctl(0, &read).ok().trim_end(), "blue", "the third has the data");
     nothing_is_begun(&volumes[1..]);
@@ -116,7 +116,7 @@ fn complete(shop: &Namespace<'_>, job: &str) -> String {
 fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let (main, formed) = three(&shop);
+    let (main, formed) = three(&shop, spec);
     shop.apply(&documented(&shop, "")[0]);
     shop.kubectl(&["create", "job", "--from=cronjob/main-snapshot", "now"]).ok();
     let snapshot = complete(&shop, "now");
@@ -171,7 +171,7 @@ fn nothing_is_begun(volumes: &[Volume<'_>]) {
 fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_goes_on_with_its_claims() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
-    let (main, formed) = three(&shop);
+    let (main, formed) = three(&shop, secure);
     let last = Volume::of(&main, 2);
     main.change(&json!({"replicas": 0}));
     eventually(SOON, "no pod is left", || (0..3).all(|ordinal| main.pod(ordinal).is_null()));
@@ -199,7 +199,7 @@ fn a_claim_of_an_older_copy_is_a_new_member_and_an_etcd_that_is_created_again_go
     main.delete();
     main.until_gone();
     shop.kubectl(&["delete", "pvc", &main.claim(1)]).ok();
-    let again = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    let again = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     again.until_ready();
     let (cluster, kept) = again.members(1);
     assert_eq!((cluster, &kept[0], &kept[2]), (formed.0, &members[0], &members[2]));

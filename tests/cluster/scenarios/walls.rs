@@ -171,7 +171,7 @@ struct Tally {
 
 /// Whether the CRD is to decide a fixture like the webhook. etcd-druid has its own CRD.
 fn is_for_the_definition(case: &Case) -> bool {
-    !case.only_warns() && case.folder != "next-to-druid"
+    !case.only_warns() && case.folder != "next-to-druid" && !case.lacks_a_block()
 }
 
 /// Checks the full definition without a webhook.

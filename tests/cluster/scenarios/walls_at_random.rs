@@ -10,7 +10,7 @@ use etcd_warden::rules::{RULES, Settings};
 use serde_json::{Value, json};
 
 use super::walls::{Wall, names_a_rule};
-use crate::harness::cases::Case;
+use crate::harness::cases::{Case, with_blocks};
 use crate::harness::{Bed, Dice, is_long};
 
 /// All values in the fixtures, by their path. The entries of a list share one path.
@@ -103,7 +103,7 @@ fn broken(operation: &str, namespace: &str, object: &Value, old: &Value) -> Vec<
             "kind": {"group": "druid.gardener.cloud", "version": "v1alpha1", "kind": "Etcd"},
             "resource": {"group": "druid.gardener.cloud", "version": "v1alpha1", "resource": "etcds"},
             "name": object["metadata"]["name"], "namespace": namespace, "operation": operation,
-            "userInfo": {"username": "jane"}, "object": object, "oldObject": old,
+            "userInfo": {"username": "jane"}, "object": with_blocks(object), "oldObject": with_blocks(old),
         },
     });
     let settings = Settings::default();

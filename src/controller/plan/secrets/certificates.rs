@@ -11,7 +11,7 @@ use crate::controller::diff::{difference, with_hash};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::render::protection::{CA_KEY, Issuer, Port, binding_secret};
-use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner};
+use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
 use crate::controller::secret::Data;
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
 use crate::member::security::{APPLICATION, ROOT};
@@ -47,7 +47,8 @@ fn subjects(etcd: &Etcd, port: Port, tls: &OwnedIssuedTls) -> Vec<(&'static str,
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
     vec![
-        ("server", subject("etcd-warden-server", hosts.map(canonical).collect())),
+        // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
+        ("server", subject("", hosts.map(canonical).collect())),
         ("agent", subject(ROOT, BTreeSet::new())),
         (APP, subject(APPLICATION, BTreeSet::new())),
     ]
@@ -141,17 +142,19 @@ impl Planner<'_> {
         let usages = ["digital signature", "client auth"]
             .into_iter()
             .chain((!hosts.is_empty()).then_some("server auth"));
+        let spec = json!({
+            "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
+            "usages": usages.collect::<Vec<_>>(), "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
+            "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
+        });
+        let common_name = Some(json!(subject.common_name)).filter(|name| name != "");
         let wanted = with_hash(json!({
             "apiVersion": "cert-manager.io/v1", "kind": "Certificate",
             "metadata": {
                 "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name), "annotations": {BELONGS_TO: etcd.uid},
                 "ownerReferences": [owner(etcd)],
             },
-            "spec": {
-                "secretName": name, "issuerRef": issuer, "commonName": subject.common_name, "dnsNames": hosts, "ipAddresses": addresses,
-                "usages": usages.collect::<Vec<_>>(), "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
-                "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
-            },
+            "spec": with(spec, "commonName", common_name),
         }));
         let is_own = |live: &Value| {
             live.pointer("/metadata/annotations")

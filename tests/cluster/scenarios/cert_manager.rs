@@ -1,0 +1,93 @@
+//! Certificates that the real controllers of cert-manager issue.
+
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::operations::refused;
+use super::security::{refresh_writer, settle, value};
+use crate::harness::certificates::until_mounted;
+use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
+
+const SOON: Duration = Duration::from_mins(2);
+
+/// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it.
+fn issuer(shop: &Namespace<'_>, name: &str) {
+    let object = |kind: &str, name: &str, spec: Value| {
+        json!({"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+    };
+    let items = [
+        object("Issuer", "self-signed", json!({"selfSigned": {}})),
+        object(
+            "Certificate",
+            name,
+            json!({"isCA": true, "commonName": name, "secretName": name, "issuerRef": {"name": "self-signed"}}),
+        ),
+        object("Issuer", name, json!({"ca": {"secretName": name}})),
+    ];
+    shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn cert_manager_issues_renews_and_is_replaced_under_writes() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let mut wanted = secure(3, IMAGE_3_6);
+    wanted["security"]["tls"] = json!({"issuerRef": {"name": "clients"}, "peerIssuerRef": {"name": "peers"}});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until("TLSReady", "False", "cert-manager");
+
+    let built = part("cert-manager");
+    installed.bed.kubectl(&["apply", "--server-side", "--filename", built.to_str().unwrap()]).ok();
+    eventually(SOON, "its resources are served", || {
+        shop.kubectl(&["get", "certificates,certificaterequests,issuers,clusterissuers"]).attempt()
+    });
+    let mut program = Command::new(built.join("cert-manager"));
+    let _running =
+        Follow::program(program.env_clear().env("KUBECONFIG", installed.bed.kubeconfig()).stderr(Stdio::null()));
+    main.until("TLSReady", "False", "cert-manager hasn't issued the Certificate");
+    issuer(&shop, "clients");
+    issuer(&shop, "peers");
+    main.until_ready();
+    assert_eq!(value(&shop, "main-binding", "ca.crt"), value(&shop, "clients", "tls.crt"));
+    assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
+    let (writer, pods) = (Writer::of(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
+
+    // This is what `cmctl renew` writes.
+    let selector = "--selector=app.kubernetes.io/part-of=main";
+    let names = shop.kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"]).ok();
+    let issuing = json!([{"op": "add", "path": "/status/conditions/-", "value": {"type": "Issuing", "status": "True"}}]);
+    let renewed: Vec<(&str, String)> = names
+        .split(' ')
+        .map(|name| {
+            let (before, patch) = (value(&shop, name, "tls.crt"), format!("--patch={issuing}"));
+            shop.kubectl(&["patch", "certificate", name, "--subresource=status", "--type=json", &patch]).ok();
+            let renewed = || Some(value(&shop, name, "tls.crt")).filter(|after| *after != before);
+            (name, eventually(SOON, "it is renewed", renewed))
+        })
+        .collect();
+    assert_eq!(renewed.len(), 4, "{names}");
+    let of = |part: &str| &renewed.iter().find(|(name, _)| name.contains(part)).unwrap().1;
+    eventually(SOON, "applications have it", || value(&shop, "main-binding", "tls.crt") == *of("-app"));
+    until_mounted(&shop, "main-0", "/var/etcd/ssl/server/tls.crt", of("-server"));
+    let address = format!("{}:2379", main.pod(0)["status"]["podIP"].as_str().unwrap());
+    eventually(SOON, "the member presents it", || {
+        let shown = Command::new("openssl").args(["s_client", "-connect", &address]).output().unwrap();
+        String::from_utf8_lossy(&shown.stdout).contains(of("-server").trim_end())
+    });
+    settle(&main);
+    assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods);
+
+    // Applications move to the controller's CA.
+    main.change(&json!({"security": {"tls": {"issuerRef": null}}}));
+    eventually(2 * SOON, "applications have another CA", || {
+        refresh_writer(&shop);
+        value(&shop, "main-binding", "tls.crt") != *of("-app")
+    });
+    settle(&main);
+    writer.until_more_than(writer.count() + 5);
+    println!("the longest pause of writes was {:.1?}", writer.longest_pause());
+    writer.nothing_is_lost_by(&main, 0);
+}
