@@ -16,7 +16,7 @@ spec:
   etcd:
     image: gcr.io/etcd-development/etcd:v3.6.16
     quota: 4Gi
-    defragmentationSchedule: "0 3 * * 7"
+    defragmentationSchedule: "0 3 * * 6"
     resources:
       requests: {cpu: 500m, memory: 2Gi}
   schedulingConstraints:

@@ -39,8 +39,18 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/compatibility.md`.
-const ADDED: [&str; 20] = [
+const ADDED: [&str; 30] = [
     "spec.security",
+    "spec.replaceVolumes",
+    "spec.autoscaling",
+    "spec.healthCheck",
+    "spec.maintenanceWindow",
+    "spec.etcd.settings",
+    "spec.etcd.allowDowngrade",
+    "status.autoscaling",
+    "status.upgrade",
+    "status.recommendations",
+    "status.passwordsChangedAt",
     "status.binding",
     "status.authenticationRevision",
     "spec.schedulingConstraints.tolerations",

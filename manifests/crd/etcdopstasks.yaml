@@ -184,6 +184,12 @@ spec:
                   syncAuthentication:
                     description: Gives the users the passwords in their Secrets again, after they were changed by hand.
                     type: object
+                  replaceVolumes:
+                    description: Tries again to move the members to the volumes that the Etcd's spec asks for.
+                    type: object
+                  downgrade:
+                    description: Tries again to go back to the minor of etcd that the Etcd's spec asks for.
+                    type: object
                   onDemandSnapshot:
                     description: Takes a snapshot.
                     type: object

@@ -81,6 +81,56 @@ spec:
                   type: string
                 description: Annotations of the pods.
                 type: object
+              autoscaling:
+                description: "Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values in force. Default: off."
+                properties:
+                  compute:
+                    description: Lets the requests of etcd's container follow what it uses.
+                    properties:
+                      maxAllowed:
+                        description: Highest requests. Only what is named here is scaled.
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU, such as 500m.
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory, such as 2Gi.
+                            x-kubernetes-int-or-string: true
+                        type: object
+                      minAllowed:
+                        description: "Lowest requests. Default: those in spec.etcd.resources."
+                        properties:
+                          cpu:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: CPU, such as 500m.
+                            x-kubernetes-int-or-string: true
+                          memory:
+                            anyOf:
+                            - type: integer
+                            - type: string
+                            description: Memory, such as 2Gi.
+                            x-kubernetes-int-or-string: true
+                        type: object
+                    type: object
+                  storage:
+                    description: Raises the quota before the database is full, and grows the volumes for it.
+                    properties:
+                      maxQuota:
+                        anyOf:
+                        - type: integer
+                        - type: string
+                        description: Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi more.
+                        x-kubernetes-int-or-string: true
+                    type: object
+                type: object
               backup:
                 default: {}
                 description: "Settings for backups. Default: no backups."
@@ -461,6 +511,11 @@ spec:
                             type: boolean
                         type: object
                     type: object
+                  allowDowngrade:
+                    description: >-
+                      Lets the image go back by one minor version, from 3.6 on. The Etcd needs a
+                      backup store.
+                    type: boolean
                   authSecretRef:
                     description: >-
                       Secret with the password of root. It enables authentication, and the controller
@@ -620,7 +675,7 @@ spec:
                   image:
                     description: >-
                       Image with etcd. Without it, the default image of the controller. The minor
-                      version of etcd can only rise by one at a time.
+                      version of etcd can rise by one at a time, and go back only with allowDowngrade.
                     maxLength: 1024
                     type: string
                   metrics:
@@ -747,6 +802,10 @@ spec:
                     description: Port for the other members. Without it, 2380.
                     format: int32
                     type: integer
+                  settings:
+                    description: "More settings of etcd, by the names of its flags, such as election-timeout: 2500."
+                    type: object
+                    x-kubernetes-preserve-unknown-fields: true
                   snapshotCount:
                     default: 10000
                     description: "Number of transactions between two snapshots of etcd's log. Default: 10000."
@@ -772,9 +831,9 @@ spec:
                 x-kubernetes-validations:
                 - fieldPath: .image
                   message: breaks the rule [image-minor-jump]
-                  messageExpression: "'etcd\\'s minor version can stay or rise by one: an older one can\\'t read the data, and skipping one destroys the cluster. Write an image with the stored minor version or the next' + ' [image-minor-jump]'"
+                  messageExpression: "'etcd\\'s minor version can stay or rise by one: an older one can\\'t read the data, and skipping one destroys the cluster. Write an image with the stored minor version or the next. To go back by one from 3.6 or newer, set allowDowngrade' + ' [image-minor-jump]'"
                   reason: FieldValueForbidden
-                  rule: "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !self.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in [0, 1]"
+                  rule: "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !self.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in (has(self.allowDowngrade) && self.allowDowngrade && int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) >= 6 ? [-1, 0, 1] : [0, 1])"
               externallyManagedMemberAddresses:
                 description: >-
                   IP addresses of members that run outside of the Etcd's pods, one for each
@@ -782,11 +841,44 @@ spec:
                 items:
                   type: string
                 type: array
+              healthCheck:
+                description: How a member's readiness is checked.
+                properties:
+                  failureThreshold:
+                    default: 2
+                    description: "Number of failed checks in a row after which a member isn't ready: 1 to 10. Default: 2."
+                    format: int32
+                    type: integer
+                  periodSeconds:
+                    default: 5
+                    description: "Time between two checks: 1 to 60. Default: 5."
+                    format: int32
+                    type: integer
+                  timeoutSeconds:
+                    default: 5
+                    description: "Time limit of a check: 1 to 60. Default: 5."
+                    format: int32
+                    type: integer
+                  writeCheck:
+                    description: Also checks that a write is committed. That changes no key.
+                    type: boolean
+                type: object
               labels:
                 additionalProperties:
                   type: string
                 default: {}
                 description: Labels of the pods. The controller adds its own.
+                type: object
+              maintenanceWindow:
+                description: "When disruptions may begin that nobody has requested and that can wait. Default: at any time."
+                properties:
+                  duration:
+                    default: 4h
+                    description: "How long it stays open: 30m or more. Default: \"4h\"."
+                    type: string
+                  schedule:
+                    description: "When it opens, in UTC: a cron expression with five fields, such as \"0 2 * * 6\"."
+                    type: string
                 type: object
               memberNamePrefix:
                 description: "Prefix of the members' names: with the prefix \"p\", the members of the Etcd \"main\" are p-main-0, p-main-1 and so on. An RFC 1123 label. Immutable."
@@ -794,6 +886,11 @@ spec:
               priorityClassName:
                 description: Priority class of the pods, such as system-cluster-critical.
                 type: string
+              replaceVolumes:
+                description: >-
+                  Lets the controller move members to new volumes when storageClass changes or
+                  storageCapacity is lowered. It deletes the former claims.
+                type: boolean
               replicas:
                 description: "Number of members: 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data."
                 format: int32
@@ -1952,7 +2049,9 @@ spec:
                 description: "Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room for a defragmentation. Default: \"16Gi\"."
                 x-kubernetes-int-or-string: true
               storageClass:
-                description: Storage class of the members' volumes. Without it, the default class. Immutable.
+                description: >-
+                  Storage class of the members' volumes. Without it, the default class. It can
+                  only change with replaceVolumes.
                 type: string
               volumeClaimTemplate:
                 description: >-
@@ -1982,11 +2081,12 @@ spec:
                 (!has(self.memberNamePrefix) || self.memberNamePrefix == oldSelf.memberNamePrefix)
             - fieldPath: .storageClass
               message: breaks the rule [storage-class-immutable]
-              messageExpression: "'can\\'t change after the Etcd was created. Restore the stored value, or remove the field if it had none' + ' [storage-class-immutable]'"
+              messageExpression: "'can\\'t change after the Etcd was created. Restore the stored value, or remove the field if it had none. To move the members to new volumes, set replaceVolumes' + ' [storage-class-immutable]'"
               reason: FieldValueForbidden
               rule: >-
-                has(self.storageClass) == has(oldSelf.storageClass) && (!has(self.storageClass)
-                || self.storageClass == oldSelf.storageClass)
+                has(self.replaceVolumes) && self.replaceVolumes || has(self.storageClass) ==
+                has(oldSelf.storageClass) && (!has(self.storageClass) || self.storageClass ==
+                oldSelf.storageClass)
             - fieldPath: .volumeClaimTemplate
               message: breaks the rule [volume-claim-template-immutable]
               messageExpression: "'can\\'t change after the Etcd was created. Restore the stored value, or remove the field if it had none' + ' [volume-claim-template-immutable]'"
@@ -2002,6 +2102,48 @@ spec:
                   Identifies the cluster and the passwords for which authentication was last
                   enabled. It reveals no password.
                 type: string
+              autoscaling:
+                description: The values that autoscaling has put in force, and why.
+                properties:
+                  computeChanges:
+                    description: When they were changed, the last four times.
+                    items:
+                      format: date-time
+                      type: string
+                    type: array
+                  computeReason:
+                    description: Why these were last changed.
+                    type: string
+                  cpu:
+                    description: The request for CPU in force.
+                    type: string
+                  cpuBusyAt:
+                    description: >-
+                      When a member last used so much CPU that half the request would be too little,
+                      to the hour.
+                    format: date-time
+                    type: string
+                  loweredAt:
+                    description: When one of them was last lowered.
+                    format: date-time
+                    type: string
+                  memory:
+                    description: The request for memory in force.
+                    type: string
+                  memoryBusyAt:
+                    description: The same for memory.
+                    format: date-time
+                    type: string
+                  quota:
+                    description: The quota in force, if it is higher than the spec's.
+                    type: string
+                  storageCapacity:
+                    description: The size of the volumes in force, if it is larger than the spec's.
+                    type: string
+                  storageReason:
+                    description: Why these were last changed.
+                    type: string
+                type: object
               binding:
                 description: >-
                   The Secret that applications connect with, as the Service Binding specification
@@ -2263,6 +2405,9 @@ spec:
                 description: The operations that are queued or running, and the last ones that have ended.
                 items:
                   properties:
+                    claimUID:
+                      description: UID of the claim that it deletes once that member is out of the cluster.
+                      type: string
                     clusterID:
                       description: Id of the cluster that it prepares, which succeeds the present one.
                       type: string
@@ -2348,6 +2493,10 @@ spec:
                 items:
                   type: string
                 type: array
+              passwordsChangedAt:
+                description: When that last changed.
+                format: date-time
+                type: string
               peerUrlTLSEnabled:
                 description: Whether the members use TLS for each other.
                 type: boolean
@@ -2361,6 +2510,24 @@ spec:
                 description: Number of members that are ready.
                 format: int32
                 type: integer
+              recommendations:
+                description: What should be done before it does harm.
+                items:
+                  properties:
+                    action:
+                      description: What to do.
+                      type: string
+                    command:
+                      description: The command that does it.
+                      type: string
+                    evidence:
+                      description: What shows the need.
+                      type: string
+                    type:
+                      description: What it is about, in one word.
+                      type: string
+                  type: object
+                type: array
               replicas:
                 description: Number of members that the StatefulSet should have.
                 format: int32
@@ -2368,6 +2535,25 @@ spec:
               selector:
                 description: Labels of the pods, for /scale.
                 type: string
+              upgrade:
+                description: >-
+                  How far the members are with the restart after an upgrade of etcd-warden.
+                  Absent if none is due.
+                properties:
+                  generation:
+                    description: Generation of the spec when it began to wait. A change of the spec doesn't wait.
+                    format: int64
+                    type: integer
+                  message:
+                    description: What it waits for.
+                    type: string
+                  revision:
+                    description: Revision of the StatefulSet that it waits with.
+                    type: string
+                  state:
+                    description: Waiting, Running, or Stalled if a member hasn't returned.
+                    type: string
+                type: object
             type: object
         type: object
         x-kubernetes-validations:

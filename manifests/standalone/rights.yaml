@@ -98,10 +98,10 @@ rules:
   resources: [rolebindings, roles]
   verbs: [get, list, watch, create, patch, delete]
 # The controller recognizes a volume by its claim: a member is started for the first time only on the volume that it was meant
-# for. `patch` lets volumes grow.
+# for. `patch` lets volumes grow, and `delete` is for `spec.replaceVolumes`.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch]
+  verbs: [get, list, watch, patch, delete]
 # A definition that is deleted takes every Etcd with it; clusters outlive it until that is confirmed there.
 - apiGroups: [apiextensions.k8s.io]
   resources: [customresourcedefinitions]

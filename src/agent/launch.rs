@@ -13,12 +13,14 @@ use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::membership::{preflight, reach};
 use crate::agent::process::child::Child;
-use crate::agent::process::settings::{Settings, StartMode};
+use crate::agent::process::settings::{Settings, StartMode, hidden_levels, with_further};
+use crate::agent::report::meter::Meter;
 use crate::agent::run::{Agent, Next};
 use crate::agent::supervise::{Applied, Run};
 use crate::agent::volume::record::Record;
 use crate::agent::volume::v2_store::Watched;
-use crate::etcd::Release;
+use crate::data_dir::database::cluster_version;
+use crate::etcd::{Minor, Release};
 
 /// How long etcd waits for each peer URL that doesn't answer, one after the other, before it knows the cluster that it
 /// joins.
@@ -47,7 +49,7 @@ impl Agent {
         self.log_end = None;
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
         let authorities = self.context.mounted.authorities(&facts.config);
-        let child = match Child::start(&binary, &file) {
+        let child = match Child::start_hiding(&binary, &file, hidden_levels(&self.settings)) {
             Ok(child) => child,
             Err(error) => {
                 return Ok(
@@ -70,6 +72,7 @@ impl Agent {
             promoted: None,
             v2,
             applied,
+            meter: Meter::default(),
             task: None,
             is_unconfirmed: facts.controller_view.is_err(),
         };
@@ -91,11 +94,19 @@ impl Agent {
             return Some(blocked);
         }
         let before = record.release.as_ref().and_then(|text| text.parse().ok());
+        let before = before
+            .filter(|before: &Release| !(before.minor.can_go_back_to(own.minor) && self.has_data_of(own)));
         let cluster = match record.membership.cluster() {
             Some(cluster) => reach::version_of(&self.context.mounted, facts, cluster).await,
             None => None,
         };
         preflight::blocker_of_start(own, before, cluster)
+    }
+
+    /// Whether the cluster had this minor when the database was last written: after a downgrade, or during an update.
+    fn has_data_of(&self, release: Release) -> bool {
+        let version = cluster_version(&self.context.volume.data().join("member/snap/db"));
+        version.ok().flatten().and_then(|version| Minor::of_version(&version)) == Some(release.minor)
     }
 
     fn joins(&self, facts: &Facts, record: &Record) -> Option<(MemberId, Stall)> {
@@ -121,6 +132,7 @@ impl Agent {
             begin,
         };
         let content = settings.file_for(mounted).map_err(|error| unusable(error.to_string()))?;
+        let content = with_further(content, &self.settings, release.minor).map_err(unusable)?;
         let path = self.context.volume.root().join("etcd.conf.yaml");
         let written = std::fs::write(&path, format!("{content:#}\n"));
         written.map_err(|error| unusable(format!("can't write {}: {error}", path.display())))?;

@@ -29,6 +29,7 @@ use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, RecordState};
 use crate::agent::volume::succession::{held, next_move};
 use crate::data_dir::wal;
+use crate::etcd::settings::Settings;
 
 /// Longest time between two observations while a member waits. Each one sends requests to the API server and the
 /// cluster.
@@ -84,6 +85,8 @@ pub struct Agent {
     pub(super) volume_task: VolumeTask,
     /// The scheme that the member is to be registered with.
     pub(super) peer_scheme: Scheme,
+    /// The further settings of etcd. They come with the pod, so that a wrong one reaches one member only.
+    pub(super) settings: Settings,
 }
 
 /// What the agent observed before a decision, with the endpoints for its next step.
@@ -129,7 +132,12 @@ impl Agent {
             log_end: None,
             volume_task: VolumeTask::default(),
             peer_scheme: Scheme::Http,
+            settings: Settings::new(),
         }
+    }
+
+    pub(crate) fn with_settings(self, settings: Settings) -> Self {
+        Self { settings, ..self }
     }
 
     /// Runs until `shutdown` is cancelled. etcd has exited when this returns.

@@ -17,6 +17,8 @@ use crate::agent::membership::promotion::{PromotionCheck, View, not_reached};
 use crate::agent::membership::stall::{Stage, Stall};
 use crate::agent::process::child::{Child, Ended};
 use crate::agent::report::api::OwnPod;
+use crate::agent::report::meter::Meter;
+use crate::agent::report::reporter::Reporter;
 use crate::agent::run::{Agent, Next, pace};
 use crate::agent::tasks::Running;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
@@ -66,6 +68,7 @@ pub(super) struct Run {
     pub(super) applied: Applied,
     /// Whether the log holds requests of the v2 API.
     pub(super) v2: Watched,
+    pub(super) meter: Meter,
     /// The task that runs in the background.
     pub(super) task: Option<Running>,
     /// Whether the API server has yet to confirm that its cluster is the present one.
@@ -236,6 +239,7 @@ impl Agent {
             return self.supervise_learner(run, &status).await;
         }
         self.report_v2(&mut run.v2).await;
+        self.report_usage(&mut run.meter, &status).await;
         let evicts = self.evict_on_request(facts, pod.as_ref()).await;
         if let Some(request) = pod.as_ref().and_then(OwnPod::action_request).filter(|_| run.task.is_none()) {
             run.task = self.begin_task(facts, request, &status).await;
@@ -286,6 +290,18 @@ impl Agent {
         watched.observe(binary.release, volume).await;
         if let Some(reporter) = &mut self.reporter {
             reporter.report().holds_v2 = watched.holds();
+        }
+    }
+
+    async fn report_usage(&mut self, meter: &mut Meter, status: &StatusResponse) {
+        let Some(usage) = self.reporter.as_mut().map(Reporter::usage) else { return };
+        (usage.database_bytes, usage.in_use_bytes) =
+            (status.db_size.unsigned_abs(), status.db_size_in_use.unsigned_abs());
+        if status.leader != 0
+            && meter.is_due(Instant::now())
+            && let Ok(metrics) = self.context.local.metrics().await
+        {
+            meter.note(&metrics, Instant::now(), usage);
         }
     }
 

@@ -63,6 +63,15 @@ pub(super) struct Args {
     /// Key of the password in that Secret
     #[arg(long, help_heading = MEMBER, value_name = "KEY", default_value = PASSWORD)]
     password_key: String,
+    /// Gives etcd a further setting, as in spec.etcd.settings
+    #[arg(long, help_heading = MEMBER, value_name = "NAME=VALUE", value_parser = setting)]
+    setting: Vec<(String, String)>,
+    /// Waits at least so long for each answer of its own etcd
+    #[arg(long, help_heading = MEMBER, value_name = "SECONDS", default_value_t = 0, hide_default_value = true)]
+    health_timeout: u64,
+    /// Is only ready while it can commit a write
+    #[arg(long, help_heading = MEMBER)]
+    write_check: bool,
     /// Kubernetes cluster [default: the one that this pod runs in]
     #[arg(long, help_heading = POD, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
@@ -91,6 +100,11 @@ pub(super) struct Args {
 enum Port {
     Peers,
     Clients,
+}
+
+fn setting(text: &str) -> Result<(String, String), &'static str> {
+    let (name, value) = text.split_once('=').ok_or("write NAME=VALUE, such as election-timeout=2500")?;
+    Ok((name.to_owned(), value.to_owned()))
 }
 
 const INSTALLATION: &str = "Installation";
@@ -128,10 +142,11 @@ async fn agent(args: Args) -> Result<(), Failure> {
     let address = args.listen.unwrap_or_else(all_addresses);
     let stop = CancellationToken::new();
     let (tell_port, port) = oneshot::channel();
+    let settings = args.setting.iter().map(|(name, value)| (name.clone(), value.as_str().into())).collect();
     let context = context(args, cluster, address, tell_port).await;
     let probes = tokio::spawn(probes::serve(address, port, Arc::clone(&context.local)));
     let reaper = tokio::spawn(crate::agent::process::reap::run());
-    let work = Agent::new(context).run(stop.clone());
+    let work = Agent::new(context).with_settings(settings).run(stop.clone());
     let done = tokio::select! {
         done = work => done,
         number = signals.end(stop.clone()) => return Err(Failure::Signal(number)),
@@ -167,7 +182,10 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
         endpoints,
         volume: Volume::new(&args.data_dir),
         binary: Binary::find(&search).await.map_err(|error| error.to_string()),
-        local: Arc::new(Local::new(mounted.clone(), in_url(own))),
+        local: Arc::new(
+            Local::new(mounted.clone(), in_url(own))
+                .with_health_check(Duration::from_secs(args.health_timeout), args.write_check),
+        ),
         mounted,
         listen: in_url(address),
         patience: Duration::from_secs(args.stalled_after),

@@ -80,6 +80,9 @@ pub(super) struct ControllerArgs {
     /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
     #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
     local_stores: render::LocalStores,
+    /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
+    #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
+    concurrent_upgrades: std::num::NonZeroUsize,
 }
 
 /// Flags that contradict each other. Every message explains what to do.
@@ -265,6 +268,7 @@ impl BackgroundTasks {
             .with_installation(render::Installation {
                 architecture: args.agent_architecture.clone(),
                 local_stores: args.local_stores,
+                concurrent_upgrades: Some(args.concurrent_upgrades),
                 ..render::Installation::default()
             });
         self.controller_user.clone_from(&cluster.user);

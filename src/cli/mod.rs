@@ -19,6 +19,7 @@ mod man;
 mod operation;
 mod output;
 mod readiness;
+mod recommendations;
 mod rules;
 mod serve;
 mod signals;
@@ -75,6 +76,8 @@ enum Command {
     Agent(Box<agent::Args>),
     /// Show a cluster: its members, its quorum, and what it waits for
     Status(status::Args),
+    /// List what should be done about clusters, with the commands
+    Recommendations(recommendations::Args),
     /// Run etcdctl against a cluster, with its certificates and its password
     Etcdctl(etcdctl::Args),
     /// Check manifests in files, as the server does
@@ -161,6 +164,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Controller(args) => controller::run(*args),
         Command::Agent(args) => agent::run(*args),
         Command::Status(args) => status::run(&args),
+        Command::Recommendations(args) => recommendations::run(args),
         Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Lint(args) => lint::run(&args),
         Command::Audit(args) => audit::run(*args),

@@ -48,7 +48,7 @@ pub(super) struct Args {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Output {
+pub(super) enum Output {
     /// Text for people
     Text,
     /// JSON for programs
@@ -105,9 +105,12 @@ impl Named {
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
         let overview = Overview::of(&etcd, &pods, events.as_deref());
+        let recommendations = crate::overview::recommendations(&etcd, &pods);
         let former_clusters =
             etcd.status.former_clusters.into_iter().filter(|former| !former.discarded).collect();
-        Ok(Some(Summary { overview, operations: etcd.status.operations, former_clusters }))
+        let (operations, autoscaling, upgrade) =
+            (etcd.status.operations, etcd.status.autoscaling, etcd.status.upgrade);
+        Ok(Some(Summary { overview, operations, former_clusters, recommendations, autoscaling, upgrade }))
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.

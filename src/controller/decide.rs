@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::observe::{Facts, MoreFacts, Observed};
-use super::plan::{JobWrite, Plan, PodRequest, Step};
+use super::plan::{JobWrite, Plan, PodRequest, Step, VolumeWrite};
 use super::render::Installation;
 use super::secret::Secret;
 use super::status::{EtcdEvent, events, status};
@@ -44,6 +44,8 @@ pub struct Reconciliation {
     pub decision: Decision,
     /// The writes after the steps.
     pub requests: Vec<PodRequest>,
+    /// The writes after those, by which members get other volumes.
+    pub volumes: Vec<VolumeWrite>,
     /// Whether time alone can change the decision soon.
     pub has_deadline: bool,
     /// The Secrets that are written before the steps, in this order. A failure keeps the later ones from being written.
@@ -64,7 +66,10 @@ impl Reconciliation {
 
     /// Whether it must be decided by a fresh read of everything.
     pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
-        self.is_disruptive() || self.changes_security || self.decision.is_irreversible(before)
+        self.is_disruptive()
+            || !self.volumes.is_empty()
+            || self.changes_security
+            || self.decision.is_irreversible(before)
     }
 }
 
@@ -86,10 +91,11 @@ pub(super) fn reconcile_for(
 ) -> Reconciliation {
     if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
         let decision = Decision { status: facts.etcd.status.clone(), steps: Vec::new(), events: Vec::new() };
-        let (requests, secrets, certificates) = Default::default();
+        let (requests, volumes, secrets, certificates) = Default::default();
         return Reconciliation {
             decision,
             requests,
+            volumes,
             has_deadline: false,
             secrets,
             certificates,
@@ -106,6 +112,7 @@ pub(super) fn reconcile_for(
         Reconciliation {
             decision: Decision { status, steps: plan.steps, events },
             requests: plan.requests,
+            volumes: plan.operations.volumes,
             has_deadline,
             secrets: plan.secrets.writes,
             certificates: plan.secrets.certificates,

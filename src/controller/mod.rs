@@ -36,14 +36,15 @@ pub use decide::{Decision, Reconciliation, decide, reconcile};
 pub use etcd::{Etcd, Unreadable};
 pub use kind::Kind;
 pub use observe::{
-    Claim, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Neighbour, Pod, RelatedEtcd, ReportState,
-    SEE_STATUS, clusters,
+    Claim, ClaimFacts, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Neighbour, Pod, PodFacts,
+    RelatedEtcd, ReportState, SEE_STATUS, clusters,
 };
 pub use ops_task::OpsTask;
 pub(crate) use ops_task::{TASKS, ops_tasks};
 pub(crate) use plan::operation;
 pub use plan::operation::operation_kinds;
-pub use plan::{PodRequest, Step, VersionedRef};
+pub use plan::{PodRequest, Step, VersionedRef, VolumeWrite};
 pub use problem::{Problem, ProblemCode};
 pub use secret::Secret;
+pub(crate) use status::recommendations;
 pub use status::{EtcdEvent, conditions_written as conditions, time};

@@ -15,6 +15,7 @@ fn own_types(path: &str) -> Option<Value> {
             json!([{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}])
         }
         "spec.schedulingConstraints.tolerations" => json!([{"operator": "Exists"}]),
+        "spec.etcd.settings" => json!({"max-txn-ops": 500}),
         _ if path.ends_with(".resources") => json!({"requests": {"cpu": "1"}}),
         _ => return None,
     })

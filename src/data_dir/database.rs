@@ -74,6 +74,14 @@ pub(crate) fn last_change(path: &Path) -> Result<i64, DatabaseError> {
     read(path, |database| Ok(database.last_change()?.unwrap_or_default()))
 }
 
+/// Returns the version that the cluster had agreed on when a database was last written, such as `3.5.0`.
+pub(crate) fn cluster_version(path: &Path) -> Result<Option<String>, DatabaseError> {
+    read(path, |database| {
+        let version = database.bucket(b"cluster")?.get(b"clusterVersion")?;
+        Ok(version.map(|version| String::from_utf8_lossy(&version).into_owned()))
+    })
+}
+
 /// Returns the alarms in a database, each as an encoded `AlarmMember`. A cluster has too few for a second page.
 pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     read(path, |database| {

@@ -6,6 +6,7 @@ use super::fields::resource;
 use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use super::schema::{LongCount, Named, Port, Schema, with_property};
+use super::settings::Settings;
 use super::source_member::SourceMember;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::{Deserialize, Serialize};
@@ -45,8 +46,12 @@ resource! {
         #[validate(custom(function = "checks::ports"))]
         "wrapperPort" => wrapper_port: Int32? as Port,
         /// Image with etcd. Without it, the default image of the controller. The minor version of etcd can
-        /// only rise by one at a time.
+        /// rise by one at a time, and go back only with allowDowngrade.
         "image" => image: Text<'a>?,
+        /// Lets the image go back by one minor version, from 3.6 on. The Etcd needs a backup store.
+        "allowDowngrade" => allow_downgrade: bool,
+        /// More settings of etcd, by the names of its flags, such as election-timeout: 2500.
+        "settings" => settings: Raw as Settings,
         /// Secret with the password of root. It enables authentication, and the controller never writes it.
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.

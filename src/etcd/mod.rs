@@ -23,8 +23,10 @@ mod release;
 pub(crate) mod scalar;
 pub(crate) mod schema;
 mod security;
+pub mod settings;
 mod source_member;
 mod status;
+mod tuning;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};
 pub use advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
@@ -54,6 +56,12 @@ pub use source_member::{OwnedSourceMember, SourceMember};
 pub use status::{Condition, MemberStatus, Snapshot, Status};
 pub use status::{
     CrossVersionRef, LastError, LastOperation, OwnedCondition, OwnedMemberStatus, OwnedSnapshot, OwnedStatus,
+};
+
+pub use tuning::{
+    Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, MaintenanceWindow, OwnedAutoscaling,
+    OwnedCompute, OwnedComputeBounds, OwnedHealthCheck, OwnedMaintenanceWindow, OwnedStorageBounds,
+    Recommendation, StorageBounds, Upgrade,
 };
 
 /// API group of the resource.

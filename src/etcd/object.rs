@@ -10,6 +10,7 @@ use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use super::schema::{Count, Named};
 use super::security::Security;
 use super::status::Status;
+use super::tuning::{Autoscaling, HealthCheck, MaintenanceWindow};
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
@@ -85,12 +86,21 @@ resource! {
         "sharedConfig" => shared_config: SharedConfig<'a>,
         /// Number of members: 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data.
         "replicas" => replicas: Int32 as Count,
-        /// Storage class of the members' volumes. Without it, the default class. Immutable.
+        /// Storage class of the members' volumes. Without it, the default class. It can only change with replaceVolumes.
         "storageClass" => storage_class: Text<'a>?,
         /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room
         /// for a defragmentation.
         #[validate(custom(function = "checks::storage_capacity"))]
         "storageCapacity" => storage_capacity: IntOrText<'a> = "16Gi",
+        /// Lets the controller move members to new volumes when storageClass changes or storageCapacity is lowered. It deletes
+        /// the former claims.
+        "replaceVolumes" => replace_volumes: bool,
+        /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values in force. Default: off.
+        "autoscaling" => autoscaling: Autoscaling<'a>,
+        /// How a member's readiness is checked.
+        "healthCheck" => health_check: HealthCheck,
+        /// When disruptions may begin that nobody has requested and that can wait. Default: at any time.
+        "maintenanceWindow" => maintenance_window: MaintenanceWindow<'a>?,
         /// Name of the volume claim template. Without it, the name of the Etcd. A claim is named
         /// <template>-<pod>. Immutable.
         "volumeClaimTemplate" => volume_claim_template: Text<'a>?,

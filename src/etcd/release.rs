@@ -47,6 +47,11 @@ impl Minor {
         next == self || (next.major == self.major && Some(next.minor) == self.minor.checked_add(1))
     }
 
+    /// Whether etcd's downgrade leads from this minor to that one.
+    pub(crate) fn can_go_back_to(self, earlier: Self) -> bool {
+        self >= Self::new(3, 6) && earlier.next() == self
+    }
+
     /// Returns the minor after this one.
     pub fn next(self) -> Self {
         Self { minor: self.minor.saturating_add(1), ..self }

@@ -6,6 +6,7 @@ use super::scalar::{Int32, Int64, Text};
 use super::schema::{Count, Time};
 use super::security::Binding;
 use super::source_member::SourceMember;
+use super::tuning::{Autoscaled, Recommendation, Upgrade};
 use super::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
@@ -68,6 +69,14 @@ resource! {
         "binding" => binding: Binding?,
         /// Identifies the cluster and the passwords for which authentication was last enabled. It reveals no password.
         "authenticationRevision" => authentication_revision: Text<'a>?,
+        /// When that last changed.
+        "passwordsChangedAt" => passwords_changed_at: Time?,
+        /// The values that autoscaling has put in force, and why.
+        "autoscaling" => autoscaling: Autoscaled?,
+        /// How far the members are with the restart after an upgrade of etcd-warden. Absent if none is due.
+        "upgrade" => upgrade: Upgrade?,
+        /// What should be done before it does harm.
+        "recommendations" => recommendations: [Recommendation],
     }
 }
 
@@ -225,6 +234,12 @@ impl OwnedStatus {
     /// Whether a condition is `True`.
     pub fn is_true(&self, kind: &str) -> bool {
         self.condition(kind).is_some_and(|condition| condition.status == "True")
+    }
+
+    /// Whether every pod is as the spec wants it. It may still wait for the agent of a later etcd-warden.
+    pub(crate) fn is_up_to_date(&self) -> bool {
+        let updated = self.condition("AllMembersUpdated");
+        updated.is_some_and(|updated| updated.status == "True" || updated.reason == "UpgradePending")
     }
 }
 

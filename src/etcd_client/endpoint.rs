@@ -23,9 +23,10 @@ use crate::pb::etcdserverpb::kv_client::KvClient;
 use crate::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::pb::etcdserverpb::{
     AlarmAction, AlarmMember, AlarmRequest, AlarmType, AuthenticateRequest, CompactionRequest,
-    DefragmentRequest, HashKvRequest, Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest,
-    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest, ResponseHeader,
-    SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
+    DefragmentRequest, DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest, Member,
+    MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
+    MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse, StatusRequest,
+    StatusResponse,
 };
 
 /// Timeout for a connection and its handshake.
@@ -43,15 +44,16 @@ pub(super) const CHANGE: Duration = Duration::from_secs(10);
 
 /// Calls a method of a generated client, with a timeout and the endpoint's credentials. The message may be needed twice.
 macro_rules! rpc {
-    ($endpoint:ident, $client:ident . $method:ident, $time:expr, $message:expr) => {
+    ($endpoint:ident, $client:ident . $method:ident, $time:expr, $message:expr) => {{
+        let time = $endpoint.patience.max($time);
         $endpoint
             .call(
-                $time,
-                || bounded($message, $time),
+                time,
+                || bounded($message, time),
                 |channel, request| async move { $client::new(channel).$method(request).await },
             )
             .await
-    };
+    }};
 }
 pub(super) use rpc;
 
@@ -62,6 +64,8 @@ pub struct Endpoint {
     channel: Channel,
     token_key: Option<TokenKey>,
     login: Option<Arc<Login>>,
+    /// No timeout is shorter.
+    pub(super) patience: Duration,
 }
 
 /// The answer to a linearizable request for the member list.
@@ -120,7 +124,12 @@ impl Endpoint {
             }
         };
         let channel = dialled.map_err(|error| fault(&error))?.connect_lazy();
-        Ok(Self { url: url.to_owned(), channel, token_key, login })
+        Ok(Self { url: url.to_owned(), channel, token_key, login, patience: Duration::ZERO })
+    }
+
+    /// Returns a client that waits at least this long for each answer.
+    pub(crate) fn with_patience(self, patience: Duration) -> Self {
+        Self { patience, ..self }
     }
 
     /// Returns the endpoint's URL.
@@ -145,7 +154,8 @@ impl Endpoint {
 
     /// Does a linearizable read, which succeeds only with a quorum.
     pub async fn read(&self) -> Result<(), Fault> {
-        let request = || bounded(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, READ);
+        let time = self.patience.max(READ);
+        let request = || bounded(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, time);
         let send = |channel, request| async move {
             match KvClient::new(channel).range(request).await {
                 // A token that the client has signed names another revision. etcd compares them after the quorum has answered.
@@ -155,7 +165,19 @@ impl Endpoint {
                 answer => answer.map(|answer| answer.map(drop)),
             }
         };
-        self.call(READ, request, send).await
+        self.call(time, request, send).await
+    }
+
+    /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and also works in a full database.
+    pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
+        let key = b"\0etcd-warden/write-check";
+        rpc!(self, KvClient.delete_range, READ, DeleteRangeRequest { key: key.to_vec() }).map(drop)
+    }
+
+    /// Enables or cancels the downgrade to a minor.
+    pub(crate) async fn downgrade(&self, action: DowngradeAction, minor: &str) -> Result<(), Fault> {
+        let request = DowngradeRequest { action: action.into(), version: minor.to_owned() };
+        rpc!(self, MaintenanceClient.downgrade, CHANGE, request.clone()).map(drop)
     }
 
     /// Returns the alarms that are raised in the cluster.

@@ -11,7 +11,7 @@
 //! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
-//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`] and [`SecurityReport`]: what the member is, and what it waits for |
+//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`] and [`Usage`]: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
 //! controller and the agents are of different releases while an upgrade is rolled out or rolled back.
@@ -26,6 +26,7 @@ mod requests;
 pub(crate) mod security;
 mod starts;
 pub(crate) mod succession;
+mod usage;
 
 pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;
@@ -42,6 +43,7 @@ pub use requests::{
 pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};
 pub use succession::{FORMER_CLUSTERS, LastEntry, Preparation};
+pub use usage::Usage;
 
 /// Returns how many votes are a quorum of this many voters.
 pub const fn quorum(voters: usize) -> usize {

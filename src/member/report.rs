@@ -5,6 +5,7 @@ use crate::member::format::{decode, encode, known};
 use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::SecurityReport;
 use crate::member::starts::SeenStarts;
+use crate::member::usage::Usage;
 use serde::{Deserialize, Deserializer, Serialize};
 
 /// A member's report.
@@ -424,32 +425,38 @@ impl Report {
     /// Returns the annotation's text. If it is too long, cuts the message at its beginning, since the end of a
     /// program's output explains most. If that isn't enough, leaves out the member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
-        self.annotation_with(&SecurityReport::default())
+        self.annotation_with(&SecurityReport::default(), &Usage::default())
     }
 
-    /// Returns the same with the part about security.
-    pub(crate) fn annotation_with(&self, security: &SecurityReport) -> Result<String, TooLong> {
+    /// Returns the same with the parts about security and usage.
+    pub(crate) fn annotation_with(
+        &self,
+        security: &SecurityReport,
+        usage: &Usage,
+    ) -> Result<String, TooLong> {
         let mut report = self.clone();
-        let mut written = report.written(security);
+        let mut written = report.written(security, usage);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX) {
-            written = report.written(security);
+            written = report.written(security, usage);
         }
         if written.len() > Self::BYTES_MAX {
             report.members.clear();
-            written = report.written(security);
+            written = report.written(security, usage);
         }
         if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
     }
 
-    fn written(&self, security: &SecurityReport) -> String {
+    fn written(&self, security: &SecurityReport, usage: &Usage) -> String {
         #[derive(Serialize)]
         struct Whole<'a> {
             #[serde(flatten)]
             report: &'a Report,
             #[serde(skip_serializing_if = "SecurityReport::is_empty")]
             security: &'a SecurityReport,
+            #[serde(skip_serializing_if = "Usage::is_empty")]
+            usage: &'a Usage,
         }
-        encode(&Whole { report: self, security })
+        encode(&Whole { report: self, security, usage })
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many. Returns whether there was

@@ -183,6 +183,13 @@ pub enum Action {
     },
     /// Disable authentication. The users stay.
     DisableAuthentication,
+    /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier minor.
+    EnableDowngrade {
+        /// That minor, such as `3.5`.
+        minor: String,
+    },
+    /// Cancel etcd's downgrade, if one is enabled.
+    CancelDowngrade,
     /// What agents of all releases can do.
     #[serde(untagged)]
     Task(Task),
@@ -200,6 +207,8 @@ impl Action {
             Self::Discard { .. } => "discard",
             Self::EnableAuthentication { .. } => "enableAuthentication",
             Self::DisableAuthentication => "disableAuthentication",
+            Self::EnableDowngrade { .. } => "enableDowngrade",
+            Self::CancelDowngrade => "cancelDowngrade",
             Self::Task(task) => task.kind(),
         }
     }

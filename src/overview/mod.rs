@@ -3,11 +3,9 @@
 //!
 //! | file | contents |
 //! |---|---|
-//! | `advice` | what would harm a cluster that works later |
 //! | `members` | the members of the cluster, of this Etcd and others, and their votes |
 //! | `text` | formats the overview as lines for a person |
 
-mod advice;
 mod members;
 #[cfg(test)]
 mod tests;
@@ -19,7 +17,7 @@ use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde::Serialize;
 
 use crate::controller::{self, Etcd, Pod};
-use crate::etcd::{FormerCluster, LastError, Operation, OwnedCondition};
+use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade};
 
 pub use members::{Member, Of, Votes};
 pub use text::{Ages, Line, Mark, lines};
@@ -71,6 +69,12 @@ pub(crate) struct Summary {
     /// The former clusters whose data is kept.
     #[serde(rename = "formerClusters")]
     pub(crate) former_clusters: Vec<FormerCluster>,
+    /// The advice in parts, with its commands.
+    pub(crate) recommendations: Vec<Recommendation>,
+    /// The values that autoscaling has put in force.
+    pub(crate) autoscaling: Option<Autoscaled>,
+    /// The restart that is due after an upgrade of etcd-warden.
+    pub(crate) upgrade: Option<Upgrade>,
 }
 
 /// One event.
@@ -111,10 +115,22 @@ impl Overview {
             members,
             conditions: status.conditions.clone(),
             errors: status.last_errors.clone(),
-            advice: advice::advice(etcd, pods, votes),
+            advice: recommendations(etcd, pods).iter().map(sentence).collect(),
             events: events.map(last),
         }
     }
+}
+
+/// Returns the recommendations in the status. A controller of an earlier release writes none: then those that the reports show.
+pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
+    if etcd.status.recommendations.is_empty() {
+        return controller::recommendations(etcd, pods, &controller::MoreFacts::default(), Timestamp::now());
+    }
+    etcd.status.recommendations.clone()
+}
+
+pub(crate) fn sentence(recommendation: &Recommendation) -> String {
+    format!("{}: {}", recommendation.action, recommendation.evidence)
 }
 
 fn last(events: &[KubernetesEvent]) -> Vec<Event> {

@@ -180,7 +180,7 @@ fn advice_names_what_will_do_harm() {
     for only_later in ["there are no backups", "an odd number"] {
         assert!(!text.contains(only_later), "{only_later}");
     }
-    etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+    (etcd.spec.etcd.bootstrap_with_existing_cluster, etcd.spec.replicas) = (None, 3);
     for (security, advice) in
         [("{}", "set spec.security.tls"), (r#"{"tls": {}}"#, "set spec.security.authentication")]
     {

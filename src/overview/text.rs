@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{Event, Member, Of, Overview, Summary, Votes};
 use crate::controller::SEE_STATUS;
 use crate::etcd::operation::State;
-use crate::etcd::{FormerCluster, Operation, OwnedCondition};
+use crate::etcd::{FormerCluster, Operation, OwnedCondition, Recommendation};
 use crate::member::{Progress, Role};
 use crate::text::{escaped, shortened, size};
 
@@ -52,13 +52,13 @@ pub enum Ages {
 
 /// Formats the whole overview.
 pub fn lines(overview: &Overview, ages: Ages) -> Vec<Line> {
-    with_operations(overview, &[], &[], ages)
+    with_operations(overview, &[], &[], &[], ages)
 }
 
 impl Summary {
     /// Formats all of it.
     pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
-        with_operations(&self.overview, &self.operations, &self.former_clusters, ages)
+        with_operations(&self.overview, &self.operations, &self.former_clusters, &self.recommendations, ages)
     }
 }
 
@@ -66,6 +66,7 @@ fn with_operations(
     overview: &Overview,
     all: &[Operation],
     former: &[FormerCluster],
+    recommendations: &[Recommendation],
     ages: Ages,
 ) -> Vec<Line> {
     let kept = |former: &FormerCluster| {
@@ -78,7 +79,7 @@ fn with_operations(
         titled("former data, for etcd-warden revert or discard", former.iter().map(kept)),
         conditions(overview, ages),
         errors(overview, ages),
-        advice(overview),
+        advice(overview, recommendations),
         events(overview, ages),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
@@ -284,8 +285,13 @@ fn errors(overview: &Overview, ages: Ages) -> Vec<Line> {
     titled("errors", errors)
 }
 
-fn advice(overview: &Overview) -> Vec<Line> {
-    titled("advice", overview.advice.iter().map(|text| line(Mark::Waiting, format!("  {}", clean(text)))))
+fn advice(overview: &Overview, recommendations: &[Recommendation]) -> Vec<Line> {
+    let lines = overview.advice.iter().enumerate().flat_map(|(at, text)| {
+        let command =
+            recommendations.get(at).map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
+        std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command)
+    });
+    titled("advice", lines)
 }
 
 fn events(overview: &Overview, ages: Ages) -> Vec<Line> {

@@ -144,7 +144,8 @@ impl Subject {
         let certificate = String::from_utf8_lossy(pair.certificate);
         let found: BTreeSet<String> =
             der(&certificate).map(|der| names(&der)).unwrap_or_default().into_iter().collect();
-        found == self.hosts.iter().chain([&self.common_name]).filter(|name| !name.is_empty()).cloned().collect()
+        found
+            == self.hosts.iter().chain([&self.common_name]).filter(|name| !name.is_empty()).cloned().collect()
             && age(&certificate, now, life).is_some_and(|(age, life)| 2 * age < life)
             && pair.check_client(now).is_ok()
     }

@@ -7,6 +7,7 @@ use super::view::View;
 use super::{
     advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, ports,
     references, resources, scheduling, secrets, security, size, source, source_names, source_urls, status,
+    tuning,
 };
 
 /// One rule.
@@ -312,7 +313,7 @@ pub const RULES: &[Rule] = &[
         "image-minor-jump",
         Life,
         &[Changed(image::image_minor_jump)],
-        "etcd's version can only stay in its minor or move to the next one.",
+        "etcd's version can only stay in its minor or move to the next one, or go back by one with `allowDowngrade`.",
     ),
     beyond_crd(
         rule!(
@@ -378,7 +379,7 @@ pub const RULES: &[Rule] = &[
         "storage-class-immutable",
         Life,
         &[Frozen(immutable::storage_class_immutable)],
-        "`storageClass` can't be changed, added or removed.",
+        "`storageClass` can't be changed, added or removed without `replaceVolumes`.",
     ),
     rule!(
         "volume-claim-template-immutable",
@@ -421,6 +422,33 @@ pub const RULES: &[Rule] = &[
             "Certificates must be possible to issue, and a joined cluster must be able to accept them and the password.",
         ),
         "it checks only that an issuer has a name",
+    ),
+    beyond_crd(
+        rule!(
+            "etcd-settings",
+            Rest,
+            &[Object(tuning::etcd_settings)],
+            "Each further setting must be one that the image's etcd has, within its range. So must those of the health check.",
+        ),
+        "it doesn't know the settings",
+    ),
+    beyond_crd(
+        rule!(
+            "bounds",
+            Rest,
+            &[Object(tuning::bounds)],
+            "Bounds of autoscaling must not contradict each other, and volumes that change must have room for the quota.",
+        ),
+        "it doesn't compare quantities",
+    ),
+    beyond_crd(
+        rule!(
+            "maintenance",
+            Rest,
+            &[Object(tuning::maintenance)],
+            "A maintenance window must open, and a downgrade needs a backup store.",
+        ),
+        "it doesn't read these fields",
     ),
     rule!(
         "ports",

@@ -18,10 +18,13 @@ pub(super) fn image<'a>(view: &View<'a>) -> Option<&'a str> {
 pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let minor = |view: &View<'_>| image(view).and_then(Minor::of_image);
     let (Some(old), Some(new)) = (minor(change.old), minor(change.new)) else { return };
-    if old.may_become(new) {
+    let is_allowed = change.new.config().is_some_and(|config| config.allow_downgrade.get() == Some(&true));
+    if old.may_become(new) || is_allowed && old.can_go_back_to(new) && !change.is_run_by_druid() {
         return;
     }
-    let why = if new < old {
+    let why = if old.can_go_back_to(new) && change.settings.controller_user.is_some() {
+        format!("etcd needs a downgrade first. Set spec.etcd.allowDowngrade, or write an image of etcd {old}")
+    } else if new < old {
         format!("etcd can't read the data of a later minor. Write an image of etcd {old}")
     } else {
         format!("skipping a minor version destroys the cluster. Write an image of etcd {} first", old.next())

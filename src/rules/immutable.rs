@@ -5,14 +5,19 @@ use super::report::Report;
 use crate::etcd::{Field, Spec, Text};
 use crate::text::quoted;
 
+const STORAGE_CLASS: &str = "spec.storageClass";
+
 /// Checks that `spec.memberNamePrefix` doesn't change.
 pub(super) fn member_name_prefix_immutable(change: &Change<'_>, report: &mut Report) {
     check_immutable(change, report, "spec.memberNamePrefix", |spec| &spec.member_name_prefix);
 }
 
-/// Checks that `spec.storageClass` doesn't change.
+/// Checks that `spec.storageClass` doesn't change, unless volumes may be replaced.
 pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) {
-    check_immutable(change, report, "spec.storageClass", |spec| &spec.storage_class);
+    let replaces = change.new.spec().is_some_and(|spec| spec.replace_volumes.get() == Some(&true));
+    if !replaces || change.is_run_by_druid() {
+        check_immutable(change, report, STORAGE_CLASS, |spec| &spec.storage_class);
+    }
 }
 
 /// Checks that `spec.volumeClaimTemplate` doesn't change.
@@ -43,10 +48,12 @@ fn check_immutable(
         Some(old) => format!("Write {} again", quoted(old)),
         None => "Remove the field again".to_owned(),
     };
+    let can_move = field == STORAGE_CLASS && change.settings.controller_user.is_some();
+    let or = if can_move { ", or set spec.replaceVolumes to move the members to new volumes" } else { "" };
     report.forbidden(
         field,
         format!(
-            "is immutable: it was {} when the Etcd was created and can't become {}. {remedy}",
+            "is immutable: it was {} when the Etcd was created and can't become {}. {remedy}{or}",
             shown(old),
             shown(new)
         ),

@@ -39,6 +39,7 @@ mod source;
 mod source_names;
 mod source_urls;
 mod status;
+mod tuning;
 mod validate;
 mod view;
 mod warnings;

@@ -48,6 +48,8 @@ mod restoring;
 #[path = "../support/seed.rs"]
 mod seed;
 #[cfg(test)]
+mod settings;
+#[cfg(test)]
 mod shop;
 #[cfg(test)]
 mod source;

@@ -342,8 +342,34 @@ tests:
       exp_annotations:
         summary: "etcd clusters whose backups are no longer proved: 1"
         description: >-
-          The job that recovers their backups and compares them has not succeeded for eight days. The condition BackupVerified of
-          each Etcd says when it last did: kubectl get etcds -A -o yaml.
+          The job that recovers their backups and compares them has failed, or has not run for eight days. The condition BackupVerified of
+          each Etcd says which: kubectl get etcds -A -o yaml.
+- name: autoscaling is at its bound, and an upgrade has stalled
+  interval: 1m
+  input_series:
+  - {series: 'etcd_warden_etcds_autoscaling_limited{job="etcd-warden",pod="a"}', values: '0x5 1x20'}
+  - {series: 'etcd_warden_etcds_upgrade_stalled{job="etcd-warden",pod="a"}', values: '0x5 2x20'}
+  alert_rule_test:
+  - {alertname: EtcdWardenAutoscalingLimited, eval_time: 9m, exp_alerts: []}
+  - alertname: EtcdWardenAutoscalingLimited
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: "etcd clusters that need more than autoscaling can give them: 1"
+        description: >-
+          They are at an upper bound, or their volumes don't grow. The condition Autoscaling of each Etcd says what to do:
+          kubectl get etcds -A -o yaml.
+  - {alertname: EtcdWardenUpgradeStalled, eval_time: 9m, exp_alerts: []}
+  - alertname: EtcdWardenUpgradeStalled
+    eval_time: 15m
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: "etcd clusters with a member that hasn't returned from an upgrade of etcd-warden: 2"
+        description: >-
+          No other cluster begins its upgrade meanwhile. status.upgrade of each Etcd names the member. Repair it, or go back
+          to the former release.
 - name: a join waits for somebody
   interval: 1m
   input_series:

@@ -125,7 +125,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", druid, "etcdopstasks/status", None, &["patch"]),
         ("cluster", "", "pods", None, &["get", "list", "watch", "patch", "delete"]),
         ("cluster", "", "pods/resize", None, &["patch"]),
-        ("cluster", "", "persistentvolumeclaims", None, &["get", "list", "watch", "patch"]),
+        ("cluster", "", "persistentvolumeclaims", None, &["get", "list", "watch", "patch", "delete"]),
         ("cluster", "", "namespaces", None, &["get"]),
         (
             "cluster",

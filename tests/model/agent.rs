@@ -426,7 +426,8 @@ impl Agent {
         describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, self.first_start.is_some());
         report.role = None;
         report.alarms.clear();
-        report.etcd_version = Some("3.6.16".to_owned());
+        report.etcd_version =
+            self.world.borrow().sites[self.site].pods.get(&self.ordinal).map(|pod| pod.release().to_owned());
         report.committed = report.committed.max(facts.last_entry);
         if let Some(live) = facts.live() {
             report.members = live.members.iter().map(Listed::from).collect();
@@ -682,6 +683,12 @@ impl Agent {
                 clusters.extend((task != Action::DisableAuthentication).then_some(log.cluster));
                 true
             }
+            Action::EnableDowngrade { .. } | Action::CancelDowngrade => {
+                let clusters = &mut self.world.borrow_mut().upkeep.downgraded;
+                clusters.remove(&log.cluster);
+                clusters.extend((task != Action::CancelDowngrade).then_some(log.cluster));
+                true
+            }
             _ => panic!("the model doesn't know {task:?}"),
         };
         let (kind, message) = (task.kind().to_owned(), "has ended".to_owned());
@@ -690,6 +697,7 @@ impl Agent {
 
     async fn supervise_voter(&mut self, log: Log) {
         self.world.borrow_mut().check_security(self.site, log.cluster);
+        self.world.borrow_mut().check_minor(self.site, self.ordinal, log.cluster);
         if let Ok(pod) = self.own_pod().await {
             self.evict(pod.eviction_request);
             if let Some(request) = pod.task_request.filter(|request| !request.task.is_about_volume()) {

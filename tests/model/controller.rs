@@ -76,8 +76,10 @@ pub async fn run(world: Shared, site: usize, disruption: Disruption) {
                 continue;
             }
         }
-        let has_no_writes =
-            decided.decision.steps.is_empty() && decided.requests.is_empty() && decided.secrets.is_empty();
+        let has_no_writes = decided.decision.steps.is_empty()
+            && decided.requests.is_empty()
+            && decided.secrets.is_empty()
+            && decided.volumes.is_empty();
         let is_settled = has_no_writes && decided.decision.status == controller.known[site].etcd.status;
         let again = Duration::from_secs(if decided.has_deadline { 15 } else { 600 });
         settled = is_settled.then_some((version, now + again));
@@ -144,6 +146,7 @@ impl Controller {
         let mut more = MoreFacts::default();
         more.neighbours = if world.lacks("neighbours") { Vec::new() } else { neighbours };
         (more.secrets, more.security) = (Some(own.secrets.to_vec()), world.security_reports(own));
+        more.claims = own.read_claims();
         more.tasks = Some(
             own.tasks
                 .iter()
@@ -166,7 +169,10 @@ impl Controller {
         reconcile(&facts, &more)
     }
 
-    async fn apply_decision(&self, Reconciliation { decision, requests, secrets, .. }: &Reconciliation) {
+    async fn apply_decision(
+        &self,
+        Reconciliation { decision, requests, secrets, volumes, .. }: &Reconciliation,
+    ) {
         for secret in secrets {
             pause().await;
             let world = &mut *self.world.borrow_mut();
@@ -211,6 +217,13 @@ impl Controller {
             let world = &mut *self.world.borrow_mut();
             if world.choices.choose(2) == 0 && annotate(&mut world.sites[self.site], request) {
                 world.event(format!("controller: {request:?}"));
+            }
+        }
+        for write in volumes {
+            pause().await;
+            if self.world.borrow_mut().begin_volume_write(self.site, write) {
+                pause().await;
+                self.world.borrow_mut().end_volume_write(self.site, write);
             }
         }
     }

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::rc::Rc;
 
 use etcd_warden::controller::render::BELONGS_TO;
-use etcd_warden::controller::{Claim, Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
+use etcd_warden::controller::{Claim, ClaimFacts, Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
 use etcd_warden::member::{
     ActionRequest, BackupReport, BootstrapPermit, ClusterId, ClusterRecord, EvictionRequest, RemovalRequest,
     Report, SeenStarts, Starts,
@@ -26,6 +26,8 @@ pub struct Kubernetes {
     pub pods: BTreeMap<u32, Pod>,
     /// The claim of each ordinal, as the name of its volume.
     pub claims: BTreeMap<u32, String>,
+    /// The storage class of each volume that has one.
+    pub classes: BTreeMap<String, String>,
     /// The last reports of deleted pods. A watch event delivers them, so a controller must run when a pod is deleted
     /// whose volume is then restored.
     pub last_reports: BTreeMap<String, SeenStarts>,
@@ -58,6 +60,13 @@ pub struct Pod {
     pub template: Rc<Value>,
 }
 
+impl Pod {
+    /// Returns the release of etcd in its image.
+    pub fn release(&self) -> &str {
+        self.template["spec"]["containers"][0]["image"].as_str().unwrap().trim_start_matches("etcd:v")
+    }
+}
+
 impl Kubernetes {
     pub fn new(place: usize, name: &str, spec: &Value) -> Self {
         let uid = format!("{name}-in-{place}");
@@ -73,6 +82,7 @@ impl Kubernetes {
             secrets: Rc::default(),
             pods: BTreeMap::new(),
             claims: BTreeMap::new(),
+            classes: BTreeMap::new(),
             last_reports: BTreeMap::new(),
             tasks: Vec::new(),
             last: 1,
@@ -185,8 +195,12 @@ impl Kubernetes {
         }
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
         let (revision, template) = (revision(&set.object), Rc::new(set.object["spec"]["template"].clone()));
+        let class = set.object["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
+            .as_str()
+            .map(str::to_owned);
         let number = self.next();
         let volume = format!("{}/{}/{number}", self.place, self.pod(missing));
+        self.classes.extend(class.map(|class| (volume.clone(), class)));
         let claim = self.claims.entry(missing).or_insert(volume).clone();
         let pod = Pod {
             uid: format!("pod-{number}"),
@@ -240,6 +254,13 @@ impl Kubernetes {
         true
     }
 
+    /// Returns the claims as the controller reads them. One that is deleted stays while its pod does.
+    pub fn read_claims(&self) -> BTreeMap<String, ClaimFacts> {
+        let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
+        let read = |volume: &String| ClaimFacts::new(claim(volume), self.classes.get(volume).cloned());
+        all.map(|(ordinal, volume)| (self.pod(*ordinal), read(volume))).collect()
+    }
+
     /// Returns the pods as the controller reads them.
     pub fn read_pods(&self) -> Vec<etcd_warden::controller::Pod> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name);
@@ -259,7 +280,7 @@ impl Kubernetes {
             is_running: true,
             trouble: None,
             revision: pod.revision.clone(),
-            claim: Some(Claim { uid: pod.claim.clone(), ..Claim::default() }),
+            claim: Some(claim(&pod.claim)),
             outdated: (Some(pod.revision.as_str()) != present).then(|| whole(pod)),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
@@ -276,6 +297,11 @@ impl Kubernetes {
         };
         self.pods.iter().map(read).collect()
     }
+}
+
+fn claim(volume: &str) -> Claim {
+    let size = "16Gi".to_owned();
+    Claim { uid: volume.to_owned(), requested: size.clone(), capacity: Some(size), ..Claim::default() }
 }
 
 fn revision(set: &Value) -> String {

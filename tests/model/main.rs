@@ -11,6 +11,8 @@ mod controller;
 #[cfg(test)]
 mod etcd;
 #[cfg(test)]
+mod fitting;
+#[cfg(test)]
 mod kubernetes;
 #[cfg(test)]
 mod pairs;
@@ -20,6 +22,7 @@ mod person;
 mod run;
 #[cfg(test)]
 mod security;
+#[cfg(test)]
 mod succession;
 #[cfg(test)]
 mod upkeep;
@@ -207,6 +210,7 @@ mod tests {
     }
 
     /// Runs each pair once, every second one with crashes. `RUNS=20` does so many rounds, from the round `SEED`.
+    /// `ONLY=downgrade` selects the pairs with that change.
     fn try_pairs(scenario: Scenario, changes: &[Change]) {
         let all = changes.iter().flat_map(|first| changes.iter().map(|second| [*first, *second]));
         // Budgets allow as many evictions as the cluster survives.
@@ -214,7 +218,11 @@ mod tests {
         let round = |round: u64| {
             (round * 1001..).zip(&all).map(move |(seed, changes)| Pair { scenario, changes: *changes, seed })
         };
-        let pairs: Vec<Pair> = seeds(if is_long() { 40 } else { 1 }).into_iter().flat_map(round).collect();
+        let mut pairs: Vec<Pair> =
+            seeds(if is_long() { 40 } else { 1 }).into_iter().flat_map(round).collect();
+        if let Ok(only) = std::env::var("ONLY") {
+            pairs.retain(|pair| format!("{:?}", pair.changes).contains(&only));
+        }
         if let Some(found) = search(&pairs, |pair| pair.run("")) {
             panic!("{found}");
         }

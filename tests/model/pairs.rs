@@ -51,6 +51,9 @@ const DISCARD: Change = Change::Task("discard", "{}");
 /// These two are about a cluster with TLS and authentication.
 const ROTATE: Change = Change::Task("rotateCA", r#"{"overlapSeconds": 10}"#);
 const SYNC: Change = Change::Task("syncAuthentication", "{}");
+/// The spec requests these two.
+const MOVE: Change = Change::Task("replaceVolumes", "{}");
+const DOWNGRADE: Change = Change::Task("downgrade", "{}");
 const REPLACE: Change = Change::Task("replaceMember", r#"{"member": "main-1"}"#);
 
 /// All changes. A test checks that no kind of operation is missing.
@@ -68,6 +71,8 @@ pub const CHANGES: &[Change] = &[
     DISCARD,
     ROTATE,
     SYNC,
+    MOVE,
+    DOWNGRADE,
     Change::SwitchSecurity,
     Change::Update,
     Change::Resize,
@@ -137,13 +142,13 @@ impl Pair {
         }
         run.world.borrow_mut().choices.calm = true;
         // A deadline ends what can't succeed, and a full database is defragmented once an hour.
-        for _ in 0..3 {
+        for hours in [1, 1, 24, 1] {
             if settle(&mut run) {
                 break;
             }
             let world = &mut *run.world.borrow_mut();
-            world.event("an hour passes");
-            world.now += Duration::from_hours(1);
+            world.event(format!("{hours} h pass"));
+            world.now += Duration::from_hours(hours);
         }
         self.check_end(&mut run.world.borrow_mut());
         run.world
@@ -244,7 +249,10 @@ fn is_done(world: &mut World) -> bool {
         let allows_evictions = budget.is_some_and(|budget| {
             budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()
         });
+        let is_of_class =
+            |pod: &super::kubernetes::Pod| site.classes.get(&pod.claim) == etcd.spec.storage_class.as_ref();
         allows_evictions
+            && site.pods.values().all(is_of_class)
             && etcd.status.observed_generation == Some(etcd.generation)
             && etcd.status.is_true("AllMembersUpdated")
             && ["TLSReady", "AuthenticationReady"]
@@ -268,6 +276,19 @@ impl Change {
             world.upkeep.alarms.extend(second.map(|member| Alarm { kind: kind.to_owned(), member }));
         };
         match self {
+            MOVE => {
+                world.upkeep.replaced.extend((0..=replicas).map(|ordinal| site.etcd.member(ordinal)));
+                site.change(|etcd| {
+                    (etcd.spec.replace_volumes, etcd.spec.storage_class) =
+                        (true, Some(format!("class-{number}")));
+                });
+            }
+            // A second one takes the first back.
+            DOWNGRADE => site.change(|etcd| {
+                let etcd = &mut etcd.spec.etcd;
+                (etcd.allow_downgrade, etcd.image) =
+                    (true, etcd.image.is_none().then(|| "etcd:v3.5.30".to_owned()));
+            }),
             Self::Task(kind, parameters) => {
                 let mut parameters: Value = serde_json::from_str(parameters).unwrap();
                 if [REVERT, DISCARD].contains(&self) {

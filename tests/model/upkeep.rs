@@ -35,6 +35,8 @@ pub struct Upkeep {
     pub recoveries: Vec<Value>,
     /// The clusters that demand a user.
     pub authenticated: BTreeSet<ClusterId>,
+    /// The clusters whose downgrade is enabled, or complete.
+    pub downgraded: BTreeSet<ClusterId>,
     /// The voters that are away on purpose.
     away: BTreeMap<Place, Away>,
 }

@@ -210,11 +210,17 @@ impl World {
         }
     }
 
-    /// Removes the volumes whose claims were deleted.
+    /// Removes the volumes whose claims were deleted, and that no pod uses.
     pub fn remove_unclaimed(&mut self) {
         let Self { sites, source, now, .. } = self;
         let is_kept = |name: &String| {
-            source.contains(name) || sites.iter().any(|site| site.claims.values().any(|claim| claim == name))
+            source.contains(name)
+                || sites.iter().any(|site| {
+                    site.claims
+                        .values()
+                        .chain(site.pods.values().map(|pod| &pod.claim))
+                        .any(|claim| claim == name)
+                })
         };
         for (_, volume) in self.volumes.extract_if(.., |name, _| !is_kept(name)) {
             self.lost.extend(volume.log.map(|log| (log.member, *now)));

@@ -195,6 +195,26 @@ spec:
         description: >-
           The job that recovers their backups and compares them has failed, or has not run for eight days. The condition BackupVerified of
           each Etcd says which: kubectl get etcds -A -o yaml.
+    - alert: EtcdWardenAutoscalingLimited
+      expr: max(etcd_warden_etcds_autoscaling_limited{job="etcd-warden"}) > 0
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "etcd clusters that need more than autoscaling can give them: {{ $value }}"
+        description: >-
+          They are at an upper bound, or their volumes don't grow. The condition Autoscaling of each Etcd says what to do:
+          kubectl get etcds -A -o yaml.
+    - alert: EtcdWardenUpgradeStalled
+      expr: max(etcd_warden_etcds_upgrade_stalled{job="etcd-warden"}) > 0
+      for: 5m
+      labels:
+        severity: warning
+      annotations:
+        summary: "etcd clusters with a member that hasn't returned from an upgrade of etcd-warden: {{ $value }}"
+        description: >-
+          No other cluster begins its upgrade meanwhile. status.upgrade of each Etcd names the member. Repair it, or go back
+          to the former release.
     # The metric is a number of Etcds: this also fires if different Etcds are in the phase one after the other.
     - alert: EtcdWardenEtcdStuck
       expr: max by (phase) (etcd_warden_etcds{job="etcd-warden",phase=~"Bootstrapping|Joining|Scaling|Updating|Deleting"}) > 0

@@ -5,6 +5,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use crate::member::{Config, Role, Scheme};
 
@@ -22,6 +23,9 @@ pub struct Local {
     running: Mutex<Option<Running>>,
     /// Whether etcd is about to restart with another peer scheme.
     is_switching: AtomicBool,
+    /// The time limit of the health check, if it is longer than usual.
+    patience: Duration,
+    checks_writes: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -35,7 +39,13 @@ struct Running {
 impl Local {
     /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
-        Self { mounted, address, running: Mutex::default(), is_switching: AtomicBool::new(false) }
+        let (running, is_switching, patience, checks_writes) = Default::default();
+        Self { mounted, address, running, is_switching, patience, checks_writes }
+    }
+
+    /// Sets how long etcd may take to answer, and whether a health check includes a write.
+    pub(crate) fn with_health_check(self, patience: Duration, checks_writes: bool) -> Self {
+        Self { patience, checks_writes, ..self }
     }
 
     /// Sets the configuration and ordinal that etcd runs with, or `None` once it has stopped.
@@ -62,7 +72,9 @@ impl Local {
     /// once, and has no dead connection to an etcd that was restarted.
     pub fn endpoint(&self) -> Option<Result<Endpoint, Fault>> {
         let Running { scheme, port, host, .. } = self.running()?;
-        Some(self.mounted.connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host)))
+        let endpoint =
+            self.mounted.connect(&format!("{}://{}:{port}", scheme.name(), self.address), Some(&host));
+        Some(endpoint.map(|endpoint| endpoint.with_patience(self.patience)))
     }
 
     /// Returns the member's status, or `None` if etcd doesn't run.
@@ -93,11 +105,28 @@ impl Local {
         linearizable(endpoint.read().await).map_err(|fault| fault.to_string())
     }
 
+    /// Checks that it serves, and commits a write if that is wanted.
+    pub(in crate::agent) async fn is_healthy(&self) -> Result<(), String> {
+        self.serves().await?;
+        let Some(Ok(endpoint)) = self.checks_writes.then(|| self.endpoint()).flatten() else { return Ok(()) };
+        match linearizable(endpoint.write_nothing().await).map_err(|fault| fault.to_string()) {
+            // An alarm rejects the writes of all members. If none were ready, it couldn't be repaired.
+            Err(fault) if fault.contains("corrupt cluster") => Ok(()),
+            written => written.map_err(|fault| format!("the write check fails: {fault}")),
+        }
+    }
+
+    fn metrics_url(&self) -> String {
+        format!("http://{}:{METRICS_PORT}", self.address)
+    }
+
+    pub(in crate::agent) async fn metrics(&self) -> Result<String, Fault> {
+        Ok(String::from_utf8_lossy(&peer::plain(&self.metrics_url(), "/metrics").await?).into_owned())
+    }
+
     /// Returns the member's role from its metrics.
     pub async fn role_without_user(&self) -> Result<Role, Fault> {
-        let url = format!("http://{}:{METRICS_PORT}", self.address);
-        let metrics = peer::plain(&url, "/metrics").await?;
-        role(&String::from_utf8_lossy(&metrics)).map_err(|fault| Fault::odd(&url, fault))
+        role(&self.metrics().await?).map_err(|fault| Fault::odd(&self.metrics_url(), fault))
     }
 
     /// Returns the member list from the peer port. A linearizable read comes first, so that the list is up to date:

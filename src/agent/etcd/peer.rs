@@ -17,7 +17,7 @@ use url::Url;
 use crate::member::{ClusterId, MemberId, TlsFiles};
 
 use crate::agent::etcd::tls::Mounted;
-use crate::etcd::Release;
+use crate::etcd::{Minor, Release};
 use crate::etcd_client::Fault;
 use crate::etcd_client::tls::AnyCertificate;
 
@@ -93,6 +93,20 @@ pub async fn ask(mounted: &Mounted, url: &str) -> Result<Peer, Fault> {
     } else {
         in_time(url, answers(&client(HttpConnector::new()), url)).await
     }
+}
+
+/// Asks the member at a peer URL which minor its data is for. Before 3.6, that is the minor that it runs.
+pub(in crate::agent) async fn storage_minor(mounted: &Mounted, url: &str) -> Result<Minor, Fault> {
+    let (_, body) = if url.starts_with("https:") {
+        in_time(url, get(&client(secured(mounted, url)?), url, "/version", ANSWER_MAX)).await?
+    } else {
+        in_time(url, get(&client(HttpConnector::new()), url, "/version", ANSWER_MAX)).await?
+    };
+    let versions: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+    let version = versions.get("storage").or_else(|| versions.get("etcdserver"));
+    version
+        .and_then(|version| Minor::of_version(version.as_str()?))
+        .ok_or_else(|| Fault::odd(url, "no version of its data"))
 }
 
 async fn in_time<T>(url: &str, answer: impl Future<Output = Result<T, Fault>>) -> Result<T, Fault> {

@@ -96,6 +96,15 @@ pub struct Ended {
 impl Child {
     /// Starts etcd with a configuration file.
     pub fn start(binary: &Binary, file: &Path) -> io::Result<Self> {
+        Self::start_hiding(binary, file, &[])
+    }
+
+    /// Does the same, and doesn't pass on the lines of these levels.
+    pub(in crate::agent) fn start_hiding(
+        binary: &Binary,
+        file: &Path,
+        hidden: &'static [&str],
+    ) -> io::Result<Self> {
         let mut process = command(&binary.path)
             .arg("--config-file")
             .arg(file)
@@ -108,8 +117,8 @@ impl Child {
             .spawn()?;
         let lines = Arc::new(Mutex::new(Lines::default()));
         let readers = [
-            forward_output(process.stdout.take(), Arc::clone(&lines)),
-            forward_output(process.stderr.take(), Arc::clone(&lines)),
+            forward_output(process.stdout.take(), Arc::clone(&lines), hidden),
+            forward_output(process.stderr.take(), Arc::clone(&lines), hidden),
         ];
         Ok(Self { process, lines, readers })
     }
@@ -192,17 +201,32 @@ fn command(path: &Path) -> Command {
 fn forward_output(
     from: Option<impl AsyncRead + Unpin + Send + 'static>,
     lines: Arc<Mutex<Lines>>,
+    hidden: &'static [&str],
 ) -> JoinHandle<()> {
     tokio::spawn(async move {
         let Some(mut from) = from else { return };
-        let mut buffer = vec![0; 8192];
+        let (mut buffer, mut hides) = (vec![0; 8192], None);
         while let Ok(length @ 1..) = from.read(&mut buffer).await {
             let bytes = buffer.get(..length).unwrap_or_default();
             lines.lock().unwrap_or_else(PoisonError::into_inner).feed(bytes);
             // An output that can't be written must neither end nor block a member.
-            telemetry::write(bytes);
+            telemetry::write(&shown(bytes, hidden, &mut hides));
         }
     })
+}
+
+/// Removes the lines of hidden levels from a piece of output. `hides` is what was decided about a line that goes on.
+fn shown(bytes: &[u8], hidden: &[&str], hides: &mut Option<bool>) -> Vec<u8> {
+    let is_hidden = |line: &[u8]| {
+        let level = line.strip_prefix(br#"{"level":""#).unwrap_or_default();
+        hidden.iter().any(|hidden| level.starts_with(hidden.as_bytes()))
+    };
+    let parts = bytes.split_inclusive(|byte| *byte == b'\n').filter(|part| {
+        let is_hidden = hides.unwrap_or_else(|| is_hidden(part));
+        *hides = (!part.ends_with(b"\n")).then_some(is_hidden);
+        !is_hidden
+    });
+    parts.flatten().copied().collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,8 @@ use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
 use crate::agent::etcd::tls::{Mounted, Paths};
-use crate::etcd::Release;
+use crate::etcd::settings::{self, LOG_LEVEL};
+use crate::etcd::{Minor, Release};
 use crate::member::MemberId;
 
 /// Port of etcd's metrics and health checks, over plain HTTP.
@@ -151,6 +152,28 @@ impl Settings<'_> {
         }
         Ok(Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]))
     }
+}
+
+/// Returns the levels of etcd's log that the further settings hide. etcd still writes them: the agent reads in them which peers
+/// have connected.
+pub(in crate::agent) fn hidden_levels(further: &settings::Settings) -> &'static [&'static str] {
+    match further.get(LOG_LEVEL).and_then(Value::as_str) {
+        Some("warn") => &["info"],
+        Some("error") => &["info", "warn"],
+        _ => &[],
+    }
+}
+
+/// Adds the further settings to the configuration file.
+pub(in crate::agent) fn with_further(
+    mut file: Value,
+    further: &settings::Settings,
+    minor: Minor,
+) -> Result<Value, String> {
+    let mut entries = settings::entries(further, minor)?;
+    entries.retain(|name, _| name != LOG_LEVEL || hidden_levels(further).is_empty());
+    file.as_object_mut().into_iter().for_each(|file| file.append(&mut entries));
+    Ok(file)
 }
 
 fn transport(paths: &Paths, mut section: Map<String, Value>) -> Value {

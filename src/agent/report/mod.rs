@@ -7,5 +7,6 @@
 //! | `probes` | answers the kubelet's probes |
 
 pub mod api;
+pub(super) mod meter;
 pub mod probes;
 pub mod reporter;

@@ -35,7 +35,7 @@ async fn alive() -> &'static str {
 }
 
 async fn ready(State(local): State<Arc<Local>>) -> (StatusCode, String) {
-    match local.serves().await {
+    match local.is_healthy().await {
         Ok(()) => (StatusCode::OK, "ok\n".to_owned()),
         Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 
 use crate::member;
-use crate::member::{Listed, MemberId, Progress, Report, Role, SecurityReport, Waiting};
+use crate::member::{Listed, MemberId, Progress, Report, Role, SecurityReport, Usage, Waiting};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
@@ -22,6 +22,8 @@ pub struct Reporter {
     written: Option<(Report, Instant)>,
     security: SecurityReport,
     written_security: SecurityReport,
+    usage: Usage,
+    written_usage: Usage,
 }
 
 /// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
@@ -43,13 +45,26 @@ const COMMITTED_WITH_FEWER: Duration = Duration::from_secs(5);
 impl Reporter {
     /// Creates the reporter of a member that has just started. `etcd` is the Etcd's UID.
     pub fn new(api: ApiServer, etcd: String, name: String) -> Self {
-        let (security, written_security) = Default::default();
-        Self { api, report: Report::new(etcd, now(), name), written: None, security, written_security }
+        let (security, written_security, usage, written_usage) = Default::default();
+        Self {
+            api,
+            report: Report::new(etcd, now(), name),
+            written: None,
+            security,
+            written_security,
+            usage,
+            written_usage,
+        }
     }
 
     /// Returns the part of the next report about security, for changes.
     pub(in crate::agent) const fn security(&mut self) -> &mut SecurityReport {
         &mut self.security
+    }
+
+    /// Returns the part of the next report about usage, for changes.
+    pub(in crate::agent) const fn usage(&mut self) -> &mut Usage {
+        &mut self.usage
     }
 
     /// Returns the next report, for changes.
@@ -114,6 +129,7 @@ impl Reporter {
     /// Writes the report if it has changed.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
         if self.security == self.written_security
+            && !self.usage.is_news(&self.written_usage)
             && self
                 .written
                 .as_ref()
@@ -142,10 +158,12 @@ impl Reporter {
     }
 
     async fn write_over(&mut self, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
-        let annotation = self.report.annotation_with(&self.security).map_err(ApiFault::TooLong)?;
+        let annotation =
+            self.report.annotation_with(&self.security, &self.usage).map_err(ApiFault::TooLong)?;
         self.api.report(&annotation, pod).await?;
         self.written = Some((self.report.clone(), Instant::now()));
         self.written_security.clone_from(&self.security);
+        self.written_usage = self.usage;
         Ok(())
     }
 }

@@ -5,6 +5,7 @@ mod authentication;
 mod compact;
 mod compare;
 mod defragment;
+mod downgrade;
 mod volume;
 
 use std::future::{pending, ready};
@@ -87,6 +88,8 @@ impl Agent {
                 self.own_etcd().map(|own| authentication::enable(own, api, root, application).boxed())
             }
             Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
+            Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
+            Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),
             Action::Inspect { .. } | Action::Prepare(_) | Action::Discard { .. } => return None,
         };
         let work = work.unwrap_or_else(|fault| ready(Err(fault)).boxed());

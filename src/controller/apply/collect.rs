@@ -1,30 +1,29 @@
 //! Collects the facts about an Etcd: from the watches, or by a fresh read.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod as KubernetesPod};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::ListParams;
-use kube::core::{ApiResource, DynamicObject, TypeMeta};
-use kube::runtime::reflector::{ObjectRef, Store};
+use kube::core::{DynamicObject, TypeMeta};
 use kube::{Api, ResourceExt as _};
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 
+use super::cache::{Key, Name};
 use super::reconciler::{ReconcileError, Reconciler};
-use super::related_etcds::{Around, Related, related_etcds};
-use super::watches::etcds;
+use super::related_etcds::{Current, Related};
+use super::watches::{etcds, pods};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{
-    Claim, Facts, KnownTask, LiveObject, MoreFacts, Pod, RelatedEtcd, clusters,
+    Claim, ClaimFacts, Facts, KnownTask, LiveObject, MoreFacts, Pod, PodFacts, RelatedEtcd, clusters,
+    spare_member,
 };
 use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::Problem;
-use crate::controller::render::{
-    Frozen, MANAGED_BY, MANAGER, Settings, claim_name, current_revision, names, selector,
-};
+use crate::controller::render::{Frozen, Settings, claim_name, current_revision, names, selector};
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use crate::kubernetes::{CallError, Target};
 use crate::member::{ClusterId, Config, MEMBER_REPORT, SecurityReport, SeenStarts};
@@ -83,18 +82,15 @@ impl Reconciler {
         }
         let set =
             objects.iter().find(|object| object.kind == Kind::StatefulSet && object.belongs_to(&etcd.uid));
-        let (mut pods, security) = match set {
-            Some(set) => self.pods(etcd, &set.uid, is_fresh).await?,
-            None => Default::default(),
-        };
-        // What is being deleted neither grows nor is updated.
+        let mut more = MoreFacts::default();
+        let mut pods = self.pods(etcd, set, is_fresh, &mut more).await?;
+        // What is being deleted doesn't grow.
         if !etcd.is_terminating {
-            let revision = set.and_then(|set| current_revision(&set.object));
             for pod in &mut pods {
-                if revision.is_some_and(|revision| pod.revision != revision) {
-                    pod.outdated = self.whole_pod(etcd, &pod.name).await?;
-                }
-                pod.claim = self.claim(etcd, &claim_name(etcd, &pod.name), is_fresh).await?;
+                pod.claim = self.claim(etcd, &pod.name, is_fresh, &mut more).await?;
+            }
+            if let Some(ordinal) = spare_member(etcd) {
+                self.claim(etcd, &format!("{}-{ordinal}", etcd.name), is_fresh, &mut more).await?;
             }
         }
         let own: BTreeSet<ClusterId> = pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
@@ -137,11 +133,11 @@ impl Reconciler {
                 tasks,
                 neighbours,
                 secrets,
-                security,
                 certificates,
                 secrets_fault,
                 verification,
                 verification_fault,
+                ..more
             },
         })
     }
@@ -168,15 +164,25 @@ impl Reconciler {
         Ok(found.metadata.deletion_timestamp.is_some() && !confirmed)
     }
 
-    /// Returns a claim. The watch doesn't have one that a person has created, without the controller's label.
-    async fn claim(&self, etcd: &Etcd, name: &str, is_fresh: bool) -> Result<Option<Claim>, CallError> {
-        let reference = ObjectRef::new(name).within(&etcd.namespace);
-        if let Some(known) = self.watches.claims.get(&reference).filter(|_| !is_fresh) {
-            return Ok(Claim::read(&known));
+    /// Returns the claim of a pod. The watch doesn't have one that a person has created, without the controller's label.
+    async fn claim(
+        &self,
+        etcd: &Etcd,
+        pod: &str,
+        is_fresh: bool,
+        more: &mut MoreFacts,
+    ) -> Result<Option<Claim>, CallError> {
+        let name = claim_name(etcd, pod);
+        let mut found = self.watches.claims.get(&etcd.namespace, &name).filter(|_| !is_fresh);
+        if found.is_none() {
+            let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), &etcd.namespace);
+            let target = Target::in_namespace("get", "persistentvolumeclaims", &etcd.namespace, &name);
+            found = target.call(api.get_opt(&name)).await?;
         }
-        let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), &etcd.namespace);
-        let target = Target::in_namespace("get", "persistentvolumeclaims", &etcd.namespace, name);
-        Ok(target.call(api.get_opt(name)).await?.as_ref().and_then(Claim::read))
+        let claim = found.as_ref().and_then(Claim::read);
+        let class = found.and_then(|found| found.spec?.storage_class_name);
+        more.claims.extend(claim.clone().map(|claim| (pod.to_owned(), ClaimFacts::new(claim, class))));
+        Ok(claim)
     }
 
     /// Finds Etcds with members in the same cluster. Their budgets and pods are read again where everything is.
@@ -186,25 +192,22 @@ impl Reconciler {
         own: &BTreeSet<ClusterId>,
         is_fresh: bool,
     ) -> Result<Vec<Related>, CallError> {
-        let all = |kind| self.watches.objects.get(&kind).map(Store::state).unwrap_or_default();
-        let (etcds, maps, sets) = (self.watches.etcds.state(), all(Kind::ConfigMap), all(Kind::StatefulSet));
-        let among = |budgets: &[Arc<DynamicObject>], pods: &[Arc<KubernetesPod>]| {
-            let around = Around { etcds: &etcds, pods, config_maps: &maps, stateful_sets: &sets, budgets };
-            related_etcds(&around, etcd, own)
-        };
-        let known = among(&all(Kind::PodDisruptionBudget), &self.watches.pods.state());
-        if !is_fresh || known.is_empty() {
-            return Ok(known);
+        let mut all = Vec::new();
+        for name in self.watches.related_names(etcd, own) {
+            let current = if is_fresh { self.current(&name).await? } else { self.watches.current(&name) };
+            all.extend(self.watches.related_etcd(&name, &current));
         }
-        let params = ListParams::default().labels(&format!("{MANAGED_BY}={MANAGER}"));
+        Ok(all)
+    }
+
+    async fn current(&self, (namespace, name): &Name) -> Result<Current, CallError> {
         // In this order, an admitted eviction shows in one of the two.
-        let kind = Kind::PodDisruptionBudget;
-        let api: Api<DynamicObject> = Api::all_with(self.client.clone(), &kind.api_resource());
-        let budgets = Target::all("list", kind.resource()).call(api.list(&params)).await?;
-        let budgets: Vec<_> = budgets.items.into_iter().map(Arc::new).collect();
-        let api: Api<KubernetesPod> = Api::all(self.client.clone());
-        let pods = Target::all("list", "pods").call(api.list(&params)).await?;
-        Ok(among(&budgets, &pods.items.into_iter().map(Arc::new).collect::<Vec<_>>()))
+        let budget = self.read(Kind::PodDisruptionBudget, namespace, name).await?;
+        let pods = self.list_pods(namespace, name).await?;
+        Ok(Current {
+            budget,
+            pods: pods.iter().filter_map(|pod| KubernetesPod::deserialize(pod).ok()).collect(),
+        })
     }
 
     /// Reads the Etcd again. Returns nothing if it is gone, or was replaced by another of its name.
@@ -224,58 +227,69 @@ impl Reconciler {
         name: &str,
         is_fresh: bool,
     ) -> Result<Option<LiveObject>, CallError> {
-        let reference = ObjectRef::new_with(name, kind.api_resource()).within(&etcd.namespace);
-        let known = self.watches.objects.get(&kind).and_then(|store| store.get(&reference));
-        if let Some(known) = known.filter(|_| !is_fresh) {
-            return Ok(Some(live_object(kind, name, &known)));
-        }
+        let found = match self.watches.object(kind, &etcd.namespace, name).filter(|_| !is_fresh) {
+            None => self.read(kind, &etcd.namespace, name).await?,
+            known => known,
+        };
+        Ok(found.map(|object| live_object(kind, name, object)))
+    }
+
+    pub(super) async fn read(
+        &self,
+        kind: Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<DynamicObject>, CallError> {
         let api: Api<DynamicObject> =
-            Api::namespaced_with(self.client.clone(), &etcd.namespace, &kind.api_resource());
-        let target = Target::in_namespace("get", kind.resource(), &etcd.namespace, name);
-        Ok(target.call(api.get_opt(name)).await?.map(|object| live_object(kind, name, &object)))
+            Api::namespaced_with(self.client.clone(), namespace, &kind.api_resource());
+        Target::in_namespace("get", kind.resource(), namespace, name).call(api.get_opt(name)).await
     }
 
-    /// Returns everything that the API server has of a pod. The watch keeps typed pods, which lack what a later Kubernetes adds.
-    async fn whole_pod(&self, etcd: &Etcd, name: &str) -> Result<Option<Value>, CallError> {
-        let resource = ApiResource::erase::<KubernetesPod>(&());
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &etcd.namespace, &resource);
-        let target = Target::in_namespace("get", "pods", &etcd.namespace, name);
-        Ok(target.call(api.get_opt(name)).await?.and_then(|pod| serde_json::to_value(pod).ok()))
+    /// Returns everything that the API server has of an Etcd's pods. Typed pods lack what a later Kubernetes adds.
+    async fn list_pods(&self, namespace: &str, etcd: &str) -> Result<Vec<Value>, CallError> {
+        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), namespace, &pods());
+        let target = Target { namespace: Some(namespace.to_owned()), ..Target::all("list", "pods") };
+        let listed = target.call(api.list(&ListParams::default().labels(&selector(etcd)))).await?;
+        Ok(listed.items.iter().map(|pod| json!(pod)).collect())
     }
 
-    /// Returns the pods, and what each reports about security.
+    /// Returns the pods, and adds what else is known of each to `more`.
     async fn pods(
         &self,
         etcd: &Etcd,
-        set: &str,
+        set: Option<&LiveObject>,
         is_fresh: bool,
-    ) -> Result<(Vec<Pod>, BTreeMap<String, SecurityReport>), CallError> {
-        let mut security = BTreeMap::new();
-        let mut read = |whole: &KubernetesPod| {
-            let pod = Pod::read(whole, etcd, set)?;
-            let report = whole.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
-            security.extend(report.map(|report| (pod.name.clone(), SecurityReport::read(report))));
+        more: &mut MoreFacts,
+    ) -> Result<Vec<Pod>, CallError> {
+        let all = if is_fresh {
+            self.list_pods(&etcd.namespace, &etcd.name).await?
+        } else {
+            self.watches.pods.find(&Key::Etcd((etcd.namespace.clone(), etcd.name.clone())))
+        };
+        let read = |whole: Value| {
+            let typed = KubernetesPod::deserialize(&whole).ok()?;
+            let mut pod = Pod::read(&typed, etcd, set.map_or("", |set| &set.uid))?;
+            let report = typed.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
+            more.security.extend(report.map(|report| (pod.name.clone(), SecurityReport::read(report))));
+            more.pods.insert(pod.name.clone(), PodFacts::read(&typed, report));
+            // What is being deleted isn't updated.
+            let is_outdated =
+                |set: &LiveObject| current_revision(&set.object).is_some_and(|it| pod.revision != it);
+            if !etcd.is_terminating && set.is_none_or(is_outdated) {
+                pod.outdated = Some(whole);
+            }
             Some(pod)
         };
-        let mut pods: Vec<Pod> = if is_fresh {
-            let api: Api<KubernetesPod> = Api::namespaced(self.client.clone(), &etcd.namespace);
-            let params = ListParams::default().labels(&selector(&etcd.name));
-            let target = Target { namespace: Some(etcd.namespace.clone()), ..Target::all("list", "pods") };
-            target.call(api.list(&params)).await?.items.iter().filter_map(read).collect()
-        } else {
-            let all = self.watches.pods.state();
-            let own = all.iter().filter(|pod| pod.metadata.namespace.as_ref() == Some(&etcd.namespace));
-            own.filter_map(|pod| read(pod)).collect()
-        };
+        let mut pods: Vec<Pod> = all.into_iter().filter_map(read).collect();
         pods.sort_by_key(|pod| pod.ordinal);
-        Ok((pods, security))
+        Ok(pods)
     }
 }
 
-fn live_object(kind: Kind, name: &str, object: &DynamicObject) -> LiveObject {
+fn live_object(kind: Kind, name: &str, object: DynamicObject) -> LiveObject {
     // The objects in a list don't name their kind.
     let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
-    let object = DynamicObject { types: Some(types), ..object.clone() };
+    let object = DynamicObject { types: Some(types), ..object };
     LiveObject {
         kind,
         name: name.to_owned(),

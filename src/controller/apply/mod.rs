@@ -3,15 +3,17 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `reconciler` | one Etcd: observe, decide, apply |
-//! | `watches` | what is watched, and which Etcd it belongs to |
+//! | `watches`, `cache` | what is watched, and which Etcd it belongs to |
+//! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
 //! | `collect`, `related_etcds` | the facts, from the watches or by a fresh read |
-//! | `requests` | steps, as requests |
+//! | `requests`, `volumes` | steps, as requests |
 //! | `secrets` | Secrets, and Certificates of cert-manager |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
 //! | `health`, `phase_metrics` | what the controller reports of itself, and of the Etcds |
 
+mod cache;
 mod collect;
 mod health;
 mod ops_tasks;
@@ -22,7 +24,9 @@ mod related_etcds;
 mod requests;
 mod secrets;
 mod unreadable;
+mod upgrades;
 mod verification;
+mod volumes;
 mod watches;
 
 use std::sync::Arc;
@@ -82,7 +86,7 @@ impl Controller {
     pub async fn run(self, stop: CancellationToken) {
         let Self { client, settings, installation, recorder, health } = self;
         let (watches, changes) = watches::start(&client, &health);
-        let store = watches.etcds.clone();
+        let store = watches.names.clone();
         let reconciler = Arc::new(Reconciler::new(client, settings, installation, recorder, health, watches));
         let config = Config::default().debounce(DEBOUNCE).concurrency(CONCURRENCY);
         let reconcile = |etcd: Arc<DynamicObject>, reconciler: Arc<Reconciler>| {

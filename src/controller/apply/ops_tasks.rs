@@ -1,20 +1,18 @@
 //! Keeps `EtcdOpsTasks` up to date: copies the state of each operation into its task, and deletes tasks that have expired.
 
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use futures_util::FutureExt as _;
 use jiff::Timestamp;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::DynamicObject;
-use kube::runtime::reflector::ObjectRef;
 use kube::{Api, Resource as _};
 use serde_json::json;
 use tokio::time::sleep;
 
+use super::cache::Key;
 use super::reconciler::{ReconcileError, Reconciler};
-use super::watches::etcds;
+use super::watches::ALL_TASKS;
 use crate::controller::etcd::Etcd;
 use crate::controller::ops_task::{OpsTask, TASKS, TaskStep, ops_tasks};
 use crate::controller::status::EtcdEvent;
@@ -32,19 +30,19 @@ impl Reconciler {
     /// Keeps all tasks up to date, until it is dropped.
     pub(super) async fn keep_ops_tasks(&self) {
         // A task whose Etcd isn't known yet would be rejected.
-        let _ = self.watches.etcds.wait_until_ready().await;
+        self.watches.etcds.listed().await;
         // What can't be written now, by UID.
         let mut failed: HashMap<String, Instant> = HashMap::new();
         loop {
             sleep(EVERY).await;
             failed.retain(|_, since| since.elapsed() < AGAIN);
-            for object in self.watches.ops_tasks.state() {
+            for (namespace, name) in self.watches.ops_tasks.names(&ALL_TASKS) {
+                let Some(object) = self.watches.ops_tasks.get(&namespace, &name) else { continue };
                 let task = OpsTask::read(&object);
                 if !failed.contains_key(&task.uid)
                     && let Err(error) = self.update_task(&object, &task).await
                     && !is_outrun(&error)
                 {
-                    let (namespace, name) = (&task.namespace, &task.name);
                     tracing::warn!(%namespace, %name, %error, "EtcdOpsTask: it is tried again soon");
                     failed.insert(task.uid.clone(), Instant::now());
                 }
@@ -54,26 +52,20 @@ impl Reconciler {
 
     /// Waits until the tasks are listed, or can't be: their definition may be missing.
     pub(super) async fn ops_tasks_are_known(&self) {
-        let is_listed = || self.watches.ops_tasks.wait_until_ready().now_or_never().is_some();
-        while !is_listed() && !self.health.has_fault(TASKS) {
+        while !self.watches.ops_tasks.is_listed() && !self.health.has_fault(TASKS) {
             sleep(LISTED).await;
         }
     }
 
     /// Returns the tasks about an Etcd. `None` if their definition isn't installed.
     pub(super) fn ops_tasks_of(&self, etcd: &Etcd) -> Option<Vec<OpsTask>> {
-        self.watches.ops_tasks.wait_until_ready().now_or_never()?.ok()?;
-        let all = self.watches.ops_tasks.state();
-        let is_own = |task: &&Arc<DynamicObject>| {
-            task.metadata.namespace.as_ref() == Some(&etcd.namespace)
-                && task.data.pointer("/spec/etcdName").is_some_and(|name| *name == etcd.name)
-        };
-        Some(all.iter().filter(is_own).map(|task| OpsTask::read(task)).collect())
+        let (tasks, own) = (&self.watches.ops_tasks, Key::Etcd((etcd.namespace.clone(), etcd.name.clone())));
+        tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect())
     }
 
     async fn update_task(&self, object: &DynamicObject, task: &OpsTask) -> Result<(), ReconcileError> {
-        let reference = ObjectRef::new_with(&task.spec.etcd_name, etcds()).within(&task.namespace);
-        let etcd = self.watches.etcds.get(&reference).filter(|_| task.is_active());
+        let etcd =
+            task.is_active().then(|| self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)).flatten();
         let etcd = etcd.map(|etcd| Etcd::read(&etcd)).transpose()?;
         let operations = etcd.as_ref().map(|etcd| &etcd.status.operations[..]);
         let Some(step) = task.next(operations, Timestamp::now()) else { return Ok(()) };

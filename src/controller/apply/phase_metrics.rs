@@ -1,17 +1,16 @@
 //! Counts the Etcds in each phase, by their status: for alerts about clusters, not only about the controller.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use kube::core::DynamicObject;
-use kube::runtime::reflector::Store;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use serde_json::Value;
 
-use crate::controller::status::phases;
+use super::cache::{Cache, Key};
+use crate::controller::status::{AUTOSCALING, phases};
 
 /// Time between two counts: metrics are mostly read less often.
 const BETWEEN: Duration = Duration::from_secs(5);
@@ -24,27 +23,63 @@ struct PhaseLabels {
     phase: &'static str,
 }
 
+/// A number of Etcds: its metric, the help text, and whether an Etcd counts.
+type Row = (&'static str, &'static str, fn(&DynamicObject) -> bool);
+
+const COUNTS: [Row; 7] = [
+    (
+        "etcd_warden_etcds_without_quorum",
+        "Etcds that have lost their quorum, or none of whose members reports",
+        is_without_quorum,
+    ),
+    (
+        "etcd_warden_etcds_not_writable",
+        "Etcds whose condition Writable is False: an etcd alarm is raised",
+        |etcd| has_condition(etcd, "Writable", "False"),
+    ),
+    (
+        "etcd_warden_etcds_incomplete",
+        "Etcds whose condition AllMembersReady is False: a member doesn't answer",
+        |etcd| has_condition(etcd, "AllMembersReady", "False"),
+    ),
+    (
+        "etcd_warden_etcds_not_backed_up",
+        "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
+        |etcd| has_condition(etcd, "BackupReady", "False"),
+    ),
+    (
+        "etcd_warden_etcds_backup_not_verified",
+        "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
+        |etcd| has_condition(etcd, "BackupVerified", "False"),
+    ),
+    (
+        "etcd_warden_etcds_autoscaling_limited",
+        "Etcds whose condition Autoscaling is False: they need more than autoscaling can give them",
+        |etcd| has_condition(etcd, AUTOSCALING, "False"),
+    ),
+    (
+        "etcd_warden_etcds_upgrade_stalled",
+        "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
+        super::upgrades::is_stalled,
+    ),
+];
+
+/// Returns the sets that an Etcd is counted in.
+pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
+    let counts = COUNTS.iter().filter(|(.., counts)| counts(etcd)).map(|(name, ..)| *name);
+    counts.chain([phase(etcd)]).map(Key::Set).collect()
+}
+
 /// The numbers of Etcds. All are 0 while another replica leads.
 #[derive(Clone, Debug)]
 pub(super) struct PhaseMetrics {
     etcds: Family<PhaseLabels, Gauge>,
-    without_quorum: Gauge,
-    not_writable: Gauge,
-    incomplete: Gauge,
-    not_backed_up: Gauge,
-    not_verified: Gauge,
+    counts: [Gauge; COUNTS.len()],
 }
 
 impl Default for PhaseMetrics {
     fn default() -> Self {
-        let metrics = Self {
-            etcds: Family::default(),
-            without_quorum: Gauge::default(),
-            not_writable: Gauge::default(),
-            incomplete: Gauge::default(),
-            not_backed_up: Gauge::default(),
-            not_verified: Gauge::default(),
-        };
+        let metrics = Self { etcds: Family::default(), counts: Default::default() };
         metrics.forget();
         metrics
     }
@@ -53,58 +88,31 @@ impl Default for PhaseMetrics {
 impl PhaseMetrics {
     pub(super) fn register(&self, registry: &mut Registry) {
         registry.register("etcd_warden_etcds", "Etcds in each phase of their status", self.etcds.clone());
-        registry.register(
-            "etcd_warden_etcds_without_quorum",
-            "Etcds that have lost their quorum, or none of whose members reports",
-            self.without_quorum.clone(),
-        );
-        registry.register(
-            "etcd_warden_etcds_not_writable",
-            "Etcds whose condition Writable is False: an etcd alarm is raised",
-            self.not_writable.clone(),
-        );
-        registry.register(
-            "etcd_warden_etcds_incomplete",
-            "Etcds whose condition AllMembersReady is False: a member doesn't answer",
-            self.incomplete.clone(),
-        );
-        registry.register(
-            "etcd_warden_etcds_not_backed_up",
-            "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
-            self.not_backed_up.clone(),
-        );
-        registry.register(
-            "etcd_warden_etcds_backup_not_verified",
-            "Etcds whose condition BackupVerified is False: their last verification has failed, or is over eight days old",
-            self.not_verified.clone(),
-        );
+        for ((name, help, _), count) in COUNTS.iter().zip(&self.counts) {
+            registry.register(*name, *help, count.clone());
+        }
     }
 
     /// Counts until it is dropped.
-    pub(super) async fn keep(&self, etcds: &Store<DynamicObject>) {
+    pub(super) async fn keep(&self, etcds: &Cache) {
         loop {
-            self.count(&etcds.state());
+            self.count(|key| etcds.count(key));
             tokio::time::sleep(BETWEEN).await;
         }
     }
 
     /// Sets all numbers to 0: another replica leads.
     pub(super) fn forget(&self) {
-        self.count(&[]);
+        self.count(|_| 0);
     }
 
-    fn count(&self, etcds: &[Arc<DynamicObject>]) {
-        let of: Vec<&str> = etcds.iter().map(|etcd| phase(etcd)).collect();
+    fn count(&self, size_of: impl Fn(&Key) -> usize) {
         for name in phases().chain([NONE]) {
-            let number = of.iter().filter(|phase| **phase == name).count();
-            self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge(number));
+            self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge(size_of(&Key::Set(name))));
         }
-        self.without_quorum.set(gauge(etcds.iter().filter(|etcd| is_without_quorum(etcd)).count()));
-        let without = |kind| gauge(etcds.iter().filter(|etcd| has_condition(etcd, kind, "False")).count());
-        self.not_writable.set(without("Writable"));
-        self.incomplete.set(without("AllMembersReady"));
-        self.not_backed_up.set(without("BackupReady"));
-        self.not_verified.set(without("BackupVerified"));
+        for ((name, ..), count) in COUNTS.iter().zip(&self.counts) {
+            count.set(gauge(size_of(&Key::Set(name))));
+        }
     }
 }
 
@@ -136,9 +144,8 @@ mod tests {
     use super::*;
     use crate::controller::apply::etcds;
 
-    fn etcd(name: &str, status: &Value) -> Arc<DynamicObject> {
-        let etcd = DynamicObject::new(name, &etcds()).data(json!({"status": status}));
-        Arc::new(etcd)
+    fn etcd(name: &str, status: &Value) -> DynamicObject {
+        DynamicObject::new(name, &etcds()).data(json!({"status": status}))
     }
 
     #[test]
@@ -158,9 +165,9 @@ mod tests {
         let number = |phase| metrics.etcds.get_or_create(&PhaseLabels { phase }).get();
         let numbers = || {
             let phases = ["Running", "Joining", "Deleting", NONE].map(number);
-            (phases, metrics.without_quorum.get(), metrics.not_writable.get(), metrics.not_backed_up.get())
+            (phases, metrics.counts[0].get(), metrics.counts[1].get(), metrics.counts[3].get())
         };
-        metrics.count(&etcds);
+        metrics.count(|key| etcds.iter().filter(|etcd| keys(etcd).contains(key)).count());
         assert_eq!(numbers(), ([2, 1, 0, 2], 2, 1, 1));
         metrics.forget();
         assert_eq!(numbers(), ([0; 4], 0, 0, 0));

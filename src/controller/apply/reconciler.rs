@@ -8,18 +8,20 @@ use std::time::Duration;
 use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::Action;
-use kube::runtime::reflector::Store;
 use tokio::sync::Mutex as AsyncMutex;
 
+use super::cache::name_of;
 use super::health::Health;
 use super::recorder::EventRecorder;
-use super::watches::Watches;
+use super::upgrades::Turns;
+use super::watches::{WITH_HOST_PATH, Watches};
 use crate::controller::decide::{Reconciliation, reconcile_for};
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::kind::Kind;
+use crate::controller::observe::upgrade::is_waiting;
 use crate::controller::plan::Step;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{Installation, Settings};
+use crate::controller::render::{Destination, Installation, Settings};
 use crate::controller::status::{AUTHENTICATION_READY, TLS_READY};
 use crate::etcd::BOOTSTRAPPED;
 use crate::kubernetes::{Backoff, CallError};
@@ -35,6 +37,9 @@ const IDLE: Duration = Duration::from_mins(10);
 
 /// How soon an Etcd with Secrets is reconciled again, since they aren't watched.
 const SECRETS: Duration = Duration::from_secs(45);
+
+/// How soon an Etcd is reconciled again that waits for its upgrade. Thousands may do so.
+const TURN: Duration = Duration::from_mins(1);
 
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
@@ -71,6 +76,7 @@ pub(super) struct Reconciler {
     memory: Mutex<HashMap<(String, String), Memory>>,
     /// Held while a voter is taken away, for a while or for good.
     disruption: AsyncMutex<()>,
+    upgrades: Turns,
 }
 
 /// What is remembered of an Etcd between reconciliations.
@@ -104,17 +110,21 @@ impl Reconciler {
         health: Arc<Health>,
         watches: Watches,
     ) -> Self {
-        let (memory, disruption) = (Mutex::default(), AsyncMutex::new(()));
-        Self { client, settings, installation, recorder, health, watches, memory, disruption }
+        let (memory, disruption, upgrades) = Default::default();
+        Self { client, settings, installation, recorder, health, watches, memory, disruption, upgrades }
     }
 
     /// Reconciles one Etcd.
-    pub(super) async fn reconcile(&self, object: &DynamicObject) -> Result<Action, ReconcileError> {
+    pub(super) async fn reconcile(&self, named: &DynamicObject) -> Result<Action, ReconcileError> {
         self.watches.are_ready().await;
         self.ops_tasks_are_known().await;
-        let mut etcd = match Etcd::read(object) {
+        let (namespace, name) = name_of(named);
+        let Some(object) = self.watches.etcds.get(&namespace, &name) else {
+            return Ok(Action::await_change());
+        };
+        let mut etcd = match Etcd::read(&object) {
             Ok(etcd) => etcd,
-            Err(error) => return Err(self.report_unreadable(object, error).await),
+            Err(error) => return Err(Box::pin(self.report_unreadable(&object, error)).await),
         };
         let failures = self.remember(&etcd.namespace, &etcd.name, |memory| memory.failures.clone());
         let failed_before = !failures.is_empty();
@@ -170,8 +180,7 @@ impl Reconciler {
 
     /// Logs an error, and says when the Etcd is tried again.
     pub(super) fn error_policy(&self, object: &DynamicObject, error: &ReconcileError) -> Action {
-        let text = |text: &Option<String>| text.clone().unwrap_or_default();
-        let (namespace, name) = (text(&object.metadata.namespace), text(&object.metadata.name));
+        let (namespace, name) = name_of(object);
         let (wait, failures) =
             self.remember(&namespace, &name, |memory| (memory.backoff.failed(), memory.backoff.failures()));
         // Somebody else has written the object first, and the watch brings their change.
@@ -224,13 +233,26 @@ impl Reconciler {
                 more.verification_fault.take().or_else(|| memory.verification_fault.clone());
             more.secrets_fault = more.secrets_fault.take().or_else(|| memory.secrets_fault.clone());
         });
-        let sets = self.watches.objects.get(&Kind::StatefulSet).map(Store::state).unwrap_or_default();
+        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
+        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
         });
         let refused_store = self.installation.local_stores.refuse(etcd, sets);
         let installation = Installation { refused_store, ..self.installation.clone() };
-        Ok(reconcile_for(&installation, &collected.facts(etcd, &self.settings, failures), &collected.more))
+        let name = (etcd.namespace.clone(), etcd.name.clone());
+        if let Some(most) =
+            installation.concurrent_upgrades.filter(|_| is_waiting(etcd.status.upgrade.as_ref()))
+        {
+            collected.more.upgrade_waits = self.upgrades.take(&self.watches.etcds, name.clone(), most).err();
+        }
+        let decided =
+            reconcile_for(&installation, &collected.facts(etcd, &self.settings, failures), &collected.more);
+        let upgrade = decided.decision.status.upgrade.as_ref();
+        if upgrade.is_none() || is_waiting(upgrade) {
+            self.upgrades.give_back(&name);
+        }
+        Ok(decided)
     }
 }
 
@@ -238,12 +260,12 @@ fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
     let decision = &decided.decision;
     // Members that are about to hibernate wait for a snapshot.
     let has_members = etcd.spec.replicas > 0 || decision.status.replicas != Some(0);
-    let waits = etcd.is_terminating
-        || decided.has_deadline
-        || !decision.status.is_true("AllMembersUpdated") && has_members;
+    let waits =
+        etcd.is_terminating || decided.has_deadline || !decision.status.is_up_to_date() && has_members;
     // Another Etcd that joins the same cluster changes nothing that belongs to this one.
     let joins = decision.status.condition(BOOTSTRAPPED).is_some_and(|condition| condition.status != "True");
     let has_steps = !decided.requests.is_empty()
+        || !decided.volumes.is_empty()
         || decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
     let secured = [TLS_READY, AUTHENTICATION_READY].map(|kind| decision.status.condition(kind));
     Action::requeue(match (has_steps, waits) {
@@ -252,6 +274,7 @@ fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
         (false, false) if secured.iter().any(Option::is_some) => SECRETS,
         (true, _) => SOON,
         (false, true) => WAITING,
+        (false, false) if decision.status.upgrade.is_some() => TURN,
         (false, false) => IDLE,
     })
 }

@@ -1,109 +1,92 @@
 //! Finds other Etcds with members in the same cluster, or that join the same one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use kube::core::DynamicObject;
 use serde_json::Value;
 
+use super::cache::{Key, Name};
+use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Neighbour, Pod, RelatedEtcd};
-use crate::controller::render::PART_OF;
+use crate::controller::kind::Kind;
+use crate::controller::observe::{Neighbour, Pod, RelatedEtcd, clusters};
 use crate::etcd::MemberUrl;
 use crate::member::{ClusterId, ClusterRecord, Config, MEMBER_REPORT, Report};
 
-/// Namespace and name.
-type Named = (String, String);
+/// Returns the places of the members that an Etcd joins, or has joined.
+pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
+    let lists =
+        ["/spec/etcd/bootstrapWithExistingCluster/members", "/status/bootstrapWithExistingCluster/members"];
+    let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
+    let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
+    urls.filter_map(Value::as_str).map(source).collect()
+}
 
-/// Everything that the watches have about all Etcds.
-pub(super) struct Around<'a> {
-    pub(super) etcds: &'a [Arc<DynamicObject>],
-    pub(super) pods: &'a [Arc<KubernetesPod>],
-    pub(super) config_maps: &'a [Arc<DynamicObject>],
-    pub(super) stateful_sets: &'a [Arc<DynamicObject>],
-    pub(super) budgets: &'a [Arc<DynamicObject>],
+fn source(url: &str) -> Key {
+    Key::Source(MemberUrl::read(url).place().map_or_else(|| url.to_owned(), |place| format!("{place:?}")))
+}
+
+pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
+    let id = map.data.get("data").and_then(|data| data.get(ClusterRecord::KEY)?.as_str());
+    id.map(|id| Key::Cluster(id.to_owned())).into_iter().collect()
+}
+
+/// Returns the clusters of a pod's member, unless it has left.
+pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
+    let text = crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
+    let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
+    report.iter().flat_map(clusters).map(|cluster| Key::Cluster(cluster.to_string())).collect()
+}
+
+/// The objects of another Etcd that change too often for a watch to be enough.
+pub(super) struct Current {
+    pub(super) budget: Option<DynamicObject>,
+    pub(super) pods: Vec<KubernetesPod>,
 }
 
 /// A related Etcd, with more about it if it can be read.
 pub(super) type Related = (RelatedEtcd, Option<Neighbour>);
 
-/// Finds Etcds whose members share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by the
-/// source that they join.
-pub(super) fn related_etcds(around: &Around<'_>, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> Vec<Related> {
-    let ids: BTreeSet<String> = own.iter().map(ToString::to_string).collect();
-    let mut names: BTreeSet<Named> = around.reporting(&ids, &etcd.uid).collect();
-    names.extend(around.recorded(&ids));
-    let sources = sources_of(etcd);
-    if !sources.is_empty() {
-        names.extend(around.joining(&sources));
-    }
-    names.remove(&(etcd.namespace.clone(), etcd.name.clone()));
-    names.into_iter().filter_map(|name| around.related_etcd(&name)).collect()
-}
-
-impl Around<'_> {
-    fn reporting<'s>(&'s self, ids: &'s BTreeSet<String>, uid: &'s str) -> impl Iterator<Item = Named> + 's {
-        let reports = self.pods.iter().filter_map(|pod| {
-            Some((pod, crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT)?))
-        });
-        // Most reports are of other clusters, and needn't be read.
-        let named = reports.filter(|(_, text)| ids.iter().any(|id| text.contains(id)));
-        let read = named.filter_map(|(pod, text)| Some((pod, Report::read(text).ok()?)));
-        let others = read.filter(move |(_, report)| report.etcd != uid && !report.left);
-        let same = others.filter(|(_, report)| {
-            crate::controller::observe::clusters(report).any(|cluster| ids.contains(&cluster.to_string()))
-        });
-        same.filter_map(|(pod, _)| {
-            Some((pod.metadata.namespace.clone()?, pod.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
-        })
+impl Watches {
+    /// Finds Etcds whose members share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by
+    /// the source that they join.
+    pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
+        let mut names = BTreeSet::new();
+        for key in own.iter().map(|cluster| Key::Cluster(cluster.to_string())) {
+            names.extend(
+                self.pods.find(&key).iter().chain(&self.find(Kind::ConfigMap, &key)).filter_map(belongs_to),
+            );
+        }
+        let spec = etcd.spec.source().into_iter().flat_map(|source| &source.members);
+        let joined = etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
+        for url in spec.chain(joined).flat_map(|member| &member.peer_urls) {
+            names.append(&mut self.etcds.names(&source(url)));
+        }
+        names.remove(&(etcd.namespace.clone(), etcd.name.clone()));
+        names
     }
 
-    fn recorded<'s>(&'s self, ids: &'s BTreeSet<String>) -> impl Iterator<Item = Named> + 's {
-        let records = self.config_maps.iter().filter(|map| {
-            let id = map.data.pointer(&format!("/data/{}", ClusterRecord::KEY)).and_then(Value::as_str);
-            id.is_some_and(|id| ids.contains(id))
-        });
-        records.filter_map(|map| {
-            Some((map.metadata.namespace.clone()?, map.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
-        })
+    pub(super) fn current(&self, etcd: &Name) -> Current {
+        let budget = self.object(Kind::PodDisruptionBudget, &etcd.0, &etcd.1);
+        Current { budget, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 
-    fn joining<'s>(&'s self, sources: &'s [MemberUrl]) -> impl Iterator<Item = Named> + 's {
-        let same = self.etcds.iter().filter(|etcd| {
-            let lists = [
-                "/spec/etcd/bootstrapWithExistingCluster/members",
-                "/status/bootstrapWithExistingCluster/members",
-            ];
-            let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
-            let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
-            urls.filter_map(Value::as_str)
-                .map(MemberUrl::read)
-                .any(|url| sources.iter().any(|source| source.same_place(&url)))
-        });
-        same.filter_map(|etcd| Some((etcd.metadata.namespace.clone()?, etcd.metadata.name.clone()?)))
-    }
-
-    fn related_etcd(&self, (namespace, name): &Named) -> Option<Related> {
-        let named = |objects: &[Arc<DynamicObject>], name: &str| {
-            let is_it = |object: &&Arc<DynamicObject>| {
-                object.metadata.namespace.as_ref() == Some(namespace)
-                    && object.metadata.name.as_deref() == Some(name)
-            };
-            objects.iter().find(is_it).map(Arc::clone)
-        };
-        let etcd = Etcd::read(&*named(self.etcds, name)?);
+    pub(super) fn related_etcd(&self, (namespace, name): &Name, current: &Current) -> Option<Related> {
+        let etcd = Etcd::read(&self.etcds.get(namespace, name)?);
         let title = format!("{namespace}/{name}");
         let Ok(etcd) = etcd else {
             let unhealthy = Some(format!("the Etcd {title}, of the same cluster, can't be read"));
             return Some((RelatedEtcd { etcd: title, unhealthy, members: BTreeMap::new() }, None));
         };
-        let set =
-            named(self.stateful_sets, name).and_then(|set| set.metadata.uid.clone()).unwrap_or_default();
-        let here = self.pods.iter().filter(|pod| pod.metadata.namespace.as_ref() == Some(namespace));
-        let pods: Vec<Pod> = here.filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
-        let config = named(self.config_maps, &Config::name(name)).and_then(|map| config_in(&map));
-        let budget = named(self.budgets, name).and_then(|budget| serde_json::to_value(&*budget).ok());
+        let set = self
+            .object(Kind::StatefulSet, namespace, name)
+            .and_then(|set| set.metadata.uid)
+            .unwrap_or_default();
+        let pods: Vec<Pod> = current.pods.iter().filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
+        let config =
+            self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
+        let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
         let neighbour = Neighbour::new(&etcd, &pods, budget.as_ref());
         Some((RelatedEtcd::new(&etcd, config.as_ref(), &pods), Some(neighbour)))
     }
@@ -113,30 +96,25 @@ fn config_in(map: &DynamicObject) -> Option<Config> {
     Config::read(map.data.pointer(&format!("/data/{}", Config::KEY))?.as_str()?).ok()
 }
 
-/// Returns the peer URLs of the members that an Etcd joins, or has joined.
-fn sources_of(etcd: &Etcd) -> Vec<MemberUrl> {
-    let spec = etcd.spec.source().into_iter().flat_map(|source| &source.members);
-    let snapshot = etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|snapshot| &snapshot.members);
-    spec.chain(snapshot).flat_map(|member| &member.peer_urls).map(|url| MemberUrl::read(url)).collect()
-}
-
 #[cfg(test)]
 mod tests {
+    use kube::runtime::watcher::Event;
     use serde_json::json;
 
     use super::*;
-    use crate::controller::render::RenderInputs;
+    use crate::controller::apply::watches;
+    use crate::controller::render::{PART_OF, RenderInputs};
     use crate::member::{MemberId, Role, Volume};
 
     type Change = fn(&mut Value);
 
     const START: &str = "2026-11-29T20:00:00Z";
 
-    fn object<T: serde::de::DeserializeOwned>(object: Value) -> Arc<T> {
-        Arc::new(serde_json::from_value(object).unwrap())
+    fn object(object: Value) -> DynamicObject {
+        serde_json::from_value(object).unwrap()
     }
 
-    fn etcd(name: &str, source: &str, members: &[&str]) -> Arc<DynamicObject> {
+    fn etcd(name: &str, source: &str, members: &[&str]) -> DynamicObject {
         let members: Vec<Value> = members.iter().map(|name| json!({"name": name, "id": "7"})).collect();
         object(json!({
             "apiVersion": "v", "kind": "Etcd", "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}")},
@@ -146,7 +124,7 @@ mod tests {
         }))
     }
 
-    fn config(name: &str) -> Arc<DynamicObject> {
+    fn config(name: &str) -> DynamicObject {
         let etcd = Etcd::read(&etcd(name, "http://src:2380", &[])).unwrap();
         let config = crate::controller::render::Installation::default()
             .config(&etcd, &RenderInputs::default())
@@ -156,7 +134,7 @@ mod tests {
         object(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}))
     }
 
-    fn record(name: &str, cluster: &str) -> Arc<DynamicObject> {
+    fn record(name: &str, cluster: &str) -> DynamicObject {
         let metadata =
             json!({"name": ClusterRecord::name(name), "namespace": "shop", "labels": {PART_OF: name}});
         object(
@@ -164,12 +142,12 @@ mod tests {
         )
     }
 
-    fn stateful_set(name: &str) -> Arc<DynamicObject> {
+    fn stateful_set(name: &str) -> DynamicObject {
         let metadata = json!({"name": name, "namespace": "shop", "uid": format!("set-{name}")});
         object(json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata}))
     }
 
-    fn pod(name: &str, cluster: u64, change: impl Fn(&mut Value)) -> Arc<KubernetesPod> {
+    fn pod(name: &str, cluster: u64, change: impl Fn(&mut Value)) -> DynamicObject {
         let report = Report {
             id: Some(MemberId(7)),
             volume: Volume::Data { member: MemberId(7), cluster: ClusterId(cluster), starts: 1 },
@@ -195,21 +173,22 @@ mod tests {
     }
 
     /// Returns what `one` finds of `two`.
-    fn seen(
-        two: Arc<DynamicObject>,
-        pods: &[Arc<KubernetesPod>],
-        maps: &[Arc<DynamicObject>],
-    ) -> Vec<RelatedEtcd> {
+    fn seen(two: DynamicObject, pods: &[DynamicObject], maps: &[DynamicObject]) -> Vec<RelatedEtcd> {
         let one = etcd("one", "http://src:2380", &[]);
-        let around = Around {
-            budgets: &[],
-            etcds: &[Arc::clone(&one), two],
-            pods,
-            config_maps: maps,
-            stateful_sets: &[stateful_set("one"), stateful_set("two")],
-        };
-        let found = related_etcds(&around, &Etcd::read(&one).unwrap(), &BTreeSet::from([ClusterId(9)]));
-        found.into_iter().map(|(related, _)| related).collect()
+        let watches = watches::unconnected();
+        let own = Etcd::read(&one).unwrap();
+        for (cache, objects) in [
+            (&watches.etcds, &[one, two][..]),
+            (&watches.pods, pods),
+            (&watches.objects[&Kind::ConfigMap], maps),
+            (&watches.objects[&Kind::StatefulSet], &[stateful_set("one"), stateful_set("two")]),
+        ] {
+            for object in objects {
+                cache.apply(&mut Event::Apply(object.clone()));
+            }
+        }
+        let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
+        names.iter().map(|name| watches.related_etcd(name, &watches.current(name)).unwrap().0).collect()
     }
 
     #[test]

@@ -69,6 +69,14 @@ impl Reconciler {
                 failures.push(Problem::new(ProblemCode::PatchPod, error.to_string()));
             }
         }
+        for write in &decided.volumes {
+            self.health.metrics.writes.inc();
+            if let Some(error) =
+                self.write_volume(etcd, write).await.err().filter(|error| !error.is_conflict())
+            {
+                failures.push(Problem::new(ProblemCode::ReplacePod, error.to_string()));
+            }
+        }
         if decision.steps.contains(&Step::RemoveFinalizer) {
             self.forget(etcd);
         }
@@ -164,7 +172,7 @@ impl Reconciler {
 
     /// Applies an existing object by its UID, and a new one without force: another owner's object that was created in between
     /// is a conflict.
-    async fn apply_object(
+    pub(super) async fn apply_object(
         &self,
         etcd: &Etcd,
         kind: Kind,
@@ -206,7 +214,7 @@ impl Reconciler {
         gone(target.call(self.objects(etcd, kind).delete(name, &params)).await.map(drop))
     }
 
-    async fn delete_pod(&self, etcd: &Etcd, pod: &VersionedRef) -> Result<(), CallError> {
+    pub(super) async fn delete_pod(&self, etcd: &Etcd, pod: &VersionedRef) -> Result<(), CallError> {
         let target = Target::in_namespace("delete", "pods", &etcd.namespace, &pod.name);
         let params = delete_params(&pod.uid, Some(&pod.resource_version), None);
         gone(target.call(self.pods_of(etcd).delete(&pod.name, &params)).await.map(drop))
@@ -307,7 +315,7 @@ impl Reconciler {
         Api::namespaced_with(self.client.clone(), &etcd.namespace, &etcds())
     }
 
-    fn objects(&self, etcd: &Etcd, kind: Kind) -> Api<DynamicObject> {
+    pub(super) fn objects(&self, etcd: &Etcd, kind: Kind) -> Api<DynamicObject> {
         Api::namespaced_with(self.client.clone(), &etcd.namespace, &kind.api_resource())
     }
 
@@ -333,29 +341,43 @@ fn pod_of(etcd: &Etcd, member: &str) -> ObjectReference {
     }
 }
 
-fn delete_params(uid: &str, version: Option<&str>, policy: Option<PropagationPolicy>) -> DeleteParams {
+pub(super) fn delete_params(
+    uid: &str,
+    version: Option<&str>,
+    policy: Option<PropagationPolicy>,
+) -> DeleteParams {
     let preconditions =
         Preconditions { uid: Some(uid.to_owned()), resource_version: version.map(str::to_owned) };
     DeleteParams { preconditions: Some(preconditions), propagation_policy: policy, ..DeleteParams::default() }
 }
 
 /// An object that is gone needn't be deleted.
-fn gone(done: Result<(), CallError>) -> Result<(), CallError> {
+pub(super) fn gone(done: Result<(), CallError>) -> Result<(), CallError> {
     match done {
         Err(error) if error.is_not_found() => Ok(()),
         done => done,
     }
 }
 
-/// Returns the fields of the status that differ. One that is to go is `null`; nothing within them is.
+/// Returns the fields of the status that differ, as a merge patch.
 fn changed(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Value> {
-    let fields = |status: &OwnedStatus| match serde_json::to_value(status) {
-        Ok(Value::Object(fields)) => fields,
-        _ => Map::new(),
+    let (before, Value::Object(after)) = (json!(before), json!(after)) else { return Map::new() };
+    let differ = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
+    differ
+        .map(|(key, value)| (replacing(before.get(&key), value), key))
+        .map(|(value, key)| (key, value))
+        .collect()
+}
+
+/// Returns the patch that replaces a value. Only a field that is to go is `null` in it.
+fn replacing(before: Option<&Value>, after: Value) -> Value {
+    let (Some(Value::Object(before)), Value::Object(fields)) = (before, &after) else {
+        return without_nulls(after);
     };
-    let before = fields(before);
-    let differ = fields(after).into_iter().filter(|(key, value)| before.get(key) != Some(value));
-    differ.map(|(key, value)| (key, without_nulls(value))).collect()
+    let stays_absent =
+        |key: &str, value: &Value| value.is_null() && before.get(key).is_none_or(Value::is_null);
+    let written = fields.iter().filter(|(key, value)| !stays_absent(key, value));
+    written.map(|(key, value)| (key, without_nulls(value.clone()))).collect()
 }
 
 fn code(step: &Step, error: &CallError) -> ProblemCode {
@@ -402,6 +424,9 @@ mod tests {
         let after = OwnedStatus { replicas: Some(3), ..OwnedStatus::default() };
         assert_eq!(Value::Object(changed(&before, &after)), json!({"otherVoters": [], "join": null}));
         assert!(changed(&after, &after).is_empty());
+        let scaled = |autoscaling| serde_json::from_value(json!({"autoscaling": autoscaling})).unwrap();
+        let patch = changed(&scaled(json!({"cpu": "1", "quota": "1Gi"})), &scaled(json!({"quota": "1Gi"})));
+        assert_eq!(patch["autoscaling"], json!({"cpu": null, "quota": "1Gi", "computeChanges": []}));
         let all = changed(&after, &before);
         assert_eq!(all.keys().collect::<Vec<_>>(), ["join", "otherVoters"]);
     }

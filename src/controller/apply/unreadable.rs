@@ -27,7 +27,7 @@ impl Reconciler {
         let message = escaped(&shortened(&error.to_string(), MAX));
         let is_known =
             object.data.pointer("/status/lastErrors").is_some_and(|errors| has_error(errors, &message));
-        if !is_known && let Err(failed) = self.write_unreadable(object, &message).await {
+        if !is_known && let Err(failed) = Box::pin(self.write_unreadable(object, &message)).await {
             tracing::warn!(error = %failed, "failed to report an unreadable Etcd in its status");
         }
         error.into()

@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
-use std::fmt::Debug;
-use std::hash::Hash;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use futures_util::future::ready;
@@ -14,11 +12,12 @@ use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::runtime::WatchStreamExt;
 use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::store::Writer;
-use kube::runtime::reflector::{ObjectRef, Store, reflector};
+use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::{Config, Error, Event, watcher};
-use kube::{Api, Client, Resource};
-use serde::de::DeserializeOwned;
+use kube::{Api, Client};
 
+use super::cache::{Cache, Key, Keys, Name, name_of};
+use super::{phase_metrics, related_etcds, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
@@ -35,15 +34,22 @@ const PAGE: u32 = 100;
 const PODS: &str = "pods";
 const CLAIMS: &str = "persistentvolumeclaims";
 
+/// Each StatefulSet whose pods mount a directory of their node.
+pub(super) const WITH_HOST_PATH: Key = Key::Set("hostPath");
+/// Every `EtcdOpsTask`.
+pub(super) const ALL_TASKS: Key = Key::Set("all");
+
 /// The caches that the watches fill.
 pub(super) struct Watches {
-    pub(super) etcds: Store<DynamicObject>,
-    pub(super) objects: BTreeMap<Kind, Store<DynamicObject>>,
-    pub(super) pods: Store<Pod>,
+    pub(super) etcds: Arc<Cache>,
+    /// The Etcds with nothing but their names, for the queue of reconciliations.
+    pub(super) names: Store<DynamicObject>,
+    pub(super) objects: BTreeMap<Kind, Arc<Cache>>,
+    pub(super) pods: Arc<Cache>,
     /// Claims of members' volumes, which bear the labels of their StatefulSet's selector.
-    pub(super) claims: Store<PersistentVolumeClaim>,
+    pub(super) claims: Arc<Cache>,
     pub(super) last_reports: LastReports,
-    pub(super) ops_tasks: Store<DynamicObject>,
+    pub(super) ops_tasks: Arc<Cache>,
     pub(super) related: RelatedEtcds,
 }
 
@@ -89,7 +95,7 @@ pub(super) struct LastReports(Arc<Mutex<ByEtcd>>);
 type ByEtcd = HashMap<(String, String), BTreeMap<String, SeenStarts>>;
 
 impl LastReports {
-    fn note(&self, pod: &Pod) -> Option<()> {
+    fn note(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
         let report =
             Report::read(crate::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?).ok()?;
@@ -123,101 +129,127 @@ pub fn etcds() -> ApiResource {
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, KIND), RESOURCE)
 }
 
+pub(super) fn pods() -> ApiResource {
+    ApiResource::erase::<Pod>(&())
+}
+
 impl Watches {
     /// Waits until everything has been listed once, so that no object counts as missing that isn't known yet.
     pub(super) async fn are_ready(&self) {
-        // A store whose writer is gone is that of a controller that has stopped.
-        for store in self.objects.values() {
-            let _ = store.wait_until_ready().await;
+        for cache in self.objects.values() {
+            cache.listed().await;
         }
-        let _ = self.pods.wait_until_ready().await;
+        self.pods.listed().await;
+    }
+
+    pub(super) fn object(&self, kind: Kind, namespace: &str, name: &str) -> Option<DynamicObject> {
+        self.objects.get(&kind)?.get(namespace, name)
+    }
+
+    pub(super) fn find(&self, kind: Kind, key: &Key) -> Vec<DynamicObject> {
+        self.objects.get(&kind).map(|cache| cache.find(key)).unwrap_or_default()
     }
 }
 
 /// Nothing is watched before the changes are polled.
 pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes) {
-    let ours = || Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")).page_size(PAGE);
-    let all = Config::default().page_size(PAGE);
-    let api = Api::all_with(client.clone(), &etcds());
-    let nothing = |_: &DynamicObject| {};
-    let (store, changes) = watched(api, all, etcds(), DEFINITION, health, itself, nothing);
+    let (all, ours) = (Config::default(), Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")));
+    let events = |resource: ApiResource, config: &Config, name| {
+        let events = watcher(Api::all_with(client.clone(), &resource), config.clone().page_size(PAGE));
+        logged(events.default_backoff(), name, Arc::clone(health))
+    };
+    let mut names = Writer::new(etcds());
+    let reader = names.as_reader();
+    let of_etcds = |etcd: &DynamicObject| {
+        [phase_metrics::keys(etcd), related_etcds::sources(etcd), upgrades::keys(etcd)].concat()
+    };
+    let note = move |event: Event<DynamicObject>| {
+        names.apply_watcher_event(&event.modify(|etcd| {
+            let (namespace, name) = name_of(etcd);
+            *etcd = DynamicObject::new(&name, &etcds()).within(&namespace);
+        }));
+    };
+    let (etcds, changes) =
+        watched(events(etcds(), &all, DEFINITION), of_etcds, |etcd| Some(name_of(etcd)), note);
     let mut streams = vec![changes];
     let (mut objects, related) = (BTreeMap::new(), RelatedEtcds::default());
     for kind in Kind::ALL {
-        let resource = kind.api_resource();
-        let api = Api::all_with(client.clone(), &resource);
-        let (store, changes) = watched(api, ours(), resource, kind.resource(), health, belongs_to, nothing);
-        objects.insert(kind, store);
+        let keys: Keys = match kind {
+            Kind::ConfigMap => related_etcds::recorded_cluster,
+            Kind::StatefulSet => host_path,
+            _ => |_| Vec::new(),
+        };
+        let (cache, changes) =
+            watched(events(kind.api_resource(), &ours, kind.resource()), keys, belongs_to, drop);
+        objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
     let last_reports = LastReports::default();
     let noted = last_reports.clone();
-    let note = move |pod: &Pod| {
-        // A pod that never reported has nothing to remember.
-        let _ = noted.note(pod);
+    let note = move |event| {
+        if let Event::Delete(pod) = event {
+            // A pod that never reported has nothing to remember.
+            let _ = noted.note(&pod);
+        }
     };
-    let (pods, changes) = watched(Api::all(client.clone()), ours(), (), PODS, health, belongs_to, note);
+    let of_pods = |pod: &DynamicObject| {
+        belongs_to(pod).map(Key::Etcd).into_iter().chain(related_etcds::reported_clusters(pod)).collect()
+    };
+    let (pods, changes) = watched(events(pods(), &ours, PODS), of_pods, belongs_to, note);
     streams.push(changes);
-    let api = Api::all(client.clone());
-    let (claims, changes) = watched(api, ours(), (), CLAIMS, health, belongs_to, |_| {});
+    let claims = events(ApiResource::erase::<PersistentVolumeClaim>(&()), &ours, CLAIMS);
+    let (claims, changes) = watched(claims, |_| Vec::new(), belongs_to, drop);
     streams.push(changes);
-    let api = Api::all_with(client.clone(), &ops_tasks());
-    let all = Config::default().page_size(PAGE);
-    let (ops_tasks, changes) = watched(api, all, ops_tasks(), TASKS, health, etcd_of_task, nothing);
+    let of_tasks =
+        |task: &DynamicObject| etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect();
+    let (ops_tasks, changes) = watched(events(ops_tasks(), &all, TASKS), of_tasks, etcd_of_task, drop);
     streams.push(changes);
     (
-        Watches { etcds: store, objects, pods, claims, last_reports, ops_tasks, related },
+        Watches { etcds, names: reader, objects, pods, claims, last_reports, ops_tasks, related },
         select_all(streams).boxed(),
     )
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "one of two for the same argument")]
-fn itself(etcd: &DynamicObject) -> Option<ObjectRef<DynamicObject>> {
-    Some(ObjectRef::from_obj_with(etcd, etcds()))
+fn host_path(set: &DynamicObject) -> Vec<Key> {
+    let volumes = set.data.pointer("/spec/template/spec/volumes").and_then(|volumes| volumes.as_array());
+    volumes
+        .into_iter()
+        .flatten()
+        .filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH))
+        .collect()
 }
 
 /// Finds the Etcd that a task is about. It may wait for the result.
-fn etcd_of_task(task: &DynamicObject) -> Option<ObjectRef<DynamicObject>> {
-    let name = task.data.pointer("/spec/etcdName")?.as_str()?;
-    Some(ObjectRef::new_with(name, etcds()).within(task.metadata.namespace.as_deref()?))
+fn etcd_of_task(task: &DynamicObject) -> Option<Name> {
+    Some((task.metadata.namespace.clone()?, task.data.pointer("/spec/etcdName")?.as_str()?.to_owned()))
 }
 
 /// Finds the Etcd that an object belongs to, by its labels.
-fn belongs_to<K: Resource>(object: &K) -> Option<ObjectRef<DynamicObject>> {
-    let name = object.meta().labels.as_ref()?.get(PART_OF)?;
-    let namespace = object.meta().namespace.as_deref()?;
-    Some(ObjectRef::new_with(name, etcds()).within(namespace))
+pub(super) fn belongs_to(object: &DynamicObject) -> Option<Name> {
+    Some((object.metadata.namespace.clone()?, object.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
 }
 
-fn watched<K>(
-    api: Api<K>,
-    config: Config,
-    dynamic: K::DynamicType,
-    resource: &'static str,
-    health: &Arc<Health>,
-    etcd_of: fn(&K) -> Option<ObjectRef<DynamicObject>>,
-    deleted: impl Fn(&K) + Send + 'static,
-) -> (Store<K>, Changes)
-where
-    K: Resource + Clone + Debug + DeserializeOwned + Send + Sync + 'static,
-    K::DynamicType: Eq + Hash + Clone + Send + Sync,
-{
-    let writer = Writer::new(dynamic);
-    let store = writer.as_reader();
-    let events = logged(watcher(api, config).default_backoff(), resource, Arc::clone(health));
+/// Fills a cache. `then` gets each event after the cache has it.
+fn watched(
+    events: impl Stream<Item = Event<DynamicObject>> + Send + 'static,
+    keys: Keys,
+    etcd_of: fn(&DynamicObject) -> Option<Name>,
+    mut then: impl FnMut(Event<DynamicObject>) + Send + 'static,
+) -> (Arc<Cache>, Changes) {
+    let cache = Arc::new(Cache::new(keys));
+    let filled = Arc::clone(&cache);
     // After an interrupted watch, objects that are gone bring no event. What is left of them is seen when their Etcd is
     // reconciled.
-    let touched = reflector(writer, events).filter_map(move |event| {
-        if let Ok(Event::Delete(object)) = &event {
-            deleted(object);
-        }
-        let etcd = match event {
-            Ok(Event::Apply(object) | Event::InitApply(object) | Event::Delete(object)) => etcd_of(&object),
-            Ok(Event::Init | Event::InitDone) | Err(_) => None,
+    let touched = events.filter_map(move |mut event| {
+        filled.apply(&mut event);
+        let etcd = match &event {
+            Event::Apply(object) | Event::InitApply(object) | Event::Delete(object) => etcd_of(object),
+            Event::Init | Event::InitDone => None,
         };
-        ready(etcd.map(|etcd| Ok(ReconcileRequest::from(etcd))))
+        then(event);
+        ready(etcd.map(|(namespace, name)| Ok(ObjectRef::new_with(&name, etcds()).within(&namespace).into())))
     });
-    (store, touched.boxed())
+    (cache, touched.boxed())
 }
 
 /// Logs failures, and lets the watch go on.
@@ -225,7 +257,7 @@ fn logged<K: Send + 'static>(
     events: impl Stream<Item = Result<Event<K>, Error>> + Send + 'static,
     resource: &'static str,
     health: Arc<Health>,
-) -> impl Stream<Item = Result<Event<K>, Error>> + Send + 'static {
+) -> impl Stream<Item = Event<K>> + Send + 'static {
     events.filter_map(move |event| {
         let good = match event {
             Ok(event) => {
@@ -233,7 +265,7 @@ fn logged<K: Send + 'static>(
                 if !matches!(event, Event::Init) {
                     health.watched(resource);
                 }
-                Some(Ok(event))
+                Some(event)
             }
             Err(error) => {
                 health.not_watched(resource, &watch_failed(error, resource).to_string());
@@ -242,4 +274,13 @@ fn logged<K: Send + 'static>(
         };
         ready(good)
     })
+}
+
+/// Returns watches that stay empty until a test fills them.
+#[cfg(test)]
+pub(super) fn unconnected() -> Watches {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let client = runtime
+        .block_on(async { Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap())) });
+    start(&client.unwrap(), &Arc::new(Health::new(super::Metrics::default()))).0
 }

@@ -32,6 +32,20 @@ pub struct Claim {
     pub awaits_node: Option<Timestamp>,
 }
 
+/// A claim with its storage class. [`Claim`] can't get new fields, since other crates construct it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClaimFacts {
+    pub(in crate::controller) claim: Claim,
+    pub(in crate::controller) class: Option<String>,
+}
+
+impl ClaimFacts {
+    /// Puts both together.
+    pub const fn new(claim: Claim, class: Option<String>) -> Self {
+        Self { claim, class }
+    }
+}
+
 impl Claim {
     /// Reads a claim.
     pub fn read(claim: &PersistentVolumeClaim) -> Option<Self> {

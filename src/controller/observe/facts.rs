@@ -14,7 +14,8 @@ use crate::controller::secret::Secret;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
 use crate::member::{ClusterRecord, Config, MemberId, SecurityReport, SeenStarts};
 
-use super::pod::Pod;
+use super::claim::ClaimFacts;
+use super::pod::{Pod, PodFacts};
 use super::related_etcd::{Neighbour, RelatedEtcd};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
@@ -76,6 +77,12 @@ pub struct MoreFacts {
     pub secrets: Option<Vec<Secret>>,
     /// What its members report about TLS and authentication, by pod.
     pub security: BTreeMap<String, SecurityReport>,
+    /// More about its pods, by name.
+    pub pods: BTreeMap<String, PodFacts>,
+    /// The claims of its pods, and that of a spare member whose pod is gone, by pod.
+    pub claims: BTreeMap<String, ClaimFacts>,
+    /// Why it isn't its turn to restart members after an upgrade of etcd-warden.
+    pub(in crate::controller) upgrade_waits: Option<String>,
     /// Its Certificates of cert-manager, by name.
     pub(in crate::controller) certificates: BTreeMap<String, Value>,
     /// Why one of those Secrets or Certificates can't be read or written.
@@ -106,6 +113,11 @@ impl<'a> Facts<'a> {
     pub fn config(&self) -> Option<Config> {
         let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
         Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
+    }
+
+    /// Whether a disruption may begin that nobody has requested, and that can wait.
+    pub(in crate::controller) fn is_maintenance_time(&self) -> bool {
+        self.etcd.spec.maintenance_window.as_ref().is_none_or(|window| window.is_open(self.now))
     }
 
     /// Finds the record of the cluster, of any owner.

@@ -10,6 +10,10 @@
 //! | `absence` | who is unavailable, or has an open request |
 //! | `join` | how far a join is |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
+//! | `in_force` | the spec, with what autoscaling has decided |
+//! | `replacement` | which volumes are replaced |
+//! | `timing` | the heartbeat interval and the election timeout of the next pods |
+//! | `upgrade` | whether members restart for a later etcd-warden now |
 //! | `size` | how many pods are needed for now |
 //! | `retained_image` | an etcd image that stays until every member can run the next one |
 //! | `snapshot_first` | the full snapshot that is taken before a hibernation or an update |
@@ -18,37 +22,44 @@
 pub(in crate::controller) mod absence;
 mod claim;
 mod facts;
+mod in_force;
 mod join;
 pub(in crate::controller) mod membership;
 mod pod;
 mod related_etcd;
-mod retained_image;
+pub(in crate::controller) mod replacement;
+pub(in crate::controller) mod retained_image;
 pub(in crate::controller) mod secrets;
 pub(in crate::controller) mod security;
 mod size;
 mod snapshot_first;
 pub(in crate::controller) mod succession;
+mod timing;
+pub(in crate::controller) mod upgrade;
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use super::kind::Kind;
-use super::render::{Frozen, Installation, RenderInputs, is_spread, source_endpoints, storage};
-use crate::etcd::{RESTORE, SOURCES_LEFT};
+use super::render::{
+    Frozen, Installation, RenderInputs, is_spread, source_endpoints, storage, storage_class,
+};
+use crate::etcd::{OwnedSpec, RESTORE, SOURCES_LEFT, Upgrade};
 use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
 
 pub use super::ops_task::KnownTask;
-pub use claim::Claim;
+pub use claim::{Claim, ClaimFacts};
 pub use facts::{Facts, LiveObject, MoreFacts, SEE_STATUS};
 pub(in crate::controller) use join::Join;
 pub use join::clusters;
 pub(in crate::controller) use pod::REVISION;
-pub use pod::{HeldPermit, Pod, ReportState};
+pub use pod::{HeldPermit, Pod, PodFacts, ReportState};
 pub use related_etcd::{Neighbour, RelatedEtcd};
+pub(in crate::controller) use replacement::spare_member;
 use retained_image::RetainedImage;
 use security::Security;
 use snapshot_first::Change;
-pub(in crate::controller) use snapshot_first::SnapshotFirst;
+pub(in crate::controller) use snapshot_first::{SnapshotFirst, snapshot_task};
 use succession::{PREPARE, SWITCH, Succession};
 
 /// The alarm about a database that has reached its quota.
@@ -63,6 +74,10 @@ pub(in crate::controller) struct Observed<'a> {
     pub(in crate::controller) installation: Installation,
     pub(in crate::controller) more: &'a MoreFacts,
     pub(in crate::controller) security: Security,
+    /// The spec as it is written. That of the facts is the one in force.
+    pub(in crate::controller) written: &'a OwnedSpec,
+    /// How far the restart after an upgrade of etcd-warden is.
+    pub(in crate::controller) upgrade: Option<Upgrade>,
     /// How many members the spec wants. While others have to leave, the Etcd counts these too.
     pub(in crate::controller) wanted: u32,
     /// The recorded cluster: none before there is one, and an error if the record can't be read.
@@ -105,6 +120,8 @@ impl<'a> Observed<'a> {
         installation: &Installation,
         then: impl FnOnce(&Observed<'_>) -> T,
     ) -> T {
+        let (written, etcd) = (&facts.etcd.spec, in_force::in_force(facts.etcd));
+        let facts = &Facts { etcd: &etcd, ..*facts };
         let held = Succession::of(facts.etcd).and_then(|succession| succession.pods(facts.etcd));
         let first = SnapshotFirst::of(facts).filter(|_| held.is_none());
         let wanted = facts.etcd.spec.replicas;
@@ -119,17 +136,18 @@ impl<'a> Observed<'a> {
             },
         };
         if needed == facts.etcd.spec.replicas {
-            return then(&Observed::new(facts, more, installation, wanted, first));
+            return then(&Observed::new(facts, more, installation, written, wanted, first));
         }
         let mut etcd = facts.etcd.clone();
         etcd.spec.replicas = needed;
-        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, more, installation, wanted, first))
+        then(&Observed::new(&Facts { etcd: &etcd, ..*facts }, more, installation, written, wanted, first))
     }
 
     fn new(
         facts: &Facts<'a>,
         more: &'a MoreFacts,
         installation: &Installation,
+        written: &'a OwnedSpec,
         wanted: u32,
         snapshot_first: Option<SnapshotFirst>,
     ) -> Self {
@@ -174,16 +192,23 @@ impl<'a> Observed<'a> {
         let cluster = record.as_ref().and_then(|record| Some(record.as_ref().ok()?.cluster));
         let security = Security::of(facts, more, &render_inputs, cluster);
         // A running cluster isn't restarted for a new default.
-        let spreads = set.map_or(!has_members, |set| is_spread(&facts.etcd.name, set));
+        let pod = set
+            .and_then(|set| set.pointer("/spec/template"))
+            .or_else(|| facts.pods.first()?.outdated.as_ref());
+        let spreads = pod.map_or(!has_members, |pod| is_spread(&facts.etcd.name, pod));
         Self {
             facts: *facts,
             installation: Installation {
                 protection: Some(security.next.clone()),
                 spreads,
+                times: timing::intermediate(facts),
+                storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
                 ..installation.clone()
             },
             more,
             security,
+            written,
+            upgrade: upgrade::upgrade(facts, more),
             wanted,
             record,
             succession,

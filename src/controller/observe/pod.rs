@@ -6,12 +6,13 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
+use crate::controller::observe::replacement;
 use crate::controller::render::CONTAINER;
 use crate::member::format::decode;
 use crate::member::{
     ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
     EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
-    SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST, TaskResult, Volume, WaitReason,
+    SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
 };
 use crate::renamed;
 
@@ -62,6 +63,28 @@ pub struct Pod {
     pub backup: Option<BackupReport>,
 }
 
+/// More about a member's pod. [`Pod`] can't get new fields, since other crates construct it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodFacts {
+    pub(in crate::controller) usage: Usage,
+    pub(in crate::controller) node: Option<String>,
+    /// Whether a `VerticalPodAutoscaler` decides its requests.
+    pub(in crate::controller) has_vertical_autoscaler: bool,
+}
+
+impl PodFacts {
+    /// Reads a pod, and its report if that counts.
+    pub(in crate::controller) fn read(pod: &KubernetesPod, report: Option<&String>) -> Self {
+        let annotations = pod.metadata.annotations.as_ref();
+        Self {
+            usage: report.map(|report| Usage::read(report)).unwrap_or_default(),
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+            // Its webhook writes this on each pod that it may change.
+            has_vertical_autoscaler: annotations.is_some_and(|all| all.contains_key("vpaObservedContainers")),
+        }
+    }
+}
+
 /// The bootstrap permit in a pod's annotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HeldPermit {
@@ -103,11 +126,16 @@ impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
     pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
         let metadata = &pod.metadata;
-        let is_own = |owner: &&_| {
-            let owner: &k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference = owner;
-            owner.controller == Some(true) && owner.uid == stateful_set
+        let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
+        let is_own = owner.is_some_and(|owner| owner.uid == stateful_set);
+        // While the StatefulSet is renewed, its pods have the former owner, none, or the next.
+        let is_in_between = || {
+            owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
+                && replacement::of(etcd).is_some()
         };
-        metadata.owner_references.as_ref()?.iter().find(is_own)?;
+        if !is_own && !is_in_between() {
+            return None;
+        }
         let name = metadata.name.clone()?;
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
         let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
@@ -167,6 +195,11 @@ impl Pod {
     /// Returns its role in the cluster, as it reports it.
     pub fn role(&self) -> Option<Role> {
         self.report()?.role
+    }
+
+    /// Returns the minor of its etcd, as it reports it.
+    pub(in crate::controller) fn minor(&self) -> Option<crate::etcd::Minor> {
+        crate::etcd::Minor::of_version(self.report()?.etcd_version.as_deref()?)
     }
 
     /// Whether it reports that it votes.

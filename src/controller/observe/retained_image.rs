@@ -1,12 +1,41 @@
 //! The image that stays although the spec names a later one: etcd 3.7 ends at once on a log that holds what 3.5 wrote, no
-//! image goes back, and a cluster of one would be lost. Any other minor waits for a full snapshot.
+//! image goes back, and a cluster of one would be lost. Any other minor waits for a full snapshot, and an earlier one also for
+//! etcd's downgrade.
 
 use super::facts::Facts;
 use super::pod::Pod;
 use super::snapshot_first::{Change, SnapshotFirst};
 use crate::controller::render::image;
 use crate::etcd::Minor;
+use crate::etcd::operation::State;
 use crate::member::Volume;
+
+/// The kind of operation.
+pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
+/// Its stage in which the members get the earlier image.
+pub(in crate::controller) const REPLACE: &str = "Replace";
+
+/// Returns the earlier minor that the spec wants, while the pod template has the later one.
+pub(in crate::controller) fn downgrade_target(facts: &Facts<'_>) -> Option<Minor> {
+    let before = Minor::of_image(facts.stateful_set().and_then(|set| image(&set.object))?)?;
+    let after = Minor::of_image(facts.settings.image(facts.etcd)?)?;
+    // While a voter has the earlier minor, so has the cluster: an update is only taken back.
+    let is_there = facts.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
+    (facts.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there).then_some(after)
+}
+
+/// Says why the members can't get the image of an earlier minor yet.
+fn awaits_downgrade(facts: &Facts<'_>) -> Option<String> {
+    let minor = downgrade_target(facts)?;
+    let all = || facts.etcd.status.operations.iter().filter(|operation| operation.kind == DOWNGRADE);
+    match all().find(|operation| operation.is_active()).or_else(|| all().next_back()) {
+        Some(last) if last.is_active() && last.stage.as_deref() == Some(REPLACE) => None,
+        Some(last) if !last.is(State::Succeeded) => {
+            Some(format!("the downgrade to etcd {minor}: {}", last.message))
+        }
+        _ => Some(format!("the downgrade to etcd {minor} is about to begin")),
+    }
+}
 
 /// An image that stays for now.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +56,11 @@ pub(super) fn retained_image(
     let wanted = facts.settings.image(facts.etcd)?;
     let (before, after) = (Minor::of_image(current)?, Minor::of_image(wanted)?);
     let is_update = |first: &&SnapshotFirst| matches!(first.change, Change::Update(_));
-    let why = if has_members { unreadable_log(facts, before, after) } else { None };
+    let why = if has_members {
+        unreadable_log(facts, before, after).or_else(|| awaits_downgrade(facts))
+    } else {
+        None
+    };
     let why = why.or_else(|| first.filter(is_update)?.why())?;
     Some(RetainedImage { image: current.to_owned(), why: format!("{why}; until then {current} stays") })
 }

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::facts::Facts;
 use super::pod::Pod;
 use super::retained_image::unreadable_log;
+use crate::controller::etcd::Etcd;
 use crate::controller::ops_task::{KnownTask, snapshot_time};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::{Destination, image};
@@ -43,9 +44,7 @@ impl SnapshotFirst {
             Change::Hibernation(_) => "hibernation".to_owned(),
             Change::Update(minor) => format!("etcd-{minor}"),
         };
-        // The generation counts changes of the spec, so that a later hibernation has a snapshot of its own. So does a later Etcd.
-        let uid = etcd.uid.split('-').next().unwrap_or_default();
-        let task = format!("{}-before-{name}-{}-{uid}", etcd.name, etcd.generation);
+        let task = snapshot_task(etcd, &format!("before-{name}"));
         let (is_requested, is_awaited) = match tasks.get(&task) {
             Some(known) if known.has_ended || is_late(facts, known) => return None,
             Some(_) => (true, true),
@@ -63,6 +62,12 @@ impl SnapshotFirst {
         };
         self.is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {}", self.task))
     }
+}
+
+/// Names the task for a snapshot on an occasion.
+pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
+    // The generation counts changes of the spec, so that a later hibernation has a snapshot of its own. So does a later Etcd.
+    format!("{}-{occasion}-{}-{}", etcd.name, etcd.generation, etcd.uid.split('-').next().unwrap_or_default())
 }
 
 /// Whether a snapshot has taken longer than it may, perhaps since others are taken first.

@@ -9,6 +9,7 @@ use super::proposal::{Disruption, Priority};
 use super::restart::{is_down, needs_repair, propose};
 use super::step::Step;
 use crate::controller::kind::Kind;
+use crate::controller::observe::replacement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::Rendered;
 use crate::controller::render::current_revision;
@@ -61,6 +62,14 @@ fn delete(object: &LiveObject) -> Step {
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
 /// becomes of the others.
 pub(super) fn plan<'a>(observed: &Observed<'a>, gate: &Gate<'_>) -> DeletionPlan<'a> {
+    // Pods whose StatefulSet was being renewed would outlive the Etcd.
+    if replacement::of(observed.etcd).is_some()
+        && observed.stateful_set().is_none()
+        && observed.pods.iter().any(|pod| !pod.is_terminating)
+        && let Some(plan) = create_pods(observed)
+    {
+        return plan;
+    }
     // Members that were given up aren't waited for again, and no pod is created for them.
     if observed.etcd.status.is_true("Left") {
         return delete_objects(observed);

@@ -10,6 +10,7 @@
 //! | `rollout`, `restart` | which pod is replaced next |
 //! | `resize` | whether it can get its CPU and memory while it runs |
 //! | `volumes` | which volume grows next |
+//! | `autoscaling` | which quota, volume size, CPU and memory are in force next |
 //! | `secrets` | which certificates and passwords are created or renewed |
 //! | `verification` | the job that verifies backups |
 //! | `departure` | which member leaves a cluster that goes on |
@@ -17,6 +18,7 @@
 //! | `revocation` | which requests to members are of no use any more |
 //! | `deletion` | how members leave, and objects go, when an Etcd is deleted |
 
+mod autoscaling;
 mod bootstrap;
 mod deletion;
 mod departure;
@@ -39,6 +41,7 @@ use super::observe::Observed;
 use super::problem::{Problem, ProblemCode};
 use crate::member::{ClusterRecord, Config};
 
+pub(super) use autoscaling::{AutoscalingPlan, Limit, quantity};
 pub(super) use bootstrap::{BootstrapPlan, incomplete_bootstrap};
 pub(super) use deletion::DeletionPlan;
 pub(super) use departure::DeparturePlan;
@@ -47,7 +50,7 @@ pub(super) use operation::Operations;
 pub(super) use record::{former_clusters, record_object};
 pub(super) use rollout::RolloutPlan;
 pub(super) use secrets::{SecretsPlan, certificate_names};
-pub use step::{PodRequest, Step, VersionedRef};
+pub use step::{PodRequest, Step, VersionedRef, VolumeWrite};
 pub(super) use verification::{JobWrite, VERIFICATION_SCHEDULED, VerificationPlan};
 pub(super) use volumes::GrowthPlan;
 
@@ -64,6 +67,8 @@ pub(super) struct Plan<'a> {
     pub(super) rollout: RolloutPlan<'a>,
     /// Whether volumes grow.
     pub(super) growth: GrowthPlan<'a>,
+    /// What autoscaling has decided.
+    pub(super) autoscaling: AutoscalingPlan,
     /// Whether members leave a cluster that goes on.
     pub(super) departure: DeparturePlan<'a>,
     /// What was requested once.
@@ -125,6 +130,10 @@ impl<'a> Plan<'a> {
             bootstrap: BootstrapPlan::NotNeeded,
             rollout: RolloutPlan::Done,
             growth: GrowthPlan::default(),
+            autoscaling: AutoscalingPlan {
+                status: observed.etcd.status.autoscaling.clone(),
+                limits: Vec::new(),
+            },
             departure: DeparturePlan::Done,
             operations,
             verification: VerificationPlan::default(),
@@ -178,6 +187,7 @@ impl<'a> Plan<'a> {
             bootstrap,
             rollout: rollout::plan(observed),
             growth: volumes::plan(observed),
+            autoscaling: autoscaling::plan(observed),
             departure: DeparturePlan::Done,
             operations,
             verification: VerificationPlan::default(),
@@ -193,7 +203,10 @@ impl<'a> Plan<'a> {
         // It hinders nothing else, and nothing else hinders it.
         plan.steps.extend(plan.growth.steps(observed));
         let snapshot = observed.snapshot_first.as_ref().filter(|first| !first.is_requested);
-        plan.steps.extend(snapshot.map(|first| Step::CreateOpsTask(first.task.clone())));
+        let snapshot = snapshot
+            .map(|first| first.task.clone())
+            .or_else(|| operation::snapshot_after_downgrade(observed));
+        plan.steps.extend(snapshot.map(Step::CreateOpsTask));
         plan
     }
 

@@ -17,6 +17,17 @@ pub(super) fn wanted(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> 
     with_hold(observed, hold(observed).unwrap_or(Hold::None))
 }
 
+/// Renders the StatefulSet with the spec's template for claims.
+pub(super) fn renewed_set(observed: &Observed<'_>) -> Result<Value, Problem> {
+    let mut anew = observed.clone();
+    (anew.render_inputs.storage, anew.installation.storage_class) = (None, None);
+    Ok(without_hold(&anew)?
+        .iter()
+        .find(|object| object.kind == Kind::StatefulSet)
+        .map(marked)
+        .unwrap_or_default())
+}
+
 /// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
 pub(super) fn hold(observed: &Observed<'_>) -> Option<Hold> {
     let budget = observed.object(Kind::PodDisruptionBudget, &observed.etcd.name);

@@ -80,7 +80,8 @@ fn image_jumps(observed: &Observed<'_>) -> Option<String> {
     observed.pods.iter().find_map(|pod| {
         let version = pod.report()?.etcd_version.as_deref()?;
         let runs = Minor::of_version(version)?;
-        (!runs.may_become(wanted)).then(|| {
+        let goes_back = observed.etcd.spec.etcd.allow_downgrade && runs.can_go_back_to(wanted);
+        (!runs.may_become(wanted) && !goes_back).then(|| {
             format!("{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first", pod.name)
         })
     })

@@ -6,6 +6,7 @@ use serde_json::Value;
 use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::{RESIZING, Resize, resize};
 use super::restart::{check_replaceable, next_pod, propose};
+use crate::controller::observe::upgrade::is_waiting;
 use crate::controller::observe::{NOSPACE, Observed, Pod, SnapshotFirst};
 use crate::controller::render::protection::Port;
 use crate::controller::render::{CONFIG_HASH, current_revision};
@@ -65,13 +66,20 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> RolloutPlan<'a> {
     };
     // A pod whose member is to leave isn't replaced before.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
-    let outdated = staying.filter_map(|pod| Some((pod, reason(observed, pod, revision)?)));
+    let is_due = |pod: &&Pod| !is_waiting(observed.upgrade.as_ref()) || !pod.is_ready;
+    let outdated = staying.filter(is_due).filter_map(|pod| Some((pod, reason(observed, pod, revision)?)));
     let outdated: Vec<(&'a Pod, &'static str)> = outdated.collect();
     let snapshot = || observed.snapshot_first.as_ref().and_then(SnapshotFirst::why);
     if outdated.is_empty() {
         let retained = || observed.retained_image.as_ref().map(|retained| retained.why.clone());
         return snapshot()
             .or_else(retained)
+            .or_else(|| {
+                observed
+                    .installation
+                    .times
+                    .map(|_| "heartbeat-interval and election-timeout change one after the other".to_owned())
+            })
             .or_else(|| switch(observed))
             .map_or(RolloutPlan::Done, RolloutPlan::Waits);
     }

@@ -125,6 +125,26 @@ impl PodRequest {
     }
 }
 
+/// A write by which members get other volumes. It can't be taken back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum VolumeWrite {
+    /// Delete the StatefulSet without its pods, and create it with another template for claims.
+    RenewStatefulSet {
+        /// UID of the existing one.
+        uid: String,
+        /// The whole new one.
+        object: Value,
+    },
+    /// Delete a claim that holds no member's data.
+    DeleteClaim {
+        /// The claim.
+        claim: VersionedRef,
+        /// The pod that uses it, which is deleted, too.
+        pod: Option<VersionedRef>,
+    },
+}
+
 /// A pod or a claim in the version that was observed: a write to it fails if it has changed since.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VersionedRef {

@@ -29,10 +29,14 @@ pub(super) fn plan<'a>(observed: &Observed<'a>) -> GrowthPlan<'a> {
         return GrowthPlan::default();
     };
     // One that is large enough is left alone, whatever its claim requests.
-    let too_small = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod)).filter_map(|pod| {
-        let claim = pod.claim.as_ref()?;
-        (claim.capacity()? < wanted).then_some((pod, claim))
-    });
+    let too_small = observed
+        .pods
+        .iter()
+        .filter(|pod| !observed.is_to_leave(pod) && observed.misfit(&pod.name).is_none())
+        .filter_map(|pod| {
+            let claim = pod.claim.as_ref()?;
+            (claim.capacity()? < wanted).then_some((pod, claim))
+        });
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));

@@ -75,6 +75,20 @@ pub(in crate::controller) fn storage(stateful_set: &Value) -> Option<String> {
         .map(str::to_owned)
 }
 
+/// Returns the class of the volumes in a StatefulSet, unless it is the default one.
+pub(in crate::controller) fn storage_class(stateful_set: &Value) -> Option<&str> {
+    stateful_set.pointer("/spec/volumeClaimTemplates/0/spec/storageClassName")?.as_str()
+}
+
+/// Returns the image from which the pods of a StatefulSet copy their agent.
+pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
+    let containers = stateful_set.pointer("/spec/template/spec/initContainers")?.as_array()?;
+    containers.iter().find(|container| container["name"] == COPY_AGENT)?["image"].as_str()
+}
+
+/// Name of the init container.
+pub(super) const COPY_AGENT: &str = "copy-agent";
+
 /// Flag of the agent with the client endpoints of this Etcd and of the cluster that it joins.
 pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";
 

@@ -20,6 +20,7 @@ mod role_binding;
 mod service_account;
 mod stateful_set;
 mod tls;
+mod tuning;
 mod verification;
 mod volumes;
 
@@ -34,15 +35,19 @@ pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, restore_request};
 pub(super) use disruption_budget::Hold;
 pub use inputs::{Frozen, Others, RenderInputs};
-pub(super) use inputs::{can_restore, current_revision, image, source_endpoints, storage};
+pub(super) use inputs::{
+    agent_image, can_restore, current_revision, image, source_endpoints, storage, storage_class,
+};
 pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
 pub(crate) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
-pub(super) use pod::is_spread;
+pub(super) use pod::{default_resources, is_spread};
 pub(crate) use protection::root_password;
+pub(in crate::controller) use protection::wanted_root_password;
 use protection::{Level, Protection};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
+pub(super) use tuning::{settings_of_pod, usable_settings};
 pub(super) use verification::{verification, verification_name};
 pub(crate) use volumes::PROGRAM_DIRECTORY;
 
@@ -92,6 +97,12 @@ pub(crate) struct Installation {
     pub(crate) protection: Option<Protection>,
     /// Whether they prefer different nodes and zones, unless its spec says where they run.
     pub(crate) spreads: bool,
+    /// Their heartbeat interval and election timeout, on the way to those of its spec.
+    pub(crate) times: Option<[u64; 2]>,
+    /// The class in its existing volume claim template, which can't be changed. It is empty for the default class.
+    pub(crate) storage_class: Option<String>,
+    /// In how many Etcds an upgrade of etcd-warden restarts members at a time. `None` for all.
+    pub(crate) concurrent_upgrades: Option<std::num::NonZeroUsize>,
 }
 
 impl Installation {

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, RenderError, pod_selector};
+use crate::controller::render::{Kind, Part, Render, RenderError, object, pod_selector};
+use crate::etcd::METRICS_PORT;
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
@@ -14,5 +15,11 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "selector": pod_selector(&render.etcd.name),
         "ports": [{"name": "peer", "protocol": "TCP", "port": port, "targetPort": port}],
     }});
-    Ok(Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content))
+    // For a Prometheus without its operator. On the pods, they would restart the members.
+    let annotations =
+        object(json!({"prometheus.io/scrape": "true", "prometheus.io/port": METRICS_PORT.to_string()}));
+    Ok(Part {
+        annotations,
+        ..Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content)
+    })
 }

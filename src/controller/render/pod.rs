@@ -1,12 +1,13 @@
 //! Renders a member's pod: it runs etcd's image, with the agent as the first process.
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
-use crate::controller::render::inputs::SERVICE_ENDPOINTS;
+use crate::controller::render::inputs::{COPY_AGENT, SERVICE_ENDPOINTS};
 use crate::controller::render::names::CONTAINER;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
-use crate::controller::render::{Render, RenderError, backup, pod_selector, with};
+use crate::controller::render::{Render, RenderError, backup, pod_selector, tuning, with};
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -56,9 +57,9 @@ fn default_affinity(etcd: &str) -> Value {
     json!({"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": terms}})
 }
 
-/// Whether the pods of an Etcd's StatefulSet have that preference.
-pub(in crate::controller) fn is_spread(etcd: &str, stateful_set: &Value) -> bool {
-    stateful_set.pointer("/spec/template/spec/affinity") == Some(&default_affinity(etcd))
+/// Whether a pod of an Etcd, or its template, has that preference.
+pub(in crate::controller) fn is_spread(etcd: &str, pod: &Value) -> bool {
+    pod.pointer("/spec/affinity") == Some(&default_affinity(etcd))
 }
 
 pub(super) fn pod_security(root: bool) -> Value {
@@ -86,7 +87,7 @@ pub(super) fn container_security(root: bool) -> Value {
 /// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
 pub(super) fn copy(render: Render<'_>) -> Value {
     json!({
-        "name": "copy-agent",
+        "name": COPY_AGENT,
         "image": render.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": ["agent", "--copy-to", format!("{PROGRAM_DIRECTORY}/etcd-warden")],
@@ -103,6 +104,7 @@ pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
 
 fn container(render: Render<'_>) -> Result<Value, RenderError> {
     let (wanted, image) = (&render.etcd.spec.etcd, image(render)?);
+    let check = &render.etcd.spec.health_check;
     let (program, endpoints) = (format!("{PROGRAM_DIRECTORY}/etcd-warden"), service_endpoints(render));
     let command = [&program, "agent", "--etcd-name", &render.etcd.name, SERVICE_ENDPOINTS, &endpoints]
         .map(str::to_owned);
@@ -110,24 +112,30 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
         "name": CONTAINER,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "command": command.into_iter().chain(render.protection.flags()).collect::<Vec<_>>(),
+        "command": command.into_iter().chain(render.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
         "env": environment(),
         "ports": ports(render),
         "resources": resources(wanted.resources.as_ref()),
         "securityContext": container_security(render.etcd.spec.run_as_root),
         // The agent answers both probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
-        "readinessProbe": probe("/readyz", 5, 2),
+        "readinessProbe": probe("/readyz", [check.period_seconds, check.timeout_seconds, check.failure_threshold]),
         // The agent listens once it has read its configuration. An unavailable API server delays that, while etcd may
         // be running already.
-        "startupProbe": probe("/livez", 1, 3600),
-        "livenessProbe": probe("/livez", 10, 6),
+        "startupProbe": probe("/livez", [1, 5, 3600]),
+        "livenessProbe": probe("/livez", [10, 5, 6]),
         "volumeMounts": mounts(render),
     }))
 }
 
 /// Returns the resources of a container: the wanted ones, or etcd-druid's defaults.
 pub(super) fn resources(wanted: Option<&ResourceRequirements>) -> Value {
-    wanted.map_or_else(|| json!({"requests": {"cpu": "50m", "memory": "128Mi"}}), |wanted| json!(wanted))
+    wanted.map_or_else(|| json!(default_resources()), |wanted| json!(wanted))
+}
+
+pub(in crate::controller) fn default_resources() -> ResourceRequirements {
+    let requests = [("cpu", "50m"), ("memory", "128Mi")]
+        .map(|(name, size)| (name.to_owned(), Quantity(size.to_owned())));
+    ResourceRequirements { requests: Some(requests.into()), ..ResourceRequirements::default() }
 }
 
 /// Returns variables that name the pod.
@@ -151,10 +159,12 @@ fn ports(render: Render<'_>) -> Vec<Value> {
 
 const READINESS: &str = "readiness";
 
-fn probe(path: &str, period: u32, failures: u32) -> Value {
+fn probe(path: &str, numbers: [u32; 3]) -> Value {
+    // The API server would replace 0 by a default of its own.
+    let [period, timeout, failures] = numbers.map(|number| number.max(1));
     json!({
         "httpGet": {"path": path, "port": READINESS, "scheme": "HTTP"},
-        "periodSeconds": period, "timeoutSeconds": 5, "failureThreshold": failures,
+        "periodSeconds": period, "timeoutSeconds": timeout, "failureThreshold": failures,
     })
 }
 

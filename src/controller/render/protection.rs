@@ -170,7 +170,12 @@ impl Issuer<'_> {
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
     let has_certificate = Port::Clients.issuer(etcd).is_some() && etcd.status.is_true("TLSReady");
     let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
-    Protection::wanted(etcd).authentication.filter(|_| is_needed).map(|credentials| credentials.root)
+    wanted_root_password(etcd).filter(|_| is_needed)
+}
+
+/// Returns where root's password is, if the spec wants authentication.
+pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
+    Protection::wanted(etcd).authentication.map(|credentials| credentials.root)
 }
 
 /// Returns the name of the Secret with the CAs.

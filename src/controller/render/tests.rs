@@ -152,9 +152,16 @@ fn objects_needed_to_leave_have_no_owner() {
     assert!(find(&objects, Kind::StatefulSet, "main")["metadata"].get("ownerReferences").is_none());
 }
 
-/// The controller acts on these by what it asks members to do, or by a job.
-const OF_TASKS: [&str; 3] =
-    ["spec.backup.verificationSchedule", "spec.etcd.defragmentationSchedule", "spec.etcd.etcdDefragTimeout"];
+/// The controller acts on these by what it asks members to do, by a job, or by its status.
+const OF_TASKS: [&str; 7] = [
+    "spec.backup.verificationSchedule",
+    "spec.etcd.defragmentationSchedule",
+    "spec.etcd.etcdDefragTimeout",
+    "spec.etcd.allowDowngrade",
+    "spec.replaceVolumes",
+    "spec.autoscaling",
+    "spec.maintenanceWindow",
+];
 
 /// Each field of the CRD either changes the rendered objects or is reported as not supported, but never both.
 #[test]
@@ -169,8 +176,8 @@ fn no_field_is_silently_ignored() {
         let mut changed = spec.clone();
         let at = changed.pointer_mut(&place.pointer).unwrap();
         *at = other(at, &place.path);
-        let acts =
-            rendered(changed, &RenderInputs::default()) != before || OF_TASKS.contains(&place.path.as_str());
+        let acts = rendered(changed, &RenderInputs::default()) != before
+            || OF_TASKS.iter().any(|field| place.path.starts_with(field));
         let named = crate::controller::status::is_named(&place.path);
         assert!(acts != named, "{}: acted on: {acts}, named as not supported: {named}", place.path);
     }

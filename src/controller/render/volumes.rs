@@ -46,14 +46,15 @@ pub(super) fn program_mount(render: Render<'_>) -> Value {
     json!({"name": apart(render, PROGRAM), "mountPath": PROGRAM_DIRECTORY})
 }
 
-/// Returns the volume claim template. The API server rejects any change to an existing one, so its size is kept.
+/// Returns the volume claim template. The API server rejects any change to an existing one, so its size and class are kept.
 pub(super) fn claim_template(render: Render<'_>) -> Value {
     let spec = &render.etcd.spec;
     let claim_spec = json!({
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": storage(render)}},
     });
-    let class = spec.storage_class.as_deref().filter(|class| !class.is_empty()).map(Value::from);
+    let class = render.installation.storage_class.as_ref().or(spec.storage_class.as_ref());
+    let class = class.map(String::as_str).filter(|class| !class.is_empty()).map(Value::from);
     let claim_spec = with(claim_spec, "storageClassName", class);
     json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": template(render.etcd)}, "spec": claim_spec})
 }

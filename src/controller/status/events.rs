@@ -30,8 +30,16 @@ pub struct EtcdEvent {
 }
 
 /// Conditions whose changes are events. What members report of themselves has events of its own.
-const CONDITIONS: [&str; 7] =
-    [BOOTSTRAPPED, "ClusterIDMismatch", "Left", "Ready", SCALE_OPERATION_COMPLETE, "Supported", "Writable"];
+const CONDITIONS: [&str; 8] = [
+    super::AUTOSCALING,
+    BOOTSTRAPPED,
+    "ClusterIDMismatch",
+    "Left",
+    "Ready",
+    SCALE_OPERATION_COMPLETE,
+    "Supported",
+    "Writable",
+];
 
 /// Longest text of an event, in bytes. The API server takes 1,024, in which escaped characters count.
 const TEXT_MAX: usize = 900;

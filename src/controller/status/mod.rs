@@ -7,6 +7,7 @@
 //! | `phase` | what the controller is doing, in one word |
 //! | `last_operation` | what it did last, and what failed |
 //! | `unsupported` | fields of the spec that it doesn't act on |
+//! | `recommendations` | what should be done before it does harm |
 //! | `events` | what is news in a status, as events |
 
 mod conditions;
@@ -14,6 +15,7 @@ mod events;
 mod last_operation;
 mod members;
 mod phase;
+mod recommendations;
 mod unsupported;
 
 use jiff::Timestamp;
@@ -28,10 +30,11 @@ use super::render::{current_revision, selector};
 use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
 
 pub use conditions::conditions_written;
-pub(super) use conditions::{AUTHENTICATION_READY, TLS_READY};
+pub(super) use conditions::{AUTHENTICATION_READY, AUTOSCALING, TLS_READY};
 pub use events::EtcdEvent;
 pub(super) use events::events;
 pub(super) use phase::phases;
+pub(crate) use recommendations::recommendations;
 #[cfg(test)]
 pub(super) use unsupported::is_named;
 pub use unsupported::why_ignored;
@@ -49,6 +52,17 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     status.other_voters = other_voters(observed);
     status.operations.clone_from(&plan.operations.records);
     status.authentication_revision = authentication_revision(observed, &plan.operations.records);
+    if status.authentication_revision != etcd.status.authentication_revision
+        || status.passwords_changed_at.is_none()
+    {
+        status.passwords_changed_at = status.authentication_revision.as_ref().map(|_| time(observed.now));
+    }
+    status.autoscaling.clone_from(&plan.autoscaling.status);
+    status.upgrade.clone_from(&observed.upgrade);
+    // A spare member, or one that is leaving, is no reason for advice.
+    let mut wanted = etcd.clone();
+    (wanted.spec.replicas, wanted.status) = (observed.written.replicas, status.clone());
+    status.recommendations = recommendations(&wanted, observed.pods, observed.more, observed.now);
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
     if let Some(secrets) = &observed.more.secrets {
@@ -91,7 +105,7 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     });
 
     let is_current = status.observed_generation == Some(etcd.generation);
-    let all = ["Ready", "AllMembersReady", "AllMembersUpdated", "Writable"];
+    let all = ["Ready", "AllMembersReady", "Writable"];
     // Members can have a quorum a moment before their cluster is recorded.
     let is_new = status.phase.as_deref() == Some(phase::BOOTSTRAPPING);
     let is_secured = [TLS_READY, AUTHENTICATION_READY]
@@ -100,6 +114,7 @@ pub(super) fn status(observed: &Observed<'_>, plan: &Plan<'_>) -> OwnedStatus {
     status.ready = Some(
         is_current
             && is_secured
+            && status.is_up_to_date()
             && !is_new
             && observed.succession.is_none()
             && all.iter().all(|kind| status.is_true(kind)),

@@ -40,6 +40,7 @@ const PHASES: [Phase; 9] = [
             || !matches!(inputs.plan.rollout, RolloutPlan::Done)
             || inputs.plan.operations.restart().is_some()
             || inputs.plan.growth.is_under_way()
+            || inputs.observed.wants_other_volumes()
             || pending_authentication(inputs.observed).is_some()
     }),
 ];

@@ -7,6 +7,7 @@ use crate::controller::plan::GrowthPlan;
 use crate::controller::plan::operation::unusable_requests;
 use crate::controller::render::RenderInputs;
 use crate::etcd::checks::Quantity;
+use crate::etcd::settings::faults;
 use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT, effects};
 use crate::member::Scheme;
 
@@ -34,6 +35,11 @@ pub(super) fn unsupported_fields(etcd: &Etcd, render_inputs: &RenderInputs) -> V
     fields
         .chain(unknown)
         .chain(unusable_requests(etcd, &render_inputs.departed))
+        .chain(
+            faults(&etcd.spec.etcd.settings, None)
+                .into_iter()
+                .map(|(name, why)| format!("spec.etcd.settings.{name}: {why}")),
+        )
         .chain(references(etcd))
         .chain(frozen(etcd, render_inputs))
         .collect()
@@ -117,7 +123,7 @@ pub(super) fn unsupported_sizes(observed: &Observed<'_>, growth: &GrowthPlan<'_>
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
     let wanted = Quantity::read(&observed.etcd.spec.storage_capacity.as_text());
-    let larger = observed.pods.iter().filter_map(|pod| {
+    let larger = observed.pods.iter().filter(|pod| observed.misfit(&pod.name).is_none()).filter_map(|pod| {
         let claim = pod.claim.as_ref().filter(|claim| claim.capacity() >= wanted)?;
         let is_larger = claim.requested().zip(wanted).is_some_and(|(requested, wanted)| requested > wanted);
         let (name, requested) = (&pod.name, &claim.requested);
@@ -126,7 +132,7 @@ pub(super) fn unsupported_sizes(observed: &Observed<'_>, growth: &GrowthPlan<'_>
                 "{field}: the volume of {name} has {capacity}, and its claim goes on requesting {requested}, which Kubernetes \
                  lets be lowered only to more than {capacity}"
             ),
-            _ => format!("{field}: the volume of {name} stays {requested}: volumes can't shrink"),
+            _ => format!("{field}: the volume of {name} stays {requested}: volumes can't shrink without spec.replaceVolumes"),
         })
     });
     rejected.chain(larger).collect()

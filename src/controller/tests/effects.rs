@@ -35,6 +35,11 @@ fn choices() -> Vec<(&'static str, Value)> {
         ("etcd.image", json!([null, "etcd:v3.6.5", "etcd:v3.6.6"])),
         ("etcd.quota", json!([null, "8192Mi", "2Gi"])),
         ("etcd.snapshotCount", json!([null, 10_000, 5])),
+        (
+            "etcd.settings",
+            json!([null, {}, {"max-txn-ops": 500}, {"max-txn-ops": "500"}, {"log-level": "warn"}]),
+        ),
+        ("healthCheck", json!([null, {"periodSeconds": 5}, {"timeoutSeconds": 3}, {"writeCheck": true}])),
         ("etcd.metrics", json!([null, "basic", "extensive"])),
         ("etcd.enableGRPCGateway", json!([null, false, true])),
         ("etcd.defragmentationSchedule", json!([null, "0 3 * * *"])),

@@ -1,5 +1,6 @@
 //! Tests the controller's decisions, with examples and with random states.
 
+mod autoscaling;
 mod bootstrap;
 mod chance;
 mod deletion;
@@ -8,10 +9,12 @@ mod effects;
 mod gate;
 mod operations;
 mod ops_task;
+mod recommendations;
 mod rollout;
 mod security;
 mod status;
 mod succession;
+mod upgrade;
 mod volumes;
 
 use std::collections::BTreeMap;
@@ -316,6 +319,14 @@ impl World {
     fn operation(&self, name: &str) -> (&str, &str) {
         let operation = self.etcd.status.operations.iter().find(|operation| operation.id == name).unwrap();
         (&operation.state, &operation.message)
+    }
+
+    /// Lets every member report this usage.
+    fn uses(&mut self, usage: &Value) {
+        for pod in &self.pods {
+            self.more.pods.entry(pod.name.clone()).or_default().usage =
+                serde_json::from_value(usage.clone()).unwrap();
+        }
     }
 
     fn pass(&mut self, seconds: i64) {

@@ -74,6 +74,11 @@ impl Quantity {
         u64::try_from(billionths.div_ceil(1_000_000_000)).ok()
     }
 
+    /// Returns thousandths of a CPU, rounded up. Returns `None` below 0.
+    pub(crate) fn thousandths(self) -> Option<u64> {
+        u64::try_from(u128::try_from(self.billionths).ok()?.div_ceil(1_000_000)).ok()
+    }
+
     /// Whether the quantity is above 0.
     pub fn is_positive(self) -> bool {
         self.billionths.cmp(&0) == Ordering::Greater

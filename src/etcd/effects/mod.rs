@@ -140,8 +140,9 @@ fn ineffective(old: &Value, new: &Value, cluster: &Cluster<'_>) -> Vec<(&'static
         ),
         (
             "spec.storageCapacity",
-            quantity(sizes.0).zip(quantity(sizes.1)).is_some_and(|(old, new)| new < old),
-            "volumes can't shrink",
+            quantity(sizes.0).zip(quantity(sizes.1)).is_some_and(|(old, new)| new < old)
+                && at(new, "spec.replaceVolumes") != true,
+            "volumes can't shrink without spec.replaceVolumes",
         ),
     ];
     changes.into_iter().filter(|(_, is_changed, _)| *is_changed).map(|(field, _, why)| (field, why)).collect()

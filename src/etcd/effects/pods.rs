@@ -1,12 +1,14 @@
 //! The fields that the members' pods depend on.
 
+use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use super::{Cluster, place, quantity};
 use crate::etcd::backup_place::StoreType;
 use crate::etcd::checks::{Duration, Quantity};
 use crate::etcd::raw::at;
-use crate::etcd::{CLIENT_PORT, PEER_PORT, READINESS_PORT};
+use crate::etcd::settings::text;
+use crate::etcd::{CLIENT_PORT, OwnedHealthCheck, PEER_PORT, READINESS_PORT};
 
 /// A field, and a function that returns the same for all its values that give the same pods.
 type Row = (&'static str, fn(&Value) -> Value);
@@ -27,6 +29,10 @@ const OF_MEMBERS: &[Row] = &[
     ("spec.etcd.image", Value::clone),
     ("spec.etcd.quota", |quota| json!(quantity(quota).and_then(Quantity::rounded_up))),
     ("spec.etcd.snapshotCount", Value::clone),
+    ("spec.etcd.settings", |all| {
+        all.as_object().into_iter().flatten().filter_map(|(name, value)| Some((name, text(value)?))).collect()
+    }),
+    ("spec.healthCheck", |check| json!(OwnedHealthCheck::deserialize(check).unwrap_or_default())),
     ("spec.etcd.metrics", Value::clone),
     ("spec.etcd.enableGRPCGateway", Value::clone),
     ("spec.etcd.backendBboltFreelistType", Value::clone),

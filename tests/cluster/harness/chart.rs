@@ -72,7 +72,8 @@ pub fn kustomized(folder: &str, components: &[&str]) -> String {
         components.iter().map(|name| format!("../manifests/components/{name}")).collect();
     let file = serde_json::json!({"resources": [format!("../manifests/{folder}")], "components": components});
     fs::write(own.join("kustomization.yaml"), file.to_string()).unwrap();
-    Output::of(Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own), "").ok()
+    Output::of(Command::new(super::part("kubernetes-1.30").join("kubectl")).arg("kustomize").arg(own), "")
+        .ok()
 }
 
 /// Returns the objects in a YAML text by kind and name.

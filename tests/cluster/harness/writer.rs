@@ -40,7 +40,12 @@ exec sleep 100000
 
 /// An etcdctl that reads the Secret for applications for each request, and uses `ENDPOINTS` while there is none.
 const BOUND: &str = r#"#!/bin/sh
-cd -P /binding/..data 2>/dev/null && [ -e uri ] && read -r ENDPOINTS <uri
+# The kubelet deletes the former files, and etcdctl would wait for them for ever.
+if cd -P /binding/..data 2>/dev/null; then
+  copy=/tmp/${PWD##*/}
+  [ -d "$copy" ] || { cp -r . "$copy.$$" && mv "$copy.$$" "$copy"; } || exit
+  cd "$copy" && [ -e uri ] && read -r ENDPOINTS <uri
+fi
 case $ENDPOINTS in
 https:*) export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=tls.crt ETCDCTL_KEY=tls.key ;;
 *) [ ! -e password ] || export ETCDCTL_USER=$(cat username) ETCDCTL_PASSWORD=$(cat password) ;;

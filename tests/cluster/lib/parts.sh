@@ -7,7 +7,7 @@
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
-parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry cert-manager)
+parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
 node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
@@ -47,6 +47,10 @@ recipe_coredns() {
 recipe_cert() {
   go_build cert-manager "$1/cert-manager" '' . &&
     cp "$(GOTOOLCHAIN=$go_toolchain go list -m -f '{{.Dir}}' github.com/cert-manager/cert-manager)"/deploy/crds/cert-manager.io_*.yaml "$1/"
+}
+
+recipe_prometheus() {
+  link_from_conda "$1" prometheus prometheus=2.34.0
 }
 
 # Object stores for backups.
@@ -114,6 +118,7 @@ ingredients() {
     cat "$here/lib/image"
     basename -a "$(part_dir "${1#image-}")" "$(part_dir etcd-3.6)"
     ;;
+  prometheus) ;;
   registry) cat "$here"/modules/helm/* ;;
   *) cat "$here/modules/$1"/* ;;
   esac

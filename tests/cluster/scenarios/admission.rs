@@ -72,8 +72,8 @@ pub(super) fn every_way_to_write_meets_the_rules(shop: &Namespace<'_>, shrinking
     patch("merge", &json!({"spec": {"labels": {"tier": "memory"}}})).ok();
     rejected_for(&patch("merge", &broken).rejected(), "[labels]");
     patch("json", &json!([{"op": "remove", "path": "/spec/labels/tier"}])).ok();
-    let no_labels = json!([{"op": "remove", "path": "/spec/labels"}]);
-    rejected_for(&patch("json", &no_labels).rejected(), "[labels]");
+    let bad_label = json!([{"op": "add", "path": "/spec/labels/tier", "value": "not a label"}]);
+    rejected_for(&patch("json", &bad_label).rejected(), "[labels]");
 
     shop.kubectl(&["annotate", "etcd", "sound", "note=written"]).ok();
     rejected_for(&shop.kubectl(&["scale", "etcd", "sound", "--replicas=1"]).rejected(), shrinking);

@@ -330,7 +330,8 @@ fn typo_in_the_secret_fails_the_backup_and_no_connection() {
     apply(&secret.replace("endpoint: http://", "endpoint: "), "secret=wrong");
     let (began, mut connections, mut failed) = (Instant::now(), 0, None);
     let message = "--output=jsonpath={.status.conditions[?(@.type==\"BackupReady\")].message}";
-    let put = format!("command etcdctl --endpoints=https://main-client:2379 {} put a b", main.flags.join(" "));
+    let put =
+        format!("command etcdctl --endpoints=https://main-client:2379 {} put a b", main.flags.join(" "));
     while connections < 40 || failed.is_none() {
         let has_failed = shop.kubectl(&["get", "etcd", "main", message]).ok().contains("endpoint is invalid");
         failed = failed.or_else(|| has_failed.then(|| began.elapsed()));

@@ -14,9 +14,7 @@ const SOON: Duration = Duration::from_mins(2);
 
 /// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it.
 fn issuer(shop: &Namespace<'_>, name: &str) {
-    let object = |kind: &str, name: &str, spec: Value| {
-        json!({"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
-    };
+    let object = |kind: &str, name: &str, spec: Value| json!({"apiVersion": "cert-manager.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec});
     let items = [
         object("Issuer", "self-signed", json!({"selfSigned": {}})),
         object(
@@ -45,8 +43,9 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
         shop.kubectl(&["get", "certificates,certificaterequests,issuers,clusterissuers"]).attempt()
     });
     let mut program = Command::new(built.join("cert-manager"));
-    let _running =
-        Follow::program(program.env_clear().env("KUBECONFIG", installed.bed.kubeconfig()).stderr(Stdio::null()));
+    let _running = Follow::program(
+        program.env_clear().env("KUBECONFIG", installed.bed.kubeconfig()).stderr(Stdio::null()),
+    );
     main.until("TLSReady", "False", "cert-manager hasn't issued the Certificate");
     issuer(&shop, "clients");
     issuer(&shop, "peers");
@@ -57,7 +56,8 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
 
     // This is what `cmctl renew` writes.
     let selector = "--selector=app.kubernetes.io/part-of=main";
-    let names = shop.kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"]).ok();
+    let names =
+        shop.kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"]).ok();
     let issuing = json!([{"op": "add", "path": "/status/conditions/-", "value": {"type": "Issuing", "status": "True"}}]);
     let renewed: Vec<(&str, String)> = names
         .split(' ')

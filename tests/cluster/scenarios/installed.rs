@@ -93,18 +93,14 @@ fn pods_of_the_namespace_are_restricted(installed: &Installed) {
 }
 
 /// Method and path of requests that a stolen token must not allow.
-const FORBIDDEN: [(&str, &str); 25] = [
+const FORBIDDEN: [(&str, &str); 21] = [
     ("GET", "/api/v1/namespaces/etcd-warden/secrets"),
-    ("POST", "/api/v1/namespaces/etcd-warden/secrets"),
-    ("GET", "/api/v1/namespaces/etcd-warden/secrets/another"),
     ("DELETE", "/api/v1/namespaces/etcd-warden/secrets/etcd-warden-ca"),
-    ("GET", "/api/v1/namespaces/kube-system/secrets/etcd-warden-ca"),
     ("GET", "/api/v1/secrets"),
     ("POST", "/api/v1/namespaces/etcd-warden/serviceaccounts/etcd-warden/token"),
     ("POST", "/api/v1/namespaces/etcd-warden/pods"),
     ("POST", "/api/v1/namespaces/kube-system/pods/another/exec"),
     ("PUT", "/api/v1/namespaces/kube-system/pods/another"),
-    ("DELETE", "/api/v1/namespaces/default/persistentvolumeclaims/another"),
     ("POST", "/apis/apps/v1/namespaces/kube-system/daemonsets"),
     ("POST", "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"),
     ("GET", "/api/v1/nodes"),
@@ -119,6 +115,14 @@ const FORBIDDEN: [(&str, &str); 25] = [
     ("DELETE", "/apis/druid.gardener.cloud/v1alpha1/namespaces/default/etcds/sound"),
     ("PUT", "/apis/events.k8s.io/v1/namespaces/default/events/another"),
     ("PATCH", "/apis/rbac.authorization.k8s.io/v1/clusterroles/etcd-warden"),
+];
+
+/// What only the controller's token allows.
+const FORBIDDEN_TO_THE_SERVER: [(&str, &str); 4] = [
+    ("POST", "/api/v1/namespaces/etcd-warden/secrets"),
+    ("GET", "/api/v1/namespaces/etcd-warden/secrets/another"),
+    ("GET", "/api/v1/namespaces/kube-system/secrets/etcd-warden-ca"),
+    ("DELETE", "/api/v1/namespaces/default/persistentvolumeclaims/another"),
 ];
 
 /// What the admission server needs to read, and what the controller needs.
@@ -153,9 +157,14 @@ fn the_two_tokens_open_nothing_else(installed: &Installed) {
         for path in needed {
             thief.get(path).ok();
         }
-        let of_the_other =
-            NEEDED.iter().flat_map(|(_, needed)| *needed).filter(|path| !needed.contains(path));
-        for (method, path) in FORBIDDEN.iter().copied().chain(of_the_other.map(|path| ("GET", *path))) {
+        // RBAC can't limit the controller to the Secrets of Etcds.
+        let of_the_other = NEEDED
+            .iter()
+            .flat_map(|(_, needed)| *needed)
+            .filter(|path| !needed.contains(path) && !path.contains("/secrets/"));
+        let own = FORBIDDEN_TO_THE_SERVER.into_iter().filter(|_| account == "etcd-warden");
+        for (method, path) in FORBIDDEN.into_iter().chain(own).chain(of_the_other.map(|path| ("GET", *path)))
+        {
             let body = json!({});
             let content = match method {
                 "PATCH" => crate::harness::api::Content::MergePatch,

@@ -128,8 +128,7 @@ type Asked = (&'static str, &'static str, &'static str);
 const OWN: &str = "etcd-warden";
 const OTHER: &str = "kube-system";
 
-const OF_THE_SERVER: [Asked; 6] = [
-    ("get", "secrets/etcd-warden-ca", OWN),
+const OF_THE_SERVER: [Asked; 5] = [
     ("update", "secrets/etcd-warden-ca", OWN),
     ("update", "leases.coordination.k8s.io/etcd-warden", OWN),
     ("patch", "validatingwebhookconfigurations/etcd-warden", ""),
@@ -137,7 +136,7 @@ const OF_THE_SERVER: [Asked; 6] = [
     ("patch", "mutatingwebhookconfigurations/etcd-warden", ""),
 ];
 
-const OF_THE_CONTROLLER: [Asked; 16] = [
+const OF_THE_CONTROLLER: [Asked; 20] = [
     ("delete", "etcdopstasks.druid.gardener.cloud", OTHER),
     ("patch", "etcdopstasks.druid.gardener.cloud/status", OTHER),
     ("get", "etcds.druid.gardener.cloud", OTHER),
@@ -153,32 +152,32 @@ const OF_THE_CONTROLLER: [Asked; 16] = [
     ("patch", "pods/resize", OTHER),
     ("patch", "persistentvolumeclaims", OTHER),
     ("update", "leases.coordination.k8s.io/etcd-warden-loop", OWN),
+    ("create", "secrets", OWN),
+    ("get", "secrets/another", OWN),
+    ("get", "secrets/etcd-warden-ca", OTHER),
+    ("delete", "persistentvolumeclaims", OTHER),
     ("create", "events.events.k8s.io", OTHER),
 ];
 
-const OF_NEITHER: [Asked; 18] = [
+const OF_NEITHER: [Asked; 14] = [
     ("update", "etcds.druid.gardener.cloud", ""),
     ("delete", "etcds.druid.gardener.cloud", ""),
-    ("create", "secrets", OWN),
     ("list", "secrets", OWN),
-    ("get", "secrets/another", OWN),
     ("delete", "secrets/etcd-warden-ca", OWN),
-    ("get", "secrets/etcd-warden-ca", OTHER),
     ("create", "leases.coordination.k8s.io", OTHER),
     ("update", "leases.coordination.k8s.io/another", OWN),
     ("patch", "validatingwebhookconfigurations/another", ""),
     ("delete", "validatingwebhookconfigurations/etcd-warden", ""),
     ("create", "mutatingwebhookconfigurations", ""),
     ("create", "pods", OWN),
-    ("delete", "persistentvolumeclaims", OTHER),
     ("create", "clusterrolebindings.rbac.authorization.k8s.io", ""),
     ("escalate", "roles.rbac.authorization.k8s.io", OTHER),
     ("bind", "roles.rbac.authorization.k8s.io", OTHER),
     ("create", "serviceaccounts/token", OWN),
 ];
 
-/// The admission server reads untrusted input, and has none of the controller's rights. A client with the controller's
-/// account can't act as the admission server either.
+/// The admission server reads untrusted input, and has none of the controller's rights. The controller can't change
+/// what is the server's.
 fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
     let check = |user: &str, rights: &[Asked], expected: bool| {
         for (verb, resource, place) in rights {
@@ -196,6 +195,7 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
         }
     };
     let both = [
+        ("get", "secrets/etcd-warden-ca", OWN),
         ("create", "leases.coordination.k8s.io", OWN),
         ("list", "etcds.druid.gardener.cloud", ""),
         ("watch", "etcds.druid.gardener.cloud", ""),

@@ -47,6 +47,7 @@ fn authentication_by_hand_is_named_adopted_and_restored_with_the_present_passwor
     let shop = installed.namespace();
     let mut wanted = backed_up(&shop);
     wanted["replicas"] = 1.into();
+    wanted.as_object_mut().unwrap().remove("security");
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     for command in [&["user", "add", "root:first"][..], &["auth", "enable"]] {

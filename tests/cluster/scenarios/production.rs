@@ -52,7 +52,8 @@ struct ApiServer {
 impl ApiServer {
     fn start(folder: &Path, etcd: &str) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
-        fs::write(folder.join("accounts.key"), Authority::new("CA").sign("accounts").key).unwrap();
+        let pair = Authority::new("CA").sign("accounts");
+        fs::write(folder.join("accounts.key"), pair.key + &pair.chain).unwrap();
         fs::write(folder.join("tokens.csv"), "secret,jane,1,system:masters\n").unwrap();
         let flags = format!(
             "--etcd-servers=https://{etcd}:2379 --etcd-cafile=etcd/ca.crt --etcd-certfile=etcd/tls.crt \
@@ -94,10 +95,13 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
     main.until("BackupReady", "True", "every second from ");
     main.until("Supported", "True", "");
 
-    let address = shop.kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let address =
+        shop.kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
     let before = value(&shop, "main-server-tls", "tls.crt");
     main.change(&json!({"security": {"tls": {"extraNames": [address]}}}));
-    eventually(SOON, "the certificate has the address", || value(&shop, "main-server-tls", "tls.crt") != before);
+    eventually(SOON, "the certificate has the address", || {
+        value(&shop, "main-server-tls", "tls.crt") != before
+    });
     etcdctl(&main, &["user", "grant-role", "etcd-warden-app", "root"]).ok();
     shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "secret=new"]).ok();
     let folder = tempfile::tempdir().unwrap();

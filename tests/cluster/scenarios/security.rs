@@ -202,7 +202,7 @@ fn switch_on_and_off(installed: &Installed, image: &str) {
         );
     };
     let killing = |offset, change: &dyn Fn()| {
-        while_killing(installed, &main, seed() + offset, [30_000, 90_000], change)
+        while_killing(installed, &main, seed() + offset, [30_000, 90_000], change);
     };
     killing(0, &|| {
         change(json!({"tls": {}, "plainClients": true}));
@@ -268,7 +268,7 @@ fn an_unusable_secret_is_named_and_reaches_no_member() {
     let (pod, key) = (main.pod_uid(0), value(&shop, "server", "tls.key"));
     assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
     let name = |secret: &str| {
-        main.change(&json!({"etcd": {"peerUrlTls": {"serverTLSSecretRef": {"name": secret}}}}))
+        main.change(&json!({"etcd": {"peerUrlTls": {"serverTLSSecretRef": {"name": secret}}}}));
     };
     for (secret, fault) in
         [("missing", "the Secret missing doesn't exist"), ("client", "the Secret client has a certificate ")]

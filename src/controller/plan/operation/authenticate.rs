@@ -12,7 +12,7 @@ use crate::etcd::operation::State;
 use crate::member::security::PASSWORD;
 use crate::member::{Action, Authentication, PasswordRef};
 
-pub(super) const NAME: &str = "syncAuthentication";
+pub(in crate::controller) const NAME: &str = "syncAuthentication";
 const STAGE: &str = "Sync";
 const DISABLED: &str = "disabled";
 

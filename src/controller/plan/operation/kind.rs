@@ -3,7 +3,7 @@
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::proposal::Proposal;
-use crate::controller::plan::step::PodRequest;
+use crate::controller::plan::step::{PodRequest, VolumeWrite};
 use crate::etcd::{Operation, OperationResult};
 use crate::member::{ClusterId, MemberId};
 
@@ -54,6 +54,8 @@ pub(super) enum Next<'a> {
     Note(OperationResult),
     /// It is in a stage that needs no grant, perhaps with a request that disrupts nothing.
     Enter(Stage, Option<PodRequest>),
+    /// It is in a stage with a write about volumes, which takes no voter away.
+    Write(Stage, VolumeWrite),
     /// It enters a stage if the gate grants this.
     Propose(Stage, Proposal<'a>),
 }
@@ -66,6 +68,8 @@ pub(super) struct Stage {
     pub(super) member: Option<String>,
     /// The id that it removes from the cluster.
     pub(super) removes: Option<MemberId>,
+    /// The UID of the claim that it deletes.
+    pub(super) deletes: Option<String>,
     /// The cluster that it prepares.
     pub(super) prepares: Option<ClusterId>,
     /// How many members run for that.
@@ -78,7 +82,16 @@ pub(super) struct Stage {
 
 impl Stage {
     pub(super) const fn new(name: &'static str, member: Option<String>, message: String) -> Self {
-        Self { name, member, removes: None, prepares: None, replicas: None, seconds: None, message }
+        Self {
+            name,
+            member,
+            removes: None,
+            deletes: None,
+            prepares: None,
+            replicas: None,
+            seconds: None,
+            message,
+        }
     }
 
     pub(super) fn within(self, seconds: u64) -> Self {

@@ -14,11 +14,13 @@ mod authenticate;
 mod compact;
 mod defragment;
 mod discard;
+mod downgrade;
 mod kind;
 mod lead;
 mod progress;
 mod recover;
 mod replace_member;
+mod replace_volumes;
 mod restart;
 mod restore;
 mod revert;
@@ -32,7 +34,10 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
-pub(in crate::controller) use authenticate::{authentication_revision, pending_authentication};
+pub(in crate::controller) use authenticate::{
+    NAME as SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
+};
+pub(super) use downgrade::snapshot_after_downgrade;
 use kind::Kind;
 pub(crate) use kind::{Fault, NO_MEMBER};
 pub(in crate::controller) use progress::Operations;
@@ -48,10 +53,12 @@ const KINDS: &[(&str, Read)] = &[
     (compact::NAME, read::<compact::Compact>),
     (defragment::NAME, read::<defragment::Defragment>),
     (discard::NAME, read::<discard::Discard>),
+    (downgrade::NAME, read::<downgrade::Downgrade>),
     (lead::NAME, read::<lead::Lead>),
     (snapshot::NAME, read::<snapshot::Snapshot>),
     (recover::NAME, read::<recover::Recover>),
     (replace_member::NAME, read::<replace_member::ReplaceMember>),
+    (replace_volumes::NAME, read::<replace_volumes::ReplaceVolumes>),
     (restart::NAME, read::<restart::Restart>),
     (restore::NAME, read::<restore::Restore>),
     (revert::NAME, read::<revert::Revert>),

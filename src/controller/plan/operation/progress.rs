@@ -9,7 +9,7 @@ use crate::controller::observe::succession::{STOP, SWITCH, Succession};
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::plan::proposal::Proposal;
-use crate::controller::plan::step::PodRequest;
+use crate::controller::plan::step::{PodRequest, VolumeWrite};
 use crate::etcd::operation::{Source, State};
 use crate::etcd::{Operation, OperationResult};
 use crate::member::MemberId;
@@ -33,6 +33,7 @@ pub(in crate::controller) struct Operations<'a> {
     pub(in crate::controller) records: Vec<Operation>,
     /// The writes that need no grant.
     pub(in crate::controller::plan) requests: Vec<PodRequest>,
+    pub(in crate::controller) volumes: Vec<VolumeWrite>,
     /// What they ask of the gate, each with the id of its operation.
     proposed: Vec<(String, Stage, Proposal<'a>)>,
 }
@@ -61,7 +62,9 @@ impl<'a> Operations<'a> {
     /// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
     fn is_new(&self, new: &Requested) -> bool {
         let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
-        let covers = |known: &Operation| is_automatic && known.is_active() && known.is_from(new.source);
+        let covers = |known: &Operation| {
+            is_automatic && known.is_active() && known.is_from(new.source) && known.kind == new.request.kind
+        };
         self.records.iter().all(|known| known.id != new.id && !covers(known))
     }
 
@@ -118,7 +121,9 @@ impl<'a> Operations<'a> {
             Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
             Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
             Next::Waits(wait) => wait.clone(),
-            Next::Note(_) | Next::Enter(..) | Next::Propose(..) => operation.message.clone(),
+            Next::Note(_) | Next::Enter(..) | Next::Write(..) | Next::Propose(..) => {
+                operation.message.clone()
+            }
         };
         let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
         // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
@@ -139,6 +144,10 @@ impl<'a> Operations<'a> {
             Next::Enter(stage, request) => {
                 operation.enter(&stage, now);
                 self.requests.extend(request);
+            }
+            Next::Write(stage, write) => {
+                operation.enter(&stage, now);
+                self.volumes.push(write);
             }
             Next::Propose(stage, proposal) => self.proposed.push((operation.id.clone(), stage, proposal)),
             _ => operation.say(&wait),
@@ -220,7 +229,12 @@ impl<'a> Operations<'a> {
 
     /// Returns the defragmentation that is queued or running, or else the last one.
     pub(in crate::controller) fn defragmentation(&self) -> Option<&Operation> {
-        let all = || self.records.iter().filter(|operation| operation.kind == defragment::NAME);
+        self.latest(defragment::NAME)
+    }
+
+    /// Does the same for any kind.
+    pub(in crate::controller) fn latest(&self, kind: &str) -> Option<&Operation> {
+        let all = || self.records.iter().filter(|operation| operation.kind == kind);
         all().find(|operation| operation.is_active()).or_else(|| all().next_back())
     }
 
@@ -283,6 +297,7 @@ impl Operation {
         self.started_at.get_or_insert_with(|| time(now));
         (self.stage, self.member) = (Some(stage.name.to_owned()), stage.member.clone());
         self.member_id = stage.removes.map(|id| id.to_string()).or_else(|| self.member_id.take());
+        self.claim_uid = stage.deletes.clone().or_else(|| self.claim_uid.take());
         self.cluster_id = stage.prepares.map(|id| id.to_string()).or_else(|| self.cluster_id.take());
         self.replicas = stage.replicas.or(self.replicas);
         self.say(&stage.message);

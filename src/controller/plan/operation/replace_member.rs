@@ -133,7 +133,11 @@ impl ReplaceMember {
         Some(Next::Propose(stage, Proposal::new(Disruption::Task(pod, occasion, action), cost, priority)))
     }
 
-    fn remove<'a>(&self, observed: &Observed<'a>, ordinal: u32, id: MemberId) -> Next<'a> {
+    pub(super) const fn with_new_volume(member: String) -> Self {
+        Self { member, new_volume: true }
+    }
+
+    pub(super) fn remove<'a>(&self, observed: &Observed<'a>, ordinal: u32, id: MemberId) -> Next<'a> {
         let name = &self.member;
         let is_asked = |pod: &&Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(id));
         if let Some(asked) = observed.pods.iter().find(is_asked) {
@@ -208,7 +212,7 @@ impl ReplaceMember {
 
 /// Whether the cluster is known to have no member with this id any more. Only its own list counts: that of another member may
 /// be older than its join.
-fn is_removed(observed: &Observed<'_>, ordinal: u32, id: MemberId) -> bool {
+pub(super) fn is_removed(observed: &Observed<'_>, ordinal: u32, id: MemberId) -> bool {
     let report = observed.pod(ordinal).and_then(Pod::report);
     observed.is_evicted(id)
         || report.is_some_and(|report| {

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::{Request, authenticate, defragment, lead, restart};
+use super::{Request, authenticate, defragment, downgrade, lead, replace_volumes, restart};
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::retained_image::downgrade_target;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
+use crate::controller::plan::autoscaling::wants_defragmentation;
 use crate::etcd::checks::Schedule;
 use crate::etcd::operation::Source;
 use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
@@ -43,6 +45,7 @@ pub(super) fn requested(observed: &Observed<'_>, tasks: Option<&[OpsTask]>) -> V
         all.extend(annotated(observed.etcd).filter(|requested| is_due(observed, requested)));
         if matches!(observed.record, Some(Ok(_))) {
             all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
+            all.extend(changes_of_spec(observed));
         }
     }
     all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
@@ -121,11 +124,32 @@ fn scheduled(observed: &Observed<'_>) -> Option<Requested> {
 /// they may have a higher quota.
 fn full(observed: &Observed<'_>) -> Option<Requested> {
     let hour = observed.now.as_second().div_euclid(RECENT.as_secs()).saturating_mul(RECENT.as_secs());
-    let hour = Timestamp::from_second(hour).ok().filter(|_| observed.has_alarm(NOSPACE))?;
+    let (hour, request) = (Timestamp::from_second(hour).ok()?, Request::new(defragment::NAME, json!({})));
+    if !observed.has_alarm(NOSPACE) {
+        let id =
+            wants_defragmentation(observed).then(|| format!("the database is mostly unused at {hour}"))?;
+        return Some(Requested::new(Source::Alarm, id, request, observed.now));
+    }
     let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
     pods.truncate(6);
     let id = format!("the database is full at {hour}, pods {pods}");
-    Some(Requested::new(Source::Alarm, id, Request::new(defragment::NAME, json!({})), observed.now))
+    Some(Requested::new(Source::Alarm, id, request, observed.now))
+}
+
+/// Asks for the changes of the spec that need an operation. One that fails is repeated with the next generation.
+fn changes_of_spec(observed: &Observed<'_>) -> impl Iterator<Item = Requested> {
+    let all = [
+        (replace_volumes::NAME, observed.wants_other_volumes()),
+        (downgrade::NAME, downgrade_target(observed).is_some()),
+    ];
+    let (generation, now, is_whole) = (observed.etcd.generation, observed.now, observed.succession.is_none());
+    // An operation that the replacement of its cluster has ended begins again in the new one.
+    let clusters =
+        observed.etcd.status.former_clusters.last().map(|former| format!(" after cluster {}", former.id));
+    all.into_iter().filter(move |(_, is_wanted)| *is_wanted && is_whole).map(move |(kind, _)| {
+        let id = format!("{kind} for generation {generation}{}", clusters.as_deref().unwrap_or_default());
+        Requested::new(Source::Spec, id, Request::new(kind, json!({})), now)
+    })
 }
 
 /// Asks for the users of the spec. An attempt that fails is repeated in the next minute.

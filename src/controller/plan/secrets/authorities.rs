@@ -76,7 +76,11 @@ impl Planner<'_> {
                 Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
             }
             Some(Rotation::Retire) => Ok(Authority { former: String::new(), ..stored.pruned(now) }),
-            None if stored.is_due(now, life) => {
+            // A window that never opens must not let the CA expire.
+            None if stored.is_due(now, life)
+                && (self.observed.is_maintenance_time()
+                    || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life)) =>
+            {
                 Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
             }
             _ => Ok(stored.pruned(now)),

@@ -1,5 +1,6 @@
 //! The conditions: what is proved, what isn't so, and what can't be seen.
 
+mod autoscaling;
 mod backup;
 mod security;
 
@@ -10,6 +11,8 @@ use super::unsupported::{unsupported_fields, unsupported_security, unsupported_s
 use super::{MESSAGE_MAX, time, up_to_date};
 use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
+use crate::controller::observe::replacement::REPLACE_VOLUMES;
+use crate::controller::observe::upgrade::is_waiting;
 use crate::controller::observe::{Join, Observed, Pod, clusters};
 use crate::controller::plan::{
     BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, VERIFICATION_SCHEDULED,
@@ -24,6 +27,7 @@ use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
 use security::{authentication_ready, tls_ready};
 
+pub(in crate::controller) const AUTOSCALING: &str = "Autoscaling";
 pub(in crate::controller) const TLS_READY: &str = "TLSReady";
 pub(in crate::controller) const AUTHENTICATION_READY: &str = "AuthenticationReady";
 
@@ -41,10 +45,11 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 type Check = fn(&Observed<'_>, &Plan<'_>) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of others are left as they are.
-const CONDITIONS: [(&str, Check); 17] = [
+const CONDITIONS: [(&str, Check); 18] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
     (AUTHENTICATION_READY, authentication_ready),
+    (AUTOSCALING, autoscaling::autoscaling),
     ("BackupReady", backup_ready),
     ("BackupVerified", backup_verified),
     (BOOTSTRAPPED, bootstrapped),
@@ -74,6 +79,7 @@ enum Reason {
     AllMembersUpdated,
     AllObjectsDeleted,
     AsWanted,
+    AtUpperBound,
     BackupFailed,
     BackupSucceeded,
     BackupVerified,
@@ -106,6 +112,7 @@ enum Reason {
     NotScheduled,
     NotSupported,
     ObjectsBeingDeleted,
+    OtherAutoscaler,
     OtherBackupsFound,
     Quorate,
     QuorumLost,
@@ -117,9 +124,12 @@ enum Reason {
     SourceMembersRemoved,
     StatefulSetNotFound,
     Terminating,
+    UpgradePending,
     VerificationFailed,
+    VolumeNotGrown,
     VolumeUnreadable,
     VolumesMounted,
+    WithinBounds,
 }
 
 impl Reason {
@@ -141,8 +151,10 @@ impl Reason {
             | Self::Quorate
             | Self::Scheduled
             | Self::SourceMembersRemoved
-            | Self::VolumesMounted => "True",
-            Self::BackupFailed
+            | Self::VolumesMounted
+            | Self::WithinBounds => "True",
+            Self::AtUpperBound
+            | Self::BackupFailed
             | Self::BackupVerifiedLongAgo
             | Self::BootstrapInProgress
             | Self::BootstrapMembersRemoval
@@ -160,13 +172,16 @@ impl Reason {
             | Self::NotAllMembersUpdated
             | Self::NotScheduled
             | Self::NotSupported
+            | Self::OtherAutoscaler
             | Self::OtherBackupsFound
             | Self::QuorumLost
             | Self::Restoring
             | Self::ScalingIn
             | Self::ScalingOut
             | Self::SharedCluster
+            | Self::UpgradePending
             | Self::VerificationFailed
+            | Self::VolumeNotGrown
             | Self::VolumeUnreadable => "False",
             Self::Hibernated
             | Self::NoClusterIDDetected
@@ -370,7 +385,13 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
         let message = format!("there is no StatefulSet {}", observed.etcd.name);
         return Some(finding(Reason::StatefulSetNotFound, message));
     };
-    let (current, wanted) = (i64::from(up_to_date(observed)), i64::from(observed.etcd.spec.replicas));
+    let upgrade = observed.upgrade.as_ref().filter(|upgrade| is_waiting(Some(upgrade)));
+    let current = if upgrade.is_some() { super::count(observed.pods.len()) } else { up_to_date(observed) };
+    let (current, wanted) = (i64::from(current), i64::from(observed.etcd.spec.replicas));
+    let moving = plan
+        .operations
+        .latest(REPLACE_VOLUMES)
+        .filter(|last| last.is_active() || observed.wants_other_volumes());
     let is_known = current_revision(&set.object).is_some();
     let message = match &plan.rollout {
         RolloutPlan::Waits(why) => format!("waits: {why}"),
@@ -380,6 +401,9 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
         }
         RolloutPlan::Done if let Some(restart) = plan.operations.restart() => {
             format!("a restart was requested: {}", restart.message)
+        }
+        RolloutPlan::Done if let Some(moving) = moving => {
+            format!("the volumes are replaced ({}): {}", moving.state, moving.message)
         }
         RolloutPlan::Done if !plan.is_set_current || !is_known => {
             let code = ProblemCode::Sync(Kind::StatefulSet);
@@ -404,6 +428,13 @@ fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Findi
                 (Some(pod), ..) => format!("{} is starting", pod.name),
                 (None, Some(why), _) => why.clone(),
                 (None, None, Some((pod, _))) => format!("the volume of {} is about to grow", pod.name),
+                (None, None, None) if let Some(upgrade) = upgrade => {
+                    let message = format!(
+                        "the members have yet to restart for this release of etcd-warden: {}",
+                        upgrade.message
+                    );
+                    return Some(finding(Reason::UpgradePending, message));
+                }
                 (None, None, None) => {
                     return Some(finding(Reason::AllMembersUpdated, "every pod is as the spec wants it"));
                 }

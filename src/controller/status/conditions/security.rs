@@ -3,7 +3,9 @@
 use super::{Finding, Reason, finding};
 use crate::controller::observe::Observed;
 use crate::controller::plan::Plan;
-use crate::controller::plan::operation::{authentication_revision, pending_authentication};
+use crate::controller::plan::operation::{
+    SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
+};
 use crate::controller::render::protection::{Level, Port};
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
@@ -64,7 +66,11 @@ pub(super) fn authentication_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> 
         );
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
     }
-    let last = plan.operations.records.iter().rfind(|operation| operation.is_from(Source::Spec));
+    let last = plan
+        .operations
+        .records
+        .iter()
+        .rfind(|operation| operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION);
     let is_applied = authentication_revision(observed, &plan.operations.records)
         != observed.etcd.status.authentication_revision;
     Some(match (&security.passwords, cause(observed, plan)) {

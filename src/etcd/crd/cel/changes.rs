@@ -241,37 +241,42 @@ fn image_minor_jump() -> Validation {
         "spec.etcd",
         format!(
             "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !{} || !{} || \
-             ({} - {}) in [0, 1]",
+             ({} - {}) in (has(self.allowDowngrade) && self.allowDowngrade && {} >= 6 ? [-1, 0, 1] : [0, 1])",
             matches("self.image", readable),
             matches("oldSelf.image", readable),
             minor("self"),
+            minor("oldSelf"),
             minor("oldSelf")
         ),
         literal(
             "etcd's minor version can stay or rise by one: an older one can't read the data, and skipping one \
-             destroys the cluster. Write an image with the stored minor version or the next",
+             destroys the cluster. Write an image with the stored minor version or the next. To go back by one from \
+             3.6 or newer, set allowDowngrade",
         ),
     )
     .at(".image")
 }
 
 fn immutable() -> Vec<Validation> {
+    const IMMUTABLE: &str = "can't change after the Etcd was created. Restore the stored value, or remove the field if it had none";
+    let replaces = (
+        "has(self.replaceVolumes) && self.replaceVolumes || ",
+        ". To move the members to new volumes, set replaceVolumes",
+    );
     [
-        ("member-name-prefix-immutable", "memberNamePrefix", ".memberNamePrefix"),
-        ("storage-class-immutable", "storageClass", ".storageClass"),
-        ("volume-claim-template-immutable", "volumeClaimTemplate", ".volumeClaimTemplate"),
+        ("member-name-prefix-immutable", "memberNamePrefix", ".memberNamePrefix", ("", "")),
+        ("storage-class-immutable", "storageClass", ".storageClass", replaces),
+        ("volume-claim-template-immutable", "volumeClaimTemplate", ".volumeClaimTemplate", ("", "")),
     ]
     .into_iter()
-    .map(|(rule, name, field)| {
+    .map(|(rule, name, field, (unless, advice))| {
         Validation::change(
             rule,
             "spec",
             format!(
-                "has(self.{name}) == has(oldSelf.{name}) && (!has(self.{name}) || self.{name} == oldSelf.{name})"
+                "{unless}has(self.{name}) == has(oldSelf.{name}) && (!has(self.{name}) || self.{name} == oldSelf.{name})"
             ),
-            literal(
-                "can't change after the Etcd was created. Restore the stored value, or remove the field if it had none",
-            ),
+            literal(&format!("{IMMUTABLE}{advice}")),
         )
         .at(field)
     })

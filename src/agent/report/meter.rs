@@ -1,0 +1,108 @@
+//! Derives from etcd's metrics how much CPU and memory it has used in the last hour, and whether its disk is slow.
+
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+use crate::member::Usage;
+
+/// Time between two samples.
+const EVERY: Duration = Duration::from_secs(20);
+/// How long a sample counts.
+const KEPT: Duration = Duration::from_hours(1);
+/// Memory of the agent, which shares the container.
+const AGENT: u64 = 16 << 20;
+/// The buckets of etcd's histogram that count as slow, in milliseconds. etcd's documentation asks for less than 10.
+const SLOW: u64 = 32;
+/// Fewer writes than these have no 99th percentile.
+const ENOUGH: u64 = 200;
+
+/// The samples of one run of etcd.
+#[derive(Debug, Default)]
+pub(in crate::agent) struct Meter(VecDeque<Sample>);
+
+#[derive(Debug)]
+struct Sample {
+    time: Instant,
+    cpu: Duration,
+    memory: u64,
+    /// The upper bounds of the histogram, each with the number of writes within it.
+    fsyncs: Vec<(Duration, u64)>,
+}
+
+impl Sample {
+    fn read(metrics: &str, time: Instant) -> Option<Self> {
+        // Prometheus' format has floating-point numbers. `Duration` rounds them without a cast.
+        let number = |text: &str| Duration::try_from_secs_f64(text.trim().parse().ok()?).ok();
+        let value = |name: &str| metrics.lines().find_map(|line| number(line.strip_prefix(name)?));
+        let bucket = |line: &str| {
+            let (bound, count) =
+                line.strip_prefix("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"")?.split_once("\"}")?;
+            Some((number(bound).unwrap_or(Duration::from_mins(1)), number(count)?.as_secs()))
+        };
+        Some(Self {
+            time,
+            cpu: value("process_cpu_seconds_total ")?,
+            memory: value("process_resident_memory_bytes ")?.as_secs(),
+            fsyncs: metrics.lines().filter_map(bucket).collect(),
+        })
+    }
+}
+
+impl Meter {
+    pub(in crate::agent) fn is_due(&self, now: Instant) -> bool {
+        self.0.back().is_none_or(|last| now.duration_since(last.time) >= EVERY)
+    }
+
+    /// Takes a sample, and updates the usage once there are two.
+    pub(in crate::agent) fn note(&mut self, metrics: &str, now: Instant, usage: &mut Usage) {
+        self.0.retain(|sample| now.duration_since(sample.time) < KEPT);
+        self.0.extend(Sample::read(metrics, now));
+        let rate = |(before, after): (&Sample, &Sample)| {
+            after
+                .cpu
+                .saturating_sub(before.cpu)
+                .as_micros()
+                .checked_div((after.time - before.time).as_millis())
+        };
+        let Some(cpu) = self.0.iter().zip(self.0.iter().skip(1)).filter_map(rate).max() else { return };
+        usage.cpu_millicores = u64::try_from(cpu).unwrap_or(u64::MAX).max(1);
+        usage.memory_bytes = self.0.iter().map(|sample| sample.memory + AGENT).max().unwrap_or_default();
+        usage.slow_fsync_milliseconds = self.fsync().filter(|time| *time >= SLOW).unwrap_or_default();
+    }
+
+    fn fsync(&self) -> Option<u64> {
+        let (first, last) = self.0.front().zip(self.0.back())?;
+        let within = || {
+            last.fsyncs
+                .iter()
+                .zip(&first.fsyncs)
+                .map(|(last, first)| (last.0, last.1.saturating_sub(first.1)))
+        };
+        let (_, all) = within().next_back().filter(|(_, all)| *all >= ENOUGH)?;
+        u64::try_from(within().find(|(_, count)| count * 100 >= all * 99)?.0.as_millis()).ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peaks_count_for_an_hour() {
+        let (mut meter, mut usage, start) = (Meter::default(), Usage::default(), Instant::now());
+        let mut note = |seconds, cpu: &str, memory: &str, [fast, slow]: [u32; 2]| {
+            let bucket = "etcd_disk_wal_fsync_duration_seconds_bucket";
+            let metrics = format!(
+                "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total {cpu}\nprocess_resident_memory_bytes {memory}\n\
+                 {bucket}{{le=\"0.008\"}} {fast}\n{bucket}{{le=\"0.064\"}} {0}\n{bucket}{{le=\"+Inf\"}} {0}\n",
+                fast + slow
+            );
+            meter.note(&metrics, start + Duration::from_secs(seconds), &mut usage);
+            (usage.cpu_millicores, usage.memory_bytes >> 20, usage.slow_fsync_milliseconds)
+        };
+        assert_eq!(note(0, "7.5", "1.048576e+08", [9, 500]), (0, 0, 0));
+        assert_eq!(note(20, "17.5", "2.097152e+08", [999, 501]), (500, 216, 0));
+        assert_eq!(note(3000, "20", "1.048576e+08", [1999, 600]), (500, 216, 64));
+        assert_eq!(note(4000, "30", "1.048576e+08", [2999, 600]), (10, 116, 0));
+    }
+}

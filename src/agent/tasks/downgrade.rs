@@ -1,0 +1,69 @@
+//! Enables and cancels etcd's downgrade. Both can be repeated.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use tokio::time::{Instant, sleep};
+
+use super::{Done, Work};
+use crate::agent::etcd::peer::storage_minor;
+use crate::agent::etcd::tls::Mounted;
+use crate::agent::run::Agent;
+use crate::etcd::Minor;
+use crate::etcd_client::Endpoint;
+use crate::pb::etcdserverpb::DowngradeAction;
+
+/// How long the members may take to convert their data.
+const CONVERTED: Duration = Duration::from_mins(3);
+/// How long all must have the earlier version. A cluster whose last member has just got the later one is about to raise it.
+const STABLE: Duration = Duration::from_secs(10);
+const BETWEEN: Duration = Duration::from_secs(1);
+
+impl Agent {
+    pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, String> {
+        let minor = Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
+        let members = self.observe_cluster().await?.live.members;
+        let peers =
+            members.iter().filter_map(|member| Some((member.title(), member.peer_urls.first()?.clone())));
+        Ok(enable(self.own_etcd()?, self.context.mounted.clone(), peers.collect(), minor).boxed())
+    }
+}
+
+async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<(String, String)>, minor: Minor) -> Done {
+    let (began, mut since) = (Instant::now(), Instant::now());
+    loop {
+        // etcd rejects a second request. What counts is what the members have.
+        let answer = own.downgrade(DowngradeAction::Enable, &minor.to_string()).await;
+        match lagging(&mounted, &peers, minor).await {
+            None if since.elapsed() >= STABLE => {
+                return Ok(format!("the data of all members is ready for etcd {minor}"));
+            }
+            None => {}
+            Some(why) if began.elapsed() >= CONVERTED => {
+                return Err(answer.err().map_or_else(|| why.clone(), |fault| format!("{why}; {fault}")));
+            }
+            Some(_) => since = Instant::now(),
+        }
+        sleep(BETWEEN).await;
+    }
+}
+
+/// Names a member whose data isn't known to be of this minor.
+async fn lagging(mounted: &Mounted, peers: &[(String, String)], minor: Minor) -> Option<String> {
+    for (member, url) in peers {
+        match storage_minor(mounted, url).await {
+            Ok(found) if found == minor => {}
+            Ok(found) => return Some(format!("the data of {member} is still that of etcd {found}")),
+            Err(fault) => return Some(format!("{member}: {fault}")),
+        }
+    }
+    None
+}
+
+pub(super) async fn cancel(own: Endpoint) -> Done {
+    match own.downgrade(DowngradeAction::Cancel, "").await.map_err(|fault| fault.to_string()) {
+        Ok(()) => Ok("the downgrade is cancelled".to_owned()),
+        Err(fault) if fault.contains("no inflight downgrade job") => Ok("no downgrade is enabled".to_owned()),
+        Err(fault) => Err(fault),
+    }
+}

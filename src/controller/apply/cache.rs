@@ -1,0 +1,171 @@
+//! The objects of one watch. They are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
+//! that a reconciliation reads only those of its Etcd.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use kube::core::DynamicObject;
+use kube::runtime::watcher::Event;
+use serde::de::DeserializeOwned;
+use tokio::sync::SetOnce;
+
+/// Namespace and name.
+pub(super) type Name = (String, String);
+
+/// What objects are looked up by.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Key {
+    /// It belongs to this Etcd.
+    Etcd(Name),
+    /// It reports or records the cluster with this id.
+    Cluster(String),
+    /// It joins a member at this place.
+    Source(String),
+    /// It is in a set that has a name, such as the Etcds in one phase.
+    Set(&'static str),
+}
+
+/// Returns the keys of an object.
+pub(super) type Keys = fn(&DynamicObject) -> Vec<Key>;
+
+pub(super) struct Cache {
+    content: Mutex<Content>,
+    keys: Keys,
+    is_listed: SetOnce<()>,
+}
+
+#[derive(Default)]
+struct Content {
+    objects: HashMap<Name, (Arc<str>, Box<[Key]>)>,
+    index: HashMap<Key, BTreeSet<Name>>,
+    /// The objects that the list under way has yet to bring.
+    unconfirmed: HashSet<Name>,
+}
+
+pub(super) fn name_of(object: &DynamicObject) -> Name {
+    let text = |text: &Option<String>| text.clone().unwrap_or_default();
+    (text(&object.metadata.namespace), text(&object.metadata.name))
+}
+
+impl Cache {
+    pub(super) fn new(keys: Keys) -> Self {
+        Self { content: Mutex::default(), keys, is_listed: SetOnce::new() }
+    }
+
+    /// Follows the watch. A new list replaces the objects one by one, so that there are never two copies of all.
+    pub(super) fn apply(&self, event: &mut Event<DynamicObject>) {
+        match event {
+            Event::Init => {
+                let mut content = self.content();
+                content.unconfirmed = content.objects.keys().cloned().collect();
+            }
+            Event::Apply(object) | Event::InitApply(object) => {
+                object.metadata.managed_fields = None;
+                // What was read can be written.
+                let (text, keys) = (serde_json::to_string(object).unwrap_or_default(), (self.keys)(object));
+                self.content().insert(name_of(object), text.into(), keys);
+            }
+            Event::Delete(object) => self.content().remove(&name_of(object)),
+            Event::InitDone => {
+                let mut content = self.content();
+                for name in std::mem::take(&mut content.unconfirmed) {
+                    content.remove(&name);
+                }
+                // After a later list it is set already.
+                let _ = self.is_listed.set(());
+            }
+        }
+    }
+
+    /// Waits until the first list is complete.
+    pub(super) async fn listed(&self) {
+        self.is_listed.wait().await;
+    }
+
+    pub(super) fn is_listed(&self) -> bool {
+        self.is_listed.initialized()
+    }
+
+    pub(super) fn get<T: DeserializeOwned>(&self, namespace: &str, name: &str) -> Option<T> {
+        let text = Arc::clone(&self.content().objects.get(&(namespace.to_owned(), name.to_owned()))?.0);
+        serde_json::from_str(&text).ok()
+    }
+
+    pub(super) fn contains(&self, name: &Name) -> bool {
+        self.content().objects.contains_key(name)
+    }
+
+    pub(super) fn names(&self, key: &Key) -> BTreeSet<Name> {
+        self.content().index.get(key).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn count(&self, key: &Key) -> usize {
+        self.content().index.get(key).map_or(0, BTreeSet::len)
+    }
+
+    pub(super) fn find<T: DeserializeOwned>(&self, key: &Key) -> Vec<T> {
+        self.names(key).iter().filter_map(|(namespace, name)| self.get(namespace, name)).collect()
+    }
+
+    fn content(&self) -> MutexGuard<'_, Content> {
+        self.content.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Content {
+    fn insert(&mut self, name: Name, text: Arc<str>, keys: Vec<Key>) {
+        self.remove(&name);
+        for key in &keys {
+            self.index.entry(key.clone()).or_default().insert(name.clone());
+        }
+        self.objects.insert(name, (text, keys.into()));
+    }
+
+    fn remove(&mut self, name: &Name) {
+        self.unconfirmed.remove(name);
+        for key in self.objects.remove(name).into_iter().flat_map(|(_, keys)| keys) {
+            if self.index.get_mut(&key).is_some_and(|names| names.remove(name) && names.is_empty()) {
+                self.index.remove(&key);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn object(name: &str, cluster: &str) -> DynamicObject {
+        let metadata = json!({"name": name, "namespace": "shop", "managedFields": [{"manager": "kubectl"}]});
+        serde_json::from_value(json!({"metadata": metadata, "cluster": cluster})).unwrap()
+    }
+
+    #[test]
+    fn index_follows_changes_and_a_new_list() {
+        let cache = Cache::new(|object| vec![Key::Cluster(object.data["cluster"].to_string())]);
+        let after = |events: Vec<Event<DynamicObject>>| {
+            for mut event in events {
+                cache.apply(&mut event);
+            }
+            [1, 2].map(|id| {
+                let names = cache.names(&Key::Cluster(format!("\"{id}\"")));
+                names.into_iter().map(|(_, name)| name).collect::<String>()
+            })
+        };
+        let listed = |name, cluster| Event::InitApply(object(name, cluster));
+        assert_eq!(
+            after(vec![Event::Init, listed("a", "1"), listed("b", "1"), listed("c", "1")]),
+            ["abc", ""]
+        );
+        assert!(!cache.is_listed());
+        let changes = vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
+        assert_eq!(after(changes), ["b", "a"]);
+        assert_eq!(after(vec![Event::Init, listed("a", "2")]), ["b", "a"]);
+        assert_eq!(after(vec![Event::InitDone]), ["", "a"]);
+        let kept = json!({"metadata": {"name": "a", "namespace": "shop"}, "cluster": "2"});
+        assert_eq!([cache.get::<Value>("shop", "a"), cache.get("shop", "b")], [Some(kept), None]);
+        assert!(cache.is_listed() && cache.content().index.len() == 1);
+    }
+}

@@ -1,0 +1,83 @@
+//! Limits in how many Etcds an upgrade of etcd-warden restarts members at a time.
+
+use std::collections::BTreeSet;
+use std::num::NonZeroUsize;
+use std::sync::{Mutex, PoisonError};
+
+use kube::core::DynamicObject;
+
+use super::cache::{Cache, Key, Name};
+use crate::controller::observe::upgrade::{RUNNING, STALLED};
+
+const UNDER_WAY: Key = Key::Set("upgrade under way");
+const HAS_STALLED: Key = Key::Set("upgrade stalled");
+
+fn state(etcd: &DynamicObject) -> Option<&str> {
+    etcd.data.pointer("/status/upgrade/state")?.as_str()
+}
+
+pub(super) fn is_stalled(etcd: &DynamicObject) -> bool {
+    state(etcd) == Some(STALLED)
+}
+
+pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
+    match state(etcd) {
+        Some(RUNNING) => vec![UNDER_WAY],
+        Some(STALLED) => vec![HAS_STALLED],
+        _ => Vec::new(),
+    }
+}
+
+/// The Etcds that have got their turn. The watch may not show that yet.
+#[derive(Default)]
+pub(super) struct Turns(Mutex<BTreeSet<Name>>);
+
+impl Turns {
+    /// Gives an Etcd its turn. The error says what it waits for.
+    pub(super) fn take(&self, etcds: &Cache, etcd: Name, most: NonZeroUsize) -> Result<(), String> {
+        if let Some((namespace, name)) = etcds.names(&HAS_STALLED).first() {
+            return Err(format!("a member of the Etcd {namespace}/{name} hasn't returned from its upgrade"));
+        }
+        let mut taken = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        taken.retain(|other| etcds.contains(other));
+        let under_way = etcds.names(&UNDER_WAY);
+        if taken.union(&under_way).filter(|other| **other != etcd).count() >= most.get() {
+            return Err(format!("other Etcds come first, {most} at a time"));
+        }
+        taken.insert(etcd);
+        Ok(())
+    }
+
+    pub(super) fn give_back(&self, etcd: &Name) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(etcd);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::runtime::watcher::Event;
+    use serde_json::json;
+
+    use super::*;
+    use crate::controller::apply::etcds;
+
+    #[test]
+    fn turns_are_limited_and_end_with_a_stalled_upgrade() {
+        let (cache, turns) = (Cache::new(keys), Turns::default());
+        let set = |name: &str, state: &str| {
+            let etcd = DynamicObject::new(name, &etcds()).within("shop");
+            cache.apply(&mut Event::Apply(etcd.data(json!({"status": {"upgrade": {"state": state}}}))));
+        };
+        let name = |name: &str| ("shop".to_owned(), name.to_owned());
+        let take = |etcd| turns.take(&cache, name(etcd), NonZeroUsize::new(2).unwrap());
+        for (name, state) in [("a", RUNNING), ("b", "Waiting"), ("c", "Waiting")] {
+            set(name, state);
+        }
+        assert_eq!(["b", "c", "b"].map(|etcd| take(etcd).is_ok()), [true, false, true]);
+        turns.give_back(&name("b"));
+        set("a", STALLED);
+        assert!(take("c").unwrap_err().contains("shop/a"));
+        set("a", "");
+        assert_eq!(take("c"), Ok(()));
+    }
+}

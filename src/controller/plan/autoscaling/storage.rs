@@ -1,0 +1,87 @@
+//! Doubles the quota before the database is full. The volumes grow first: a full disk is worse than a full database.
+
+use super::{Limit, bytes, highest, quantity};
+use crate::controller::observe::Observed;
+use crate::controller::problem::ProblemCode;
+use crate::etcd::Autoscaled;
+use crate::etcd::checks::Quantity;
+use crate::text::size;
+
+/// From this share of the quota, in percent, the volumes grow for the next one.
+const PREPARES: u64 = 50;
+/// From this share the database gets room. The rest must last until all members have restarted.
+const ACTS: u64 = 60;
+/// From this share the quota rises, also if a defragmentation would help.
+const URGENT: u64 = 80;
+/// The most room that a volume gets for the WAL, next to two copies of the database.
+const WAL: u64 = 1 << 30;
+
+fn reaches(database: u64, percent: u64, quota: u64) -> bool {
+    database.saturating_mul(100) >= quota.saturating_mul(percent)
+}
+
+/// Whether the database needs room, and a defragmentation would free half of it.
+pub(in crate::controller::plan) fn wants_defragmentation(observed: &Observed<'_>) -> bool {
+    let ((database, _), (in_use, _)) =
+        (highest(observed, |it| it.database_bytes), highest(observed, |it| it.in_use_bytes));
+    let needs_room =
+        bytes(&observed.etcd.spec.etcd.quota).is_some_and(|quota| reaches(database, ACTS, quota));
+    observed.written.autoscaling.storage.is_some() && needs_room && in_use < database / 2
+}
+
+pub(super) fn scale(observed: &Observed<'_>, status: &mut Autoscaled) -> Option<Limit> {
+    let (written, in_force) = (observed.written, &observed.etcd.spec);
+    let (least, quota) = (bytes(&written.etcd.quota)?, bytes(&in_force.etcd.quota)?);
+    let (smallest, capacity) = (bytes(&written.storage_capacity)?, bytes(&in_force.storage_capacity)?);
+    let (database, is_known) = highest(observed, |usage| usage.database_bytes);
+    let most = written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
+    // Without autoscaling, the spec counts again once the database fits into its quota.
+    let is_over = most.is_none() && is_known && !reaches(database, URGENT, least);
+    status.quota.take_if(|_| is_over || quota == least);
+    status.storage_capacity.take_if(|_| is_over || capacity == smallest);
+    status.storage_reason.take_if(|_| status.quota.is_none() && status.storage_capacity.is_none());
+    let most = most?;
+    let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes).0 < database / 2;
+    let [prepares, acts] = if is_mostly_unused { [URGENT; 2] } else { [PREPARES, ACTS] }
+        .map(|share| reaches(database, share, quota));
+    if !prepares || quota >= most && !acts {
+        return None;
+    }
+    if quota >= most {
+        return Some(Limit::UpperBound(format!(
+            "the database uses over {ACTS} % of the quota of {}, which is the upper bound, and etcd rejects writes when it is \
+             full: raise spec.autoscaling.storage.maxQuota, or delete keys",
+            quantity(quota)
+        )));
+    }
+    let next = quota.saturating_mul(2).min(most);
+    let needed =
+        next.saturating_mul(2).saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL));
+    let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
+    if capacity < needed {
+        (status.storage_capacity, status.storage_reason) = (Some(quantity(needed)), Some(reason));
+        return None;
+    }
+    let is_small =
+        |size: Option<Quantity>| size.and_then(Quantity::rounded_up).is_some_and(|size| size < needed);
+    let Some((pod, claim)) = observed
+        .pods
+        .iter()
+        .filter(|pod| !observed.is_to_leave(pod))
+        .find_map(|pod| Some((pod, pod.claim.as_ref().filter(|claim| is_small(claim.capacity()))?)))
+    else {
+        if acts {
+            (status.quota, status.storage_reason) = (Some(quantity(next)), Some(reason));
+        }
+        return None;
+    };
+    let rejected =
+        observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
+    let why = rejected.map(|failure| &failure.message).or(claim.fault.as_ref())?;
+    Some(Limit::Volume(format!(
+        "the quota stays {} until the volume of {} has {}: {why}",
+        quantity(quota),
+        pod.name,
+        quantity(needed)
+    )))
+}

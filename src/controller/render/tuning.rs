@@ -1,0 +1,48 @@
+//! Renders etcd's further settings and the health check as flags of the agent. Defaults add no flag, and so restart no member.
+
+use serde_json::Value;
+
+use super::Render;
+use super::names::CONTAINER;
+use crate::controller::etcd::Etcd;
+use crate::etcd::OwnedHealthCheck;
+use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
+
+const SETTING: &str = "--setting=";
+
+/// Returns the settings without those that admission would have rejected. The condition `Supported` names these.
+pub(in crate::controller) fn usable_settings(etcd: &Etcd) -> Settings {
+    let mut usable = etcd.spec.etcd.settings.clone();
+    for (name, _) in settings::faults(&etcd.spec.etcd.settings, None) {
+        let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
+        usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
+    }
+    usable
+}
+
+/// Returns the settings that a pod, or a template, gives to its agent.
+pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
+    let mut containers = pod.pointer("/spec/containers").and_then(Value::as_array).into_iter().flatten();
+    let command =
+        containers.find(|container| container["name"] == CONTAINER).and_then(|own| own["command"].as_array());
+    let flags = command
+        .into_iter()
+        .flatten()
+        .filter_map(|word| word.as_str()?.strip_prefix(SETTING)?.split_once('='));
+    flags.map(|(name, value)| (name.to_owned(), value.into())).collect()
+}
+
+pub(super) fn flags(render: Render<'_>) -> Vec<String> {
+    let mut all = usable_settings(render.etcd);
+    for (name, time) in [HEARTBEAT, ELECTION].into_iter().zip(render.installation.times.into_iter().flatten())
+    {
+        all.insert(name.to_owned(), time.into());
+    }
+    let all =
+        all.iter().filter_map(|(name, value)| Some(format!("{SETTING}{name}={}", settings::text(value)?)));
+    let check = &render.etcd.spec.health_check;
+    let is_longer = check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds;
+    all.chain(is_longer.then(|| format!("--health-timeout={}", check.timeout_seconds)))
+        .chain(check.write_check.then(|| "--write-check".to_owned()))
+        .collect()
+}

@@ -1,0 +1,53 @@
+//! Each recommendation appears with its evidence, and not without.
+
+use super::*;
+
+#[test]
+fn each_recommendation_needs_its_evidence() {
+    let store = json!({"provider": "aws", "container": "all", "prefix": "main"});
+    let mut sound =
+        at_rest(&json!({"replicas": 3, "backup": {"store": store, "verificationSchedule": "0 4 * * *"}}));
+    sound.etcd.spec.security = serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
+    sound.uses(&json!({"memoryBytes": 100 << 20}));
+    for pod in &mut sound.pods {
+        of(pod).etcd_version = Some("3.6.12".to_owned());
+        sound.more.pods.get_mut(&pod.name).unwrap().node = Some(pod.name.clone());
+    }
+    let found =
+        |world: &World| crate::controller::recommendations(&world.etcd, &world.pods, &world.more, world.now);
+    assert_eq!(found(&sound), []);
+    let cases: [(&str, &str, Change); 9] = [
+        ("KnownDataFault", "etcd:v3.5.26", |world| {
+            of(&mut world.pods[1]).etcd_version = Some("3.5.21".to_owned());
+        }),
+        ("QuotaNearlyFull", r#""storageCapacity":"32Gi""#, |world| {
+            of(&mut world.pods[1]).quota_used = Some(80);
+        }),
+        ("VotersOnOneNode", "DoNotSchedule", |world| {
+            world.more.pods.get_mut("main-1").unwrap().node = Some("main-0".to_owned());
+        }),
+        ("EvenVoters", r#""replicas":5"#, |world| world.etcd.spec.replicas = 4),
+        ("BackupNotVerified", "verificationSchedule", |world| {
+            world.etcd.spec.backup.verification_schedule = None;
+        }),
+        ("OldPassword", "secret main-root", |world| {
+            world.etcd.status.passwords_changed_at = Some("2025-11-01T00:00:00Z".to_owned());
+        }),
+        ("SlowDisk", "replaceVolumes", |world| world.uses(&json!({"slowFsyncMilliseconds": 64}))),
+        ("Memory", r#""memory":"320Mi""#, |world| world.uses(&json!({"memoryBytes": 200 << 20}))),
+        ("Memory", r#""memory":"192Mi""#, |world| {
+            world.etcd.spec.etcd.resources =
+                serde_json::from_value(json!({"requests": {"memory": "4Gi"}})).unwrap();
+            world.pass(24 * 3600);
+        }),
+    ];
+    for (kind, command, change) in cases {
+        let mut world = sound.clone();
+        change(&mut world);
+        let found = found(&world);
+        assert!(
+            matches!(&found[..], [one] if one.kind == kind && one.command.contains(command)),
+            "{kind}: {found:?}"
+        );
+    }
+}

@@ -1,0 +1,271 @@
+//! `spec.etcd.settings`: the table of etcd's further settings, and how each minor wants them in its configuration file.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, json};
+
+use super::checks::Duration;
+use super::release::Minor;
+use super::schema::Schema;
+
+pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
+pub(crate) const ELECTION: &str = "election-timeout";
+pub(crate) const LOG_LEVEL: &str = "log-level";
+const CIPHERS: &str = "cipher-suites";
+const TLS_MINIMUM: &str = "tls-min-version";
+
+/// etcd's defaults of the heartbeat interval and the election timeout, in milliseconds.
+const TIMES: [u64; 2] = [100, 1000];
+/// The election timeout is at least so many heartbeat intervals.
+pub(crate) const HEARTBEATS: u64 = 5;
+
+const V3_6: Minor = Minor::new(3, 6);
+
+/// Settings by name, as the spec has them.
+pub type Settings = BTreeMap<String, Value>;
+
+impl Schema for Settings {
+    type Owned = Self;
+
+    fn schema() -> Value {
+        json!({"type": "object", "x-kubernetes-preserve-unknown-fields": true})
+    }
+}
+
+/// The values of a setting.
+#[derive(Clone, Copy, Debug)]
+enum Values {
+    Number(u64, u64),
+    Time(&'static str, &'static str),
+    Word(&'static [&'static str]),
+    Switch,
+    /// Names of cipher suites. Which ones exist depends on the Go that has built etcd.
+    Ciphers,
+}
+
+/// How the minors spell a setting.
+#[derive(Clone, Copy, Debug)]
+enum Spelling {
+    Same,
+    /// 3.5 has the prefix `experimental-`.
+    Experimental,
+    /// The same, and from 3.6 on it is this feature gate.
+    Gate(&'static str),
+    /// 3.5 doesn't have it.
+    New,
+}
+
+use Spelling::{Experimental, Gate, New, Same};
+use Values::{Ciphers, Number, Switch, Time, Word};
+
+/// `tests/agent/settings.rs` holds each row against the real etcd.
+const TABLE: &[(&str, Values, Spelling)] = &[
+    (HEARTBEAT, Number(10, 2000), Same),
+    // etcd decides a membership change within 5 s and two election timeouts. Agents count on an answer within 30 s.
+    (ELECTION, Number(100, 10_000), Same),
+    ("initial-election-tick-advance", Switch, Same),
+    ("max-request-bytes", Number(65_536, 10_485_760), Same),
+    ("max-txn-ops", Number(16, 65_536), Same),
+    ("max-concurrent-streams", Number(100, 4_294_967_295), Same),
+    // Backups read the WAL files, so no fewer are kept than by default.
+    ("max-wals", Number(5, 1000), Same),
+    ("snapshot-catchup-entries", Number(100, 1_000_000), New),
+    (LOG_LEVEL, Word(&["debug", "info", "warn", "error"]), Same),
+    ("warning-apply-duration", Time("1ms", "1m"), Experimental),
+    ("warning-unary-request-duration", Time("1ms", "1m"), New),
+    (CIPHERS, Ciphers, Same),
+    (TLS_MINIMUM, Word(&["TLS1.2", "TLS1.3"]), Same),
+    ("bcrypt-cost", Number(4, 14), Same),
+    ("grpc-keepalive-min-time", Time("1s", "1h"), Same),
+    ("grpc-keepalive-interval", Time("1s", "24h"), Same),
+    ("grpc-keepalive-timeout", Time("1s", "1h"), Same),
+    ("initial-corrupt-check", Switch, Gate("InitialCorruptCheck")),
+    ("corrupt-check-time", Time("1m", "720h"), Experimental),
+    ("compact-hash-check-enabled", Switch, Gate("CompactHashCheck")),
+    ("compact-hash-check-time", Time("1s", "24h"), Experimental),
+    ("compaction-batch-limit", Number(10, 1_000_000), Experimental),
+    ("compaction-sleep-interval", Time("1ms", "10s"), Experimental),
+    ("watch-progress-notify-interval", Time("1s", "24h"), Experimental),
+];
+
+/// The beginnings of the settings that the agent owns, each with the field that decides them, if there is one.
+const OWNED: &[(&str, Option<&str>)] = &[
+    ("quota-backend-bytes", Some("spec.etcd.quota")),
+    ("snapshot-count", Some("spec.etcd.snapshotCount")),
+    ("metrics", Some("spec.etcd.metrics")),
+    ("enable-grpc-gateway", Some("spec.etcd.enableGRPCGateway")),
+    ("backend-bbolt-freelist-type", Some("spec.etcd.backendBboltFreelistType")),
+    ("auto-compaction-", Some("spec.sharedConfig")),
+    ("client-", Some("spec.security")),
+    ("peer-", Some("spec.security")),
+    ("auth-token", Some("spec.security")),
+    ("name", Some("spec.memberNamePrefix")),
+    ("initial-cluster", None),
+    ("initial-advertise-", None),
+    ("advertise-", None),
+    ("listen-", None),
+    ("discovery", None),
+    ("data-dir", None),
+    ("wal-dir", None),
+    ("force-new-cluster", None),
+    ("strict-reconfig-check", None),
+    ("max-learners", None),
+    ("unsafe-no-fsync", None),
+    ("feature-gates", None),
+    ("log-outputs", None),
+];
+
+impl Values {
+    /// Returns a value as the configuration file has it. Numbers, switches and lists may also be written as text.
+    fn read(self, value: &Value) -> Option<Value> {
+        let text = text(value)?;
+        match self {
+            Number(least, most) => {
+                text.parse().ok().filter(|number| (least..=most).contains(number)).map(Value::from)
+            }
+            Time(least, most) => {
+                let allowed = Duration::read(least)?..=Duration::read(most)?;
+                let time = Duration::read(&text).filter(|time| allowed.contains(time))?;
+                u64::try_from(time.nanoseconds).ok().map(Value::from)
+            }
+            Word(words) => words.contains(&text.as_str()).then(|| text.into()),
+            Switch => text.parse::<bool>().ok().map(Value::from),
+            Ciphers => {
+                let is_letter = |letter: char| matches!(letter, 'A'..='Z' | '0'..='9' | '_');
+                let is_name = |name: &str| name.starts_with("TLS_") && name.chars().all(is_letter);
+                text.split(',').all(is_name).then(|| text.split(',').collect())
+            }
+        }
+    }
+
+    fn describe(self) -> String {
+        match self {
+            Number(least, most) => format!("a number from {least} to {most}"),
+            Time(least, most) => format!("a duration from {least} to {most}"),
+            Word(words) => format!("one of {}", words.join(", ")),
+            Switch => "true or false".to_owned(),
+            Ciphers => "a list of names that begin with TLS_".to_owned(),
+        }
+    }
+
+    fn extremes(self) -> [Value; 2] {
+        match self {
+            Number(least, most) => [least, most].map(Value::from),
+            Time(least, most) => [least, most].map(Value::from),
+            Word(words) => [words.first(), words.last()].map(|word| json!(word)),
+            Switch => [false, true].map(Value::from),
+            Ciphers => {
+                ["ECDSA", "RSA"].map(|key| json!([format!("TLS_ECDHE_{key}_WITH_AES_128_GCM_SHA256")]))
+            }
+        }
+    }
+}
+
+/// Returns a value as a flag of the agent has it.
+pub(crate) fn text(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Bool(_) | Value::Number(_) => Some(value.to_string()),
+        Value::Array(items) => Some(items.iter().map(Value::as_str).collect::<Option<Vec<_>>>()?.join(",")),
+        Value::Null | Value::Object(_) => None,
+    }
+}
+
+/// Lists each setting with its allowed values in words, and the first and the last of them.
+pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
+    TABLE.iter().map(|(name, values, _)| (*name, values.describe(), values.extremes()))
+}
+
+fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), String> {
+    let Some((_, values, spelling)) = TABLE.iter().find(|(known, ..)| *known == name) else {
+        return Err(unknown(name));
+    };
+    if let (New, Some(minor)) = (spelling, minor.filter(|minor| *minor < V3_6)) {
+        return Err(format!("etcd {minor} doesn't have it; remove it, or write an image of {V3_6} or newer"));
+    }
+    Ok((values.read(value).ok_or_else(|| format!("write {}", values.describe()))?, *spelling))
+}
+
+fn unknown(name: &str) -> String {
+    let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
+    let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
+    let similar = TABLE.iter().find(|(known, ..)| strsim::levenshtein(&letters(known), &letters(bare)) <= 2);
+    match (OWNED.iter().find(|(begin, _)| bare.starts_with(begin)), similar) {
+        (Some((_, Some(field))), _) => format!("the agent sets it; write {field} instead"),
+        (Some((_, None)), _) => "the agent owns it, to keep the cluster whole; remove it".to_owned(),
+        (None, Some((known, ..))) => format!("isn't a supported setting; write {known}"),
+        (None, None) => "isn't a supported setting; etcd-warden explain etcd-settings lists them".to_owned(),
+    }
+}
+
+/// Returns the heartbeat interval and the election timeout, in milliseconds.
+pub(crate) fn times(settings: &Settings) -> [u64; 2] {
+    [(HEARTBEAT, TIMES[0]), (ELECTION, TIMES[1])].map(|(name, default)| {
+        settings.get(name).and_then(|value| read(name, value, None).ok()?.0.as_u64()).unwrap_or(default)
+    })
+}
+
+/// Lists the settings that can't be used, each with the reason. Without a minor, those of all minors can.
+pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, String)> {
+    let set = || settings.iter().filter(|(_, value)| !value.is_null());
+    let mut found: Vec<(&str, String)> =
+        set().filter_map(|(name, value)| Some((name.as_str(), read(name, value, minor).err()?))).collect();
+    let [heartbeat, election] = times(settings);
+    if election < HEARTBEATS * heartbeat
+        && found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name))
+    {
+        let why = format!(
+            "{ELECTION} ({election}) must be at least {HEARTBEATS} times {HEARTBEAT} ({heartbeat}); write ten times as much"
+        );
+        found.push((if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT }, why));
+    }
+    if set().any(|(name, _)| name == CIPHERS)
+        && settings.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3")
+    {
+        found.push((CIPHERS, format!("those of TLS 1.3 can't be chosen; remove them, or {TLS_MINIMUM}")));
+    }
+    found
+}
+
+/// Returns the entries of the configuration file for a minor of etcd. The error names a setting that it doesn't accept.
+pub fn entries(settings: &Settings, minor: Minor) -> Result<Map<String, Value>, String> {
+    let (mut file, mut gates) = (Map::new(), Vec::new());
+    for (name, value) in settings {
+        let (value, spelling) =
+            read(name, value, Some(minor)).map_err(|why| format!("spec.etcd.settings.{name}: {why}"))?;
+        let key = match spelling {
+            Experimental | Gate(_) if minor < V3_6 => format!("experimental-{name}"),
+            Gate(gate) => {
+                gates.push(format!("{gate}={value}"));
+                continue;
+            }
+            Same | New | Experimental => name.clone(),
+        };
+        file.insert(key, value);
+    }
+    file.extend((!gates.is_empty()).then(|| ("feature-gates".to_owned(), gates.join(",").into())));
+    Ok(file)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_page_of_the_rule_lists_every_setting() {
+        let page = include_str!("../../docs/rules/etcd-settings.md");
+        for (name, values, _) in known() {
+            assert!(page.contains(&format!("- `{name}`: {values}")), "- `{name}`: {values}");
+        }
+    }
+
+    #[test]
+    fn a_value_means_the_same_in_the_spec_and_as_a_flag() {
+        for (name, _, extremes) in known() {
+            for value in extremes {
+                let file = |value| entries(&[(name.to_owned(), value)].into(), V3_6).unwrap();
+                assert_eq!(file(text(&value).into()), file(value));
+            }
+        }
+    }
+}
