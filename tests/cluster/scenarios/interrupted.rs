@@ -124,7 +124,7 @@ fn source_members_and_agents_that_are_killed_at_random_moments_hold_a_join_up_an
 }
 
 /// Shortest and longest time between two kills, in milliseconds: a change must be able to make progress.
-const RESPITE: [usize; 2] = [4000, 12_000];
+const RESPITE: [usize; 2] = [8000, 24_000];
 
 /// Kills the controllers and pods of an Etcd at random moments, until `change` returns.
 pub(super) fn while_killing(

@@ -93,6 +93,6 @@ fn prometheus_finds_the_members_and_a_proxy_serves_them() {
     });
     assert_eq!(main.get(1, "by"), "proxy");
     let error = through_proxy("put by nobody").rejected();
-    assert!(error.contains("user name is empty"), "{error}");
+    assert!(error.contains("permission denied"), "{error}");
     writer.nothing_is_lost_by(&main, 0);
 }
