@@ -111,7 +111,11 @@ fn differences_from_druids_definition_are_documented() {
         assert!(documentation.contains(&row), "docs/compatibility.md has no row{row}");
     }
     for field in ADDED {
-        assert!(documentation.contains(&format!("\n| `{field}` |")), "docs/compatibility.md has no {field}");
+        let mut first_cells = documentation.lines().filter_map(|line| line.split('|').nth(1));
+        assert!(
+            first_cells.any(|cell| cell.contains(&format!("`{field}`"))),
+            "docs/compatibility.md has no {field}"
+        );
     }
     assert_eq!(used.len(), REASONS.len(), "a reason for what doesn't differ: {used:?}");
 }

@@ -266,15 +266,13 @@ impl Prepared {
             let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
             after.iter().map(|part| part.until).find(|until| *until > known)
         };
-        let until = match marks.iter().find(|mark| mark.index >= index) {
-            Some(mark) => Some(time_of(mark)),
-            None if index <= full.at_least => Some(full.taken),
-            None => later(),
-        };
-        let (from, until) = match (target, until) {
+        let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
+        let marked = marked.or((index <= full.at_least).then_some(full.taken));
+        let (from, until) = match (target, marked.or_else(later)) {
             (Target::Time(time), _) => (time, time),
             (_, None) => (from, Timestamp::MAX),
-            _ if index >= last => (end, end),
+            // Entries after the last mark of a chain are younger than its end.
+            (_, Some(until)) if index >= last && until <= end => (end, end),
             (_, Some(until)) => (from.min(until), until),
         };
         Period { from, until }
@@ -386,5 +384,20 @@ mod tests {
         let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
         let time = Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
         assert_eq!((time.from, time.until), (at(110), Timestamp::MAX));
+    }
+
+    #[test]
+    fn entries_between_the_last_mark_and_a_gap_have_a_period() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let full = Full { at_least: 9, at_most: 9, revision: 9, taken: at(10) };
+        let parts =
+            vec![Part { first: 10, last: 50, until: at(20) }, Part { first: 70, last: 80, until: at(30) }];
+        let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
+        let history = History::new(timeline, Vec::new(), |_| true);
+        for (marked, until) in [(50, at(20)), (18, at(30))] {
+            let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
+            let period = Prepared::time_of_state(Target::Before(51), &history, &full, &marks, 50);
+            assert_eq!(period, Period { from: at(20), until });
+        }
     }
 }

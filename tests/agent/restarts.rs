@@ -86,6 +86,12 @@ async fn nothing_is_written_while_nothing_changes() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(1, &binary).await;
     shop.form().await;
+    // The first measurement of CPU takes two samples, and is a change.
+    let deadline = tokio::time::Instant::now() + std::time::Duration::from_mins(2);
+    while shop.usage(0).cpu_millicores == 0 {
+        assert!(tokio::time::Instant::now() < deadline, "no usage is reported");
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    }
     let before = shop.api.writes();
     // Longer than the time between two checks of a settled member.
     tokio::time::sleep(std::time::Duration::from_secs(25)).await;

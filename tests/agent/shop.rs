@@ -356,6 +356,12 @@ impl Shop {
         Some(Report::read(&text).unwrap())
     }
 
+    pub fn usage(&self, ordinal: u32) -> etcd_warden::member::Usage {
+        let text = self.api.annotation(&self.config.pod(ordinal), MEMBER_REPORT).unwrap();
+        let report: serde_json::Value = serde_json::from_str(&text).unwrap();
+        serde_json::from_value(report["usage"].clone()).unwrap_or_default()
+    }
+
     /// Checks that a member has never reported its volume as unreadable, not even while it started.
     #[track_caller]
     pub fn lost_no_volume(&self, ordinal: u32) {
