@@ -64,6 +64,18 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
 }
 
 #[test]
+fn quota_waits_only_for_room_for_the_full_database() {
+    for (capacity, quota) in [("16Gi", Some("10Gi")), ("10Gi", None)] {
+        let mut world = with_storage();
+        world.has_database(3700, 3600);
+        let claim = world.pods[0].claim.as_mut().unwrap();
+        (claim.requested, claim.capacity) = ("21Gi".to_owned(), Some(capacity.to_owned()));
+        world.scale();
+        assert_eq!(world.scaled().quota.as_deref(), quota);
+    }
+}
+
+#[test]
 fn unused_space_is_defragmented_first() {
     let mut world = with_storage();
     world.has_database(3700, 100);

@@ -55,33 +55,32 @@ pub(super) fn scale(observed: &Observed<'_>, status: &mut Autoscaled) -> Option<
         )));
     }
     let next = quota.saturating_mul(2).min(most);
-    let needed =
-        next.saturating_mul(2).saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL));
+    let without_copy = next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL));
+    let needed = without_copy.saturating_add(next);
     let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
     if capacity < needed {
         (status.storage_capacity, status.storage_reason) = (Some(quantity(needed)), Some(reason));
         return None;
     }
-    let is_small =
-        |size: Option<Quantity>| size.and_then(Quantity::rounded_up).is_some_and(|size| size < needed);
-    let Some((pod, claim)) = observed
-        .pods
-        .iter()
-        .filter(|pod| !observed.is_to_leave(pod))
-        .find_map(|pod| Some((pod, pod.claim.as_ref().filter(|claim| is_small(claim.capacity()))?)))
-    else {
-        if acts {
-            (status.quota, status.storage_reason) = (Some(quantity(next)), Some(reason));
-        }
-        return None;
-    };
+    let is_below = |size: Option<Quantity>, least| size.and_then(Quantity::rounded_up).is_some_and(|size| size < least);
+    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let claims: Vec<_> = staying.filter_map(|pod| Some((pod, pod.claim.as_ref()?))).collect();
+    let small = || claims.iter().filter(|(_, claim)| is_below(claim.capacity(), needed));
     let rejected =
         observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
-    let why = rejected.map(|failure| &failure.message).or(claim.fault.as_ref())?;
-    Some(Limit::Volume(format!(
-        "the quota stays {} until the volume of {} has {}: {why}",
-        quantity(quota),
-        pod.name,
-        quantity(needed)
-    )))
+    let fault = small().find_map(|(pod, claim)| Some((pod, rejected.map(|it| &it.message).or(claim.fault.as_ref())?)));
+    if let Some((pod, why)) = fault {
+        return Some(Limit::Volume(format!(
+            "the quota stays {} until the volume of {} has {}: {why}",
+            quantity(quota),
+            pod.name,
+            quantity(needed)
+        )));
+    }
+    // Volumes grow one after the other, which takes minutes. Until then, only the room for a defragmentation may be missing.
+    let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
+    if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
+        (status.quota, status.storage_reason) = (Some(quantity(next)), Some(reason));
+    }
+    None
 }
