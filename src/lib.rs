@@ -25,6 +25,7 @@
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
 //! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `pki`, `renamed`, `rules` |
 //! | [`etcd_client`] | a client of etcd's API | `etcd`, `member`, `pb` |
+//! | `import` | asks a running cluster, and derives the Etcd that joins it | `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `memory`, `moment`, `pb`, `time` |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
@@ -42,6 +43,7 @@ pub mod data_dir;
 pub mod diagnostics;
 pub mod etcd;
 pub mod etcd_client;
+mod import;
 pub mod kubernetes;
 pub mod lease;
 pub mod lint;

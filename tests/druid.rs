@@ -39,7 +39,10 @@ fn druids_examples_are_accepted_unchanged() {
 }
 
 /// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/compatibility.md`.
-const ADDED: [&str; 30] = [
+const ADDED: [&str; 33] = [
+    "spec.serviceAccountName",
+    "spec.imagePullSecrets",
+    "spec.schedulingConstraints.nodeSelector",
     "spec.security",
     "spec.replaceVolumes",
     "spec.autoscaling",

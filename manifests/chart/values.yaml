@@ -4,7 +4,11 @@ nextToDruid: false
 
 # etcd-warden's own image.
 image: etcd-warden:0.1.0
+# Members use the Secrets of these names in their own namespace.
 imagePullSecrets: []
+
+# Names no user and no group in any pod: OpenShift assigns them.
+openshift: false
 
 # amd64 or arm64, if the image has only one architecture. Servers, controllers and members then run only on such nodes.
 architecture: ""

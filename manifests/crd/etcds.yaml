@@ -863,6 +863,15 @@ spec:
                     description: Also checks that a write is committed. That changes no key.
                     type: boolean
                 type: object
+              imagePullSecrets:
+                description: Secrets with which the nodes pull the images.
+                items:
+                  properties:
+                    name:
+                      description: Name of the Secret.
+                      type: string
+                  type: object
+                type: array
               labels:
                 additionalProperties:
                   type: string
@@ -1750,6 +1759,11 @@ spec:
                             type: array
                         type: object
                     type: object
+                  nodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: Labels that a node must have.
+                    type: object
                   tolerations:
                     description: Taints of nodes that the pods tolerate.
                     items:
@@ -2028,6 +2042,9 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-map-type: atomic
+              serviceAccountName:
+                description: "ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name."
+                type: string
               sharedConfig:
                 description: Settings that etcd and the backup process share.
                 properties:
@@ -2059,7 +2076,9 @@ spec:
                   named <template>-<pod>. Immutable.
                 type: string
               volumes:
-                description: More volumes of the pods, as in a pod's spec.
+                description: >-
+                  More volumes of the pods, as in a pod's spec. The administrator allows their
+                  types (--volume-types).
                 items:
                   properties:
                     name:
@@ -2501,7 +2520,7 @@ spec:
                 description: Whether the members use TLS for each other.
                 type: boolean
               phase:
-                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting."
+                description: "What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring, Hibernating, Hibernated or Deleting. For a cluster of etcd-druid: Unmanaged, TakingOver or HandingBack."
                 type: string
               ready:
                 description: Whether the cluster has a quorum, and all members are as the spec wants them.

@@ -3,7 +3,7 @@
 #
 # Every field is asked for with `?`: an expression that fails would reject writes of pods that are none of our business.
 # Only pods with the label are validated: most writes in a cluster are those of pods' status, and each validation costs the API
-# server time. So the label can't change later.
+# server time. So only the controller can change the label later, for a takeover.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -54,6 +54,7 @@ spec:
   - expression: >-
       request.operation == 'CREATE' || oldObject.?metadata.?labels[?'app.kubernetes.io/managed-by']
       == object.?metadata.?labels[?'app.kubernetes.io/managed-by']
+      || request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden-controller'
     message: >-
       the label app.kubernetes.io/managed-by shows which pods are members of a cluster that etcd-warden runs: leave it as it is
     reason: Forbidden

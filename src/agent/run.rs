@@ -324,7 +324,7 @@ impl Agent {
         if self.context.mounted.modes.clients.is_plain {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
-        if has_log && facts.config.source.is_some() && facts.cluster.is_err() {
+        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }

@@ -80,9 +80,28 @@ pub(super) struct ControllerArgs {
     /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
     #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
     local_stores: render::LocalStores,
+    /// Types of volumes that spec.volumes may have, separated by commas
+    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = render::VOLUME_TYPES, value_parser = word)]
+    volume_types: Vec<String>,
+    /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME, with * for any [default: none]
+    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
+    service_accounts: Vec<String>,
+    /// Secrets in each Etcd's namespace with which its pods pull images, separated by commas
+    #[arg(long, env = "ETCD_WARDEN_IMAGE_PULL_SECRETS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
+    image_pull_secrets: Vec<String>,
+    /// User of the members: fixed (65532), or assigned (by the platform, as on OpenShift)
+    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+    #[arg(long, env = "ETCD_WARDEN_MEMBER_USER", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "fixed", value_parser = ["fixed", "assigned"], hide_possible_values = true)]
+    member_user: String,
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
     #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
     concurrent_upgrades: std::num::NonZeroUsize,
+}
+
+#[allow(clippy::unnecessary_wraps, reason = "clap expects a result")]
+fn word(text: &str) -> Result<String, std::convert::Infallible> {
+    Ok(text.trim().to_owned())
 }
 
 /// Flags that contradict each other. Every message explains what to do.
@@ -268,6 +287,12 @@ impl BackgroundTasks {
             .with_installation(render::Installation {
                 architecture: args.agent_architecture.clone(),
                 local_stores: args.local_stores,
+                platform: render::Platform {
+                    volume_types: args.volume_types.clone(),
+                    service_accounts: args.service_accounts.clone(),
+                    pull_secrets: args.image_pull_secrets.clone(),
+                    assigns_users: args.member_user == "assigned",
+                },
                 concurrent_upgrades: Some(args.concurrent_upgrades),
                 ..render::Installation::default()
             });

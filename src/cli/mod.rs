@@ -9,10 +9,12 @@ mod completions;
 mod controller;
 mod crd;
 mod environment;
+mod etcd_access;
 mod etcdctl;
 mod explain;
 mod help;
 mod ids;
+mod import;
 mod lint;
 mod logs;
 mod man;
@@ -24,6 +26,7 @@ mod rules;
 mod serve;
 mod signals;
 mod status;
+mod tunnel;
 mod values;
 mod which;
 
@@ -80,6 +83,8 @@ enum Command {
     Recommendations(recommendations::Args),
     /// Run etcdctl against a cluster, with its certificates and its password
     Etcdctl(etcdctl::Args),
+    /// Print the Etcd that joins a running cluster
+    Import(Box<import::Args>),
     /// Check manifests in files, as the server does
     Lint(lint::Args),
     /// Read the audit log
@@ -166,6 +171,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Status(args) => status::run(&args),
         Command::Recommendations(args) => recommendations::run(args),
         Command::Etcdctl(args) => etcdctl::run(&args),
+        Command::Import(args) => import::run(*args),
         Command::Lint(args) => lint::run(&args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),

@@ -15,6 +15,7 @@ use crate::controller::render::{BackupStore, backup_store};
 use crate::controller::{Etcd, etcds, ops_tasks};
 use crate::etcd::DEFINITION;
 use crate::kubernetes::{CallError, Cluster, Target};
+use crate::member::PasswordRef;
 use crate::text::escaped;
 
 const WHICH: &str = "Which Etcd";
@@ -137,6 +138,20 @@ impl Named {
         }
         let store = Store::open(location, &credentials);
         store.map(Some).map_err(|error| Failure::Failed(error.to_string()))
+    }
+
+    /// Reads one value of a Secret in its namespace.
+    pub(super) async fn secret(
+        &self,
+        PasswordRef { secret, key, .. }: &PasswordRef,
+    ) -> Result<Vec<u8>, Failure> {
+        let secrets: Api<Secret> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
+        let target = Target::in_namespace("get", "secrets", &self.namespace, secret);
+        let value =
+            target.call(secrets.get(secret)).await.map_err(failed)?.data.unwrap_or_default().remove(key);
+        value
+            .map(|value| value.0)
+            .ok_or_else(|| Failure::Failed(escaped(&format!("the Secret {secret} has no key {key}"))))
     }
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, Failure> {

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::observe::{Facts, MoreFacts, Observed};
-use super::plan::{JobWrite, Plan, PodRequest, Step, VolumeWrite};
+use super::plan::{JobWrite, MergePatch, Plan, PodRequest, Step, VolumeWrite};
 use super::render::Installation;
 use super::secret::Secret;
 use super::status::{EtcdEvent, events, status};
@@ -55,6 +55,8 @@ pub struct Reconciliation {
     /// Whether the pods get other TLS settings or credentials.
     changes_security: bool,
     pub(super) verification: Option<JobWrite>,
+    /// The write by which a source's member is stopped.
+    pub(super) stop: Option<MergePatch>,
 }
 
 impl Reconciliation {
@@ -62,6 +64,7 @@ impl Reconciliation {
     pub fn is_disruptive(&self) -> bool {
         self.decision.steps.iter().any(Step::is_disruptive)
             || self.requests.iter().any(PodRequest::is_disruptive)
+            || self.stop.is_some()
     }
 
     /// Whether it must be decided by a fresh read of everything.
@@ -101,6 +104,7 @@ pub(super) fn reconcile_for(
             certificates,
             changes_security: false,
             verification: None,
+            stop: None,
         };
     }
     Observed::with(facts, more, installation, |observed| {
@@ -118,6 +122,7 @@ pub(super) fn reconcile_for(
             certificates: plan.secrets.certificates,
             changes_security: observed.security.is_changed,
             verification: plan.verification.write,
+            stop: plan.stop,
         }
     })
 }

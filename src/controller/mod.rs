@@ -9,6 +9,7 @@
 //! | `plan` | which steps are taken next, and who waits for what: planners, operations, and the gate |
 //! | `decide` | the three together: facts in; status, steps and events out |
 //! | `ops_task` | an `EtcdOpsTask`: the request for an operation, and its history |
+//! | `takeover` | an Etcd of etcd-druid: it is left alone, taken over in place, or handed back |
 //! | `apply` | watches, and decisions as requests |
 //! | `kind`, `render`, `diff` | the objects of an Etcd: one file a kind, and whether an existing one is as rendered |
 //! | `secret` | a Secret, with its values hidden |
@@ -28,9 +29,11 @@ pub mod render;
 mod sample;
 mod secret;
 pub mod status;
+pub(crate) mod takeover;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use apply::inventory;
 pub use apply::{Controller, Health, Metrics, etcds};
 pub use decide::{Decision, Reconciliation, decide, reconcile};
 pub use etcd::{Etcd, Unreadable};

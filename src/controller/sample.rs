@@ -15,6 +15,11 @@ fn own_types(path: &str) -> Option<Value> {
             json!([{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}])
         }
         "spec.schedulingConstraints.tolerations" => json!([{"operator": "Exists"}]),
+        "spec.volumes" => json!([{"name": "further", "emptyDir": {}}]),
+        "spec.etcd.volumeMounts" | "spec.backup.volumeMounts" => {
+            json!([{"name": "further", "mountPath": "/further"}])
+        }
+        "spec.etcd.env" | "spec.backup.env" => json!([{"name": "FURTHER", "value": "1"}]),
         "spec.etcd.settings" => json!({"max-txn-ops": 500}),
         _ if path.ends_with(".resources") => json!({"requests": {"cpu": "1"}}),
         _ => return None,

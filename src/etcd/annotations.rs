@@ -11,6 +11,13 @@ pub(crate) const HIBERNATED_REPLICAS: &str = "etcd-warden.dev/hibernated-replica
 /// Annotation that, with the value `"true"`, says that the members of the source cluster were removed by hand.
 pub(crate) const SOURCES_REMOVED: &str = "etcd-warden.dev/sources-removed";
 
+/// Annotation with the id of the cluster that the controller is to take over from etcd-druid.
+pub(crate) const TAKEOVER: &str = "etcd-warden.dev/takeover";
+/// Annotation that, with the value `"true"`, leaves the cluster to etcd-druid.
+pub(crate) const HAND_BACK: &str = "etcd-warden.dev/hand-back";
+/// Annotation with the `spec.etcd.image` from before a takeover.
+pub(crate) const FORMER_IMAGE: &str = "etcd-warden.dev/former-image";
+
 /// An annotation of an Etcd.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -107,5 +114,27 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "Makes this member the leader, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: |value| value.split_once(' ').is_some_and(|(_, time)| is_time(time)),
+    },
+    Annotation {
+        name: TAKEOVER,
+        values: "the id of the cluster, in hexadecimal",
+        effect: "[Takes the cluster over](migrate.md#take-over-from-etcd-druid) from etcd-druid. `etcd-warden takeover` writes \
+                 it, after checks that the controller can't do.",
+        needs_controller: true,
+        accepts: |value| u64::from_str_radix(value, 16).is_ok(),
+    },
+    Annotation {
+        name: HAND_BACK,
+        values: SWITCH,
+        effect: "`\"true\"` [leaves the cluster to etcd-druid](migrate.md#hand-it-back). `etcd-warden hand-back` writes it.",
+        needs_controller: true,
+        accepts: is_switch,
+    },
+    Annotation {
+        name: FORMER_IMAGE,
+        values: "an image",
+        effect: "`etcd-warden takeover` keeps the former `spec.etcd.image` here, for `hand-back`.",
+        needs_controller: true,
+        accepts: |_| true,
     },
 ];

@@ -12,6 +12,7 @@ pub mod checks;
 mod config;
 pub mod crd;
 pub(crate) mod effects;
+pub(crate) mod extras;
 mod field;
 pub(crate) mod fields;
 mod json_names;

@@ -107,12 +107,16 @@ resource! {
         /// Deprecated, has no effect.
         "selector" => selector: Raw? as LabelSelector,
         /// Where the pods can run. Default: a new cluster prefers different nodes and zones.
-        "schedulingConstraints" => scheduling_constraints: SchedulingConstraints,
+        "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a>,
         /// Priority class of the pods, such as system-cluster-critical.
         "priorityClassName" => priority_class_name: Text<'a>?,
         /// Runs the containers as root. Otherwise they run as user and group 65532.
         "runAsRoot" => run_as_root: bool = false,
-        /// More volumes of the pods, as in a pod's spec.
+        /// ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name.
+        "serviceAccountName" => service_account_name: Text<'a>?,
+        /// Secrets with which the nodes pull the images.
+        "imagePullSecrets" => image_pull_secrets: [PullSecret<'a>],
+        /// More volumes of the pods, as in a pod's spec. The administrator allows their types (--volume-types).
         "volumes" => volumes: Raw as Vec<Named>,
         /// IP addresses of members that run outside of the Etcd's pods, one for each replica.
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
@@ -123,7 +127,7 @@ resource! {
 resource! {
     impl 'a;
     /// `spec.schedulingConstraints`.
-    pub struct SchedulingConstraints, OwnedSchedulingConstraints = "an object" {
+    pub struct SchedulingConstraints<'a>, OwnedSchedulingConstraints = "an object" {
         /// Nodes and pods that the pods prefer or avoid.
         "affinity" => affinity: Raw? as Affinity,
         /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname, you don't
@@ -131,6 +135,18 @@ resource! {
         "topologySpreadConstraints" => topology_spread_constraints: Raw as Vec<TopologySpreadConstraint>,
         /// Taints of nodes that the pods tolerate.
         "tolerations" => tolerations: Raw as Vec<Toleration>,
+        /// Labels that a node must have.
+        "nodeSelector" => node_selector: StringMap<'a>,
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// One of `spec.imagePullSecrets`.
+    pub struct PullSecret<'a>, OwnedPullSecret = "an object" {
+        /// Name of the Secret.
+        "name" => name: Text<'a>,
     }
     unread {}
 }

@@ -105,7 +105,7 @@ impl Schema for Time {
     }
 }
 
-/// A volume, a mount or an environment variable. Only its name is described: the controller doesn't read it, and the schema
+/// A volume, a mount or an environment variable. Only its name is described: the schema
 /// of a volume alone would make the CRD too large for `kubectl apply`.
 pub enum Named {}
 

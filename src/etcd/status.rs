@@ -49,7 +49,7 @@ resource! {
         /// The last errors of the controller. Empty once they are fixed.
         "lastErrors" => last_errors: [LastError],
         /// What the controller is doing with the Etcd: Bootstrapping, Joining, Running, Scaling, Updating, Maintaining, Restoring,
-        /// Hibernating, Hibernated or Deleting.
+        /// Hibernating, Hibernated or Deleting. For a cluster of etcd-druid: Unmanaged, TakingOver or HandingBack.
         "phase" => phase: Text<'a>?,
         /// How the cluster is: Ready, Critical (it has a quorum, and lacks a member), NotReady (it has no quorum), Provisioning,
         /// Halted (hibernated) or Unknown.

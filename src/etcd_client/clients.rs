@@ -20,6 +20,8 @@ pub(crate) enum Trust<'a> {
     Authorities(&'a Files, Option<&'a str>),
     /// Any: members with etcd's automatic TLS sign their own.
     Anybody,
+    /// Any, and the client shows its own certificate.
+    Unverified(&'a Files),
 }
 
 /// Creates clients. Its clones share their logins.

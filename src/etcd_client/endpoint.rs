@@ -119,6 +119,10 @@ impl Endpoint {
         let dialled = match if url.starts_with("https:") { trust } else { Trust::Nobody } {
             Trust::Nobody => Ok(dialled),
             Trust::Authorities(files, name) => dialled.tls_config(tls_config(files, name)),
+            Trust::Unverified(files) => dialled.tls_config_with_verifier(
+                with_identity(ClientTlsConfig::new(), files),
+                Arc::new(AnyCertificate),
+            ),
             Trust::Anybody => {
                 dialled.tls_config_with_verifier(ClientTlsConfig::new(), Arc::new(AnyCertificate))
             }
@@ -130,6 +134,11 @@ impl Endpoint {
     /// Returns a client that waits at least this long for each answer.
     pub(crate) fn with_patience(self, patience: Duration) -> Self {
         Self { patience, ..self }
+    }
+
+    /// Whether etcd has given it a token for its user.
+    pub(crate) fn has_logged_in(&self) -> bool {
+        self.login.as_ref().is_some_and(|login| login.token.load().is_some())
     }
 
     /// Returns the endpoint's URL.
@@ -340,10 +349,16 @@ pub(super) fn bounded<T>(message: T, time: Duration) -> Request<T> {
     request
 }
 
+fn with_identity(config: ClientTlsConfig, files: &Files) -> ClientTlsConfig {
+    if files.certificate.is_empty() && files.key.is_empty() {
+        return config;
+    }
+    config.identity(Identity::from_pem(&files.certificate, files.key.as_slice()))
+}
+
 fn tls_config(files: &Files, name: Option<&str>) -> ClientTlsConfig {
-    let config = ClientTlsConfig::new()
-        .ca_certificate(Certificate::from_pem(&files.ca))
-        .identity(Identity::from_pem(&files.certificate, files.key.as_slice()));
+    let config =
+        with_identity(ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&files.ca)), files);
     match name {
         Some(name) => config.domain_name(name),
         None => config,

@@ -57,6 +57,11 @@ pub(crate) fn issuer(pem: &[u8]) -> Vec<u8> {
     der.and_then(|der| Some(parse(&der)?.issuer().as_raw().to_vec())).unwrap_or_default()
 }
 
+/// Whether a certificate in DER is one of etcd's automatic TLS.
+pub(crate) fn is_automatic(certificate: &[u8]) -> bool {
+    parse(certificate).is_some_and(|it| it.subject() == it.issuer() && it.subject().to_string() == "O=etcd")
+}
+
 pub(super) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
     X509Certificate::from_der(certificate).ok().map(|(_, certificate)| certificate)
 }

@@ -18,6 +18,6 @@ mod issue;
 pub mod managed;
 mod store;
 
-pub(crate) use inspect::issuer;
 pub use inspect::{Validity, names, validity};
+pub(crate) use inspect::{is_automatic, issuer};
 pub use store::{CertsError, Done, Files, ensure};

@@ -563,7 +563,7 @@ pub const RULES: &[Rule] = &[
             &[Object(druid_fields::volume_mounts)],
             "Further volumes must have valid and different names, and each mount a volume and a path.",
         ),
-        "only etcd-druid acts on the fields, and has its own CRD",
+        "the CRD doesn't describe these types of Kubernetes",
     ),
     beyond_crd(
         rule!(

@@ -1,4 +1,4 @@
-//! Rules about the fields that only etcd-druid acts on.
+//! Rules about the fields that etcd-druid 0.38 and 0.39 have added.
 
 use std::collections::HashSet;
 use std::net::IpAddr;

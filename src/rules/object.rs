@@ -142,6 +142,9 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
     }
     check_labels("spec.labels", &spec.labels, report);
     check_annotations("spec.annotations", &spec.annotations, report);
+    if let Some(constraints) = spec.scheduling_constraints.get() {
+        check_labels("spec.schedulingConstraints.nodeSelector", &constraints.node_selector, report);
+    }
     if let Some(service) = spec.etcd.get().and_then(|etcd| etcd.client_service.get()) {
         check_labels("spec.etcd.clientService.labels", &service.labels, report);
         check_annotations("spec.etcd.clientService.annotations", &service.annotations, report);

@@ -2,7 +2,7 @@
 
 use super::report::Report;
 use super::settings::Settings;
-use super::view::{CLIENT_TLS, PEER_TLS, View};
+use super::view::{CLIENT_TLS, PEER_TLS, View, items};
 use crate::etcd::{Field, SecretRef, Text, is_rfc1123_label, is_rfc1123_subdomain};
 
 const SUBDOMAIN: &str =
@@ -22,6 +22,10 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
     };
     check("spec.storageClass", &spec.storage_class, is_name_or_empty, SUBDOMAIN);
     check("spec.priorityClassName", &spec.priority_class_name, is_name_or_empty, SUBDOMAIN);
+    check("spec.serviceAccountName", &spec.service_account_name, is_name_or_empty, SUBDOMAIN);
+    for (index, secret) in items(&spec.image_pull_secrets).map(|(index, secret)| (index, &secret.name)) {
+        check(&format!("spec.imagePullSecrets[{index}].name"), secret, is_rfc1123_subdomain, SUBDOMAIN);
+    }
     let detail =
         "the pods' volume has this name, so it must be an RFC 1123 label; write 1 to 63 of a-z, 0-9 and -";
     check("spec.volumeClaimTemplate", &spec.volume_claim_template, is_rfc1123_label, detail);

@@ -28,9 +28,15 @@ mod gateway;
 #[cfg(test)]
 mod history;
 #[cfg(test)]
+mod identity;
+#[cfg(test)]
 mod independent;
 #[cfg(test)]
 mod members;
+#[cfg(test)]
+#[path = "../support/pem.rs"]
+#[allow(dead_code, reason = "each test program uses its part of what is shared")]
+mod pem;
 #[cfg(test)]
 mod processes;
 #[cfg(test)]

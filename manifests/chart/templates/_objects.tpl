@@ -32,5 +32,6 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- $_ := set $deployment.spec "replicas" .settings.replicas -}}
 {{- with .root.Values.architecture }}{{ $_ := set $pod "nodeSelector" (dict "kubernetes.io/arch" .) }}{{ end -}}
 {{- with .root.Values.imagePullSecrets }}{{ $_ := set $pod "imagePullSecrets" . }}{{ end -}}
+{{- if .root.Values.openshift }}{{ $_ := set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup" "fsGroup") }}{{ end -}}
 {{- $_ := set $deployment.spec.template "spec" (mergeOverwrite $pod .settings.pod) -}}
 {{- end -}}

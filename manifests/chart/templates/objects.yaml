@@ -14,6 +14,10 @@
 {{- else }}
 {{- $variables := dict "ETCD_WARDEN_AGENT_IMAGE" $.Values.image "ETCD_WARDEN_ETCD_IMAGE" $.Values.etcdImage }}
 {{- with $.Values.architecture }}{{ $_ := set $variables "ETCD_WARDEN_AGENT_ARCHITECTURE" . }}{{ end }}
+{{- if $.Values.openshift }}{{ $_ := set $variables "ETCD_WARDEN_MEMBER_USER" "assigned" }}{{ end }}
+{{- $secrets := list }}
+{{- range $.Values.imagePullSecrets }}{{ $secrets = append $secrets .name }}{{ end }}
+{{- with $secrets }}{{ $_ := set $variables "ETCD_WARDEN_IMAGE_PULL_SECRETS" (join "," .) }}{{ end }}
 {{- include "etcd-warden.deployment" (dict "root" $ "object" $object "settings" $.Values.controller "variables" $variables) }}
 {{- end }}
 {{- else if and $.Values.warnOnly (eq $object.kind "ValidatingWebhookConfiguration") }}

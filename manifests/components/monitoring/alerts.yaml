@@ -217,7 +217,7 @@ spec:
           to the former release.
     # The metric is a number of Etcds: this also fires if different Etcds are in the phase one after the other.
     - alert: EtcdWardenEtcdStuck
-      expr: max by (phase) (etcd_warden_etcds{job="etcd-warden",phase=~"Bootstrapping|Joining|Scaling|Updating|Deleting"}) > 0
+      expr: max by (phase) (etcd_warden_etcds{job="etcd-warden",phase=~"Bootstrapping|Joining|Scaling|Updating|Deleting|TakingOver|HandingBack"}) > 0
       for: 1h
       labels:
         severity: warning

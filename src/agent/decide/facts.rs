@@ -152,6 +152,12 @@ impl Member {
 }
 
 impl Facts {
+    /// Whether its cluster may have members without an agent: it joins a source, or takes over a volume of etcd-druid.
+    pub(in crate::agent) fn came_from_elsewhere(&self) -> bool {
+        let is_recorded = self.controller_view().is_some_and(|view| view.formed.is_some());
+        self.config.source.is_some() || is_recorded && self.record().is_none()
+    }
+
     /// Returns this member's name.
     pub fn name(&self) -> String {
         self.config.member(self.ordinal)

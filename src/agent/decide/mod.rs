@@ -375,11 +375,13 @@ fn former_cluster(facts: &Facts) -> Option<Step> {
     let (member, cluster) = log(facts)?;
     let unseen = facts.cluster.as_ref().err()?;
     let view = facts.controller_view()?;
+    // The cluster may have no quorum without this very member, so one peer that lists it is proof enough.
+    if facts.came_from_elsewhere()
+        && facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member))
+    {
+        return Some(Step::Start);
+    }
     if facts.config.source.is_some() {
-        // The cluster may have no quorum without this very member, so one peer that lists it is proof enough.
-        if facts.peers.iter().any(|peer| peer.cluster == cluster && peer.lists(member)) {
-            return Some(Step::Start);
-        }
         let message = format!(
             "{}; {} holds member {member} of cluster {cluster} already: it is started once another member of that cluster \
              answers at its peer URL",

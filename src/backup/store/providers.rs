@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
-use object_store::azure::MicrosoftAzureBuilder;
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
 use url::Url;
@@ -13,12 +13,38 @@ use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 /// Key of a Google store's URL in a Secret.
 const GOOGLE_ENDPOINT: &str = "storageAPIEndpoint";
 
+/// The keys of a Secret that are no credentials. With these alone, the client uses the identity of its pod or machine. Any other
+/// key may be a misspelt credential.
+const S3_SETTINGS: &[&str] = &[
+    "bucketName",
+    "endpoint",
+    "insecureSkipVerify",
+    "region",
+    "requestChecksumCalculation",
+    "responseChecksumValidation",
+    "s3ForcePathStyle",
+    "sseCustomerAlgorithm",
+    "sseCustomerKey",
+    "trustedCaCert",
+];
+const AZURE_SETTINGS: &[&str] =
+    &["bucketName", "domain", "insecureSkipVerify", "storageAccount", "trustedCaCert"];
+
 impl Credentials {
+    fn has_only(&self, settings: &[&str]) -> bool {
+        self.files.keys().all(|key| settings.contains(&key.as_str()))
+    }
+
     /// Whether the client would send this machine's own credentials to another server than the provider's.
     pub(crate) fn exposes_own_identity(&self, location: &Location) -> bool {
         let endpoint = location.endpoint.as_deref();
+        let redirects = |own: &str| {
+            endpoint.is_some()
+                || [own, "trustedCaCert", "insecureSkipVerify"].iter().any(|key| self.get(key).is_some())
+        };
         match location.provider {
-            Provider::S3 | Provider::Azure => endpoint.is_some() && self.files.is_empty(),
+            Provider::S3 => self.has_only(S3_SETTINGS) && redirects("endpoint"),
+            Provider::Azure => self.has_only(AZURE_SETTINGS) && redirects("domain"),
             Provider::Google => {
                 let endpoint = endpoint.or_else(|| self.get(GOOGLE_ENDPOINT));
                 endpoint.is_some_and(|endpoint| !is_plain(endpoint)) && self.get(SERVICE_ACCOUNT).is_none()
@@ -93,13 +119,14 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
 }
 
 pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<AmazonS3Builder, StoreError> {
-    let variable = |name: &str| std::env::var(name).ok().filter(|_| credentials.files.is_empty());
+    let has_identity = credentials.has_only(S3_SETTINGS);
+    let variable = |name: &str| std::env::var(name).ok().filter(|_| has_identity);
     let of_variable =
         ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_ENDPOINT"].into_iter().find_map(variable);
     let of_variable = of_variable.as_deref().filter(|endpoint| !endpoint.is_empty());
     let endpoint = endpoint.or_else(|| credentials.get("endpoint")).or(of_variable);
     let options = client(credentials, endpoint)?;
-    let mut builder = if credentials.files.is_empty() {
+    let mut builder = if has_identity {
         AmazonS3Builder::from_env()
     } else if let Some(role) = credentials.get("roleARN") {
         AmazonS3Builder::new()
@@ -112,12 +139,12 @@ pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<Am
     };
     if let Some(region) = credentials.get("region") {
         // Amazon's hosts contain the region, also the one that takes a role's token. Other stores name regions freely.
-        let is_in_host = endpoint.is_none() || credentials.get("roleARN").is_some();
+        let is_in_host = endpoint.is_none() || has_identity || credentials.get("roleARN").is_some();
         let checked = if is_in_host { checked_host_part } else { checked_header_part };
         builder = builder.with_region(checked("region", region)?);
     }
     if let Some(endpoint) = endpoint {
-        builder = builder.with_endpoint(endpoint);
+        builder = builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
     // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject them.
     let checksums = credentials.get("requestChecksumCalculation").map(str::to_owned);
@@ -136,19 +163,21 @@ pub(super) fn azure(
     endpoint: Option<&str>,
 ) -> Result<MicrosoftAzureBuilder, StoreError> {
     let options = client(credentials, endpoint)?;
-    if credentials.files.is_empty() {
-        let builder = MicrosoftAzureBuilder::from_env().with_client_options(options);
-        return Ok(match endpoint {
-            Some(endpoint) => builder.with_endpoint(endpoint.to_owned()),
-            None => builder,
-        });
+    let has_identity = credentials.has_only(AZURE_SETTINGS);
+    let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
+    let (mut builder, mut account) = (builder.with_client_options(options), None);
+    // AKS ends the URL with a slash, and the client adds another.
+    if let Some(host) = builder.get_config_value(&AzureConfigKey::AuthorityHost) {
+        builder = builder.with_authority_host(host.trim_end_matches('/'));
     }
-    let account = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
-    let builder = MicrosoftAzureBuilder::new()
-        .with_account(account)
-        .with_access_key(credentials.required("storageKey")?)
-        .with_client_options(options);
-    let of_domain = || credentials.get("domain").map(|domain| format!("https://{account}.{domain}"));
+    if !has_identity || ["storageAccount", "domain"].iter().any(|key| credentials.get(key).is_some()) {
+        let name = checked_host_part("storageAccount", credentials.required("storageAccount")?)?;
+        (builder, account) = (builder.with_account(name), Some(name));
+    }
+    if !has_identity {
+        builder = builder.with_access_key(credentials.required("storageKey")?);
+    }
+    let of_domain = || Some(format!("https://{}.{}", account?, credentials.get("domain")?));
     Ok(match endpoint.map(str::to_owned).or_else(of_domain) {
         Some(endpoint) => check_endpoint(&endpoint).map(|()| builder.with_endpoint(endpoint))?,
         None => builder,
@@ -213,6 +242,26 @@ mod tests {
             let error = Store::open(url.parse().unwrap(), &credentials).unwrap_err().to_string();
             assert!(error.contains(&format!("{named} is invalid")) && !error.contains(value), "{error}");
         }
+    }
+
+    #[test]
+    fn own_identity_is_not_sent_where_a_secret_says() {
+        for (url, files, exposes) in [
+            ("s3://b", &[("region", "eu-west-1")][..], false),
+            ("s3://b", &[("endpoint", "https://127.0.0.1:1")], true),
+            ("s3://b", &[("endpoint", "https://127.0.0.1:1"), ("accessKeyID", "me")], false),
+            ("azure://c", &[("storageAccount", "me")], false),
+            ("azure://c", &[("storageAccount", "me"), ("domain", "localhost")], true),
+            ("azure://c", &[("storageAccount", "me"), ("insecureSkipVerify", "true")], true),
+        ] {
+            assert_eq!(secret(files).exposes_own_identity(&url.parse().unwrap()), exposes, "{files:?}");
+        }
+    }
+
+    #[test]
+    fn misspelt_key_is_not_replaced_by_an_identity() {
+        let error = s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), None).unwrap_err();
+        assert_eq!(error.to_string(), "the credentials have no accessKeyID");
     }
 
     #[test]

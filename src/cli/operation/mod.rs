@@ -4,6 +4,7 @@ mod cancel;
 mod restore;
 mod submit;
 mod succession;
+mod takeover;
 mod watch;
 
 use std::num::NonZeroU64;
@@ -139,6 +140,31 @@ The members restart twice, one after the other. Afterwards they reject all forme
         #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "10m", help_heading = REQUEST)]
         overlap: Duration,
     },
+    /// Take a running cluster over from etcd-druid, with its volumes and addresses
+    #[command(after_help = "\
+Examples:
+  etcd-warden takeover main -n shop --dry-run
+  etcd-warden takeover main -n shop
+
+It needs kubectl, to ask the members. docs/migrate.md has the whole procedure.")]
+    Takeover {
+        #[command(flatten)]
+        common: Common,
+        /// Image of plain etcd, of the running minor [default: etcd's own]
+        #[arg(long, value_name = "IMAGE", help_heading = REQUEST)]
+        image: Option<String>,
+    },
+    /// Leave a cluster to etcd-druid again, during a takeover or after it
+    #[command(after_help = "\
+Examples:
+  etcd-warden hand-back main -n shop")]
+    HandBack {
+        #[command(flatten)]
+        common: Common,
+        /// Image for etcd-druid [default: the one from before the takeover]
+        #[arg(long, value_name = "IMAGE", help_heading = REQUEST)]
+        image: Option<String>,
+    },
     /// Cancel an operation that is queued or running
     #[command(after_help = "\
 Examples:
@@ -222,6 +248,8 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         Command::Discard { confirmed, cluster } => {
             return run_until_done(succession::discard(&confirmed, cluster));
         }
+        Command::Takeover { common, image } => return run_until_done(takeover::take_over(&common, image)),
+        Command::HandBack { common, image } => return run_until_done(takeover::hand_back(&common, image)),
         Command::Cancel { etcd, operation, wait } => {
             return run_until_done(cancel::cancel(&etcd, operation.as_deref(), &wait));
         }

@@ -14,9 +14,11 @@ use serde_json::{Value, json};
 use super::cache::{Key, Name};
 use super::reconciler::{ReconcileError, Reconciler};
 use super::related_etcds::{Current, Related};
+use super::secrets::read_secrets;
 use super::watches::{etcds, pods};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
+use crate::controller::observe::source_set::{SourceSet, leaving, place};
 use crate::controller::observe::{
     Claim, ClaimFacts, Facts, KnownTask, LiveObject, MoreFacts, Pod, PodFacts, RelatedEtcd, clusters,
     spare_member,
@@ -93,6 +95,15 @@ impl Reconciler {
                 self.claim(etcd, &format!("{}-{ordinal}", etcd.name), is_fresh, &mut more).await?;
             }
         }
+        for member in leaving(etcd) {
+            let Some((namespace, name, ordinal)) = place(member) else { continue };
+            let set = self.read(Kind::StatefulSet, &namespace, &name).await?;
+            more.source_sets.extend(set.map(|set| SourceSet {
+                member: member.name.clone(),
+                ordinal,
+                object: json!(set),
+            }));
+        }
         let own: BTreeSet<ClusterId> = pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
         let (related_etcds, neighbours): (Vec<_>, Vec<_>) =
             self.related_etcds(etcd, &own, is_fresh).await?.into_iter().unzip();
@@ -112,7 +123,7 @@ impl Reconciler {
             .iter()
             .find(|object| object.kind == Kind::ConfigMap && object.name == Config::name(&etcd.name));
         let frozen = config.and_then(|config| Frozen::of(&config.object, set.map(|set| &set.object)).ok());
-        let secrets = self.secrets(etcd, frozen.as_ref().map(|frozen| &frozen.protection));
+        let secrets = read_secrets(&self.client, etcd, frozen.as_ref().map(|frozen| &frozen.protection));
         // Without the permission for Secrets, everything else still works.
         let (secrets, certificates, secrets_fault) = match tokio::try_join!(secrets, self.certificates(etcd))
         {
@@ -286,7 +297,7 @@ impl Reconciler {
     }
 }
 
-fn live_object(kind: Kind, name: &str, object: DynamicObject) -> LiveObject {
+pub(super) fn live_object(kind: Kind, name: &str, object: DynamicObject) -> LiveObject {
     // The objects in a list don't name their kind.
     let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
     let object = DynamicObject { types: Some(types), ..object };

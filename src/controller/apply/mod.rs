@@ -8,6 +8,7 @@
 //! | `collect`, `related_etcds` | the facts, from the watches or by a fresh read |
 //! | `requests`, `volumes` | steps, as requests |
 //! | `secrets` | Secrets, and Certificates of cert-manager |
+//! | `takeover` | the facts and the writes of a takeover |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
@@ -23,6 +24,7 @@ mod recorder;
 mod related_etcds;
 mod requests;
 mod secrets;
+mod takeover;
 mod unreadable;
 mod upgrades;
 mod verification;
@@ -45,6 +47,7 @@ use reconciler::Reconciler;
 use recorder::EventRecorder;
 
 pub use health::{Health, Metrics};
+pub(crate) use takeover::inventory;
 pub use watches::etcds;
 
 /// Number of Etcds that are reconciled at the same time.

@@ -23,7 +23,7 @@ use crate::controller::plan::Step;
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Destination, Installation, Settings};
 use crate::controller::status::{AUTHENTICATION_READY, TLS_READY};
-use crate::etcd::BOOTSTRAPPED;
+use crate::etcd::{BOOTSTRAPPED, OwnedCondition, SCALE_OPERATION_COMPLETE};
 use crate::kubernetes::{Backoff, CallError};
 
 /// How soon an Etcd is reconciled again after a write. The watch is mostly quicker.
@@ -126,6 +126,9 @@ impl Reconciler {
             Ok(etcd) => etcd,
             Err(error) => return Err(Box::pin(self.report_unreadable(&object, error)).await),
         };
+        if let Some(action) = Box::pin(self.reconcile_takeover(&etcd)).await? {
+            return Ok(action);
+        }
         let failures = self.remember(&etcd.namespace, &etcd.name, |memory| memory.failures.clone());
         let failed_before = !failures.is_empty();
         let mut decided = self.decide(&etcd, &failures, false).await?;
@@ -219,6 +222,17 @@ impl Reconciler {
         with(memory.entry((namespace.to_owned(), name.to_owned())).or_default())
     }
 
+    /// Returns the administrator's settings, as they apply to an Etcd.
+    pub(super) fn installation_for(&self, etcd: &Etcd) -> Installation {
+        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
+        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
+        let sets = sets.iter().filter_map(|set| {
+            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
+        });
+        let refused_store = self.installation.local_stores.refuse(etcd, sets);
+        Installation { refused_store, ..self.installation.clone() }
+    }
+
     /// Decides by the watches, or by a fresh read of everything.
     async fn decide(
         &self,
@@ -233,13 +247,11 @@ impl Reconciler {
                 more.verification_fault.take().or_else(|| memory.verification_fault.clone());
             more.secrets_fault = more.secrets_fault.take().or_else(|| memory.secrets_fault.clone());
         });
-        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
-        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
-        let sets = sets.iter().filter_map(|set| {
-            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
-        });
-        let refused_store = self.installation.local_stores.refuse(etcd, sets);
-        let installation = Installation { refused_store, ..self.installation.clone() };
+        let installation = self.installation_for(etcd);
+        if let Some(account) = installation.platform.own_account(etcd).filter(|_| !etcd.is_terminating) {
+            collected.more.lacks_account =
+                self.read(Kind::ServiceAccount, &etcd.namespace, account).await?.is_none();
+        }
         let name = (etcd.namespace.clone(), etcd.name.clone());
         if let Some(most) =
             installation.concurrent_upgrades.filter(|_| is_waiting(etcd.status.upgrade.as_ref()))
@@ -260,8 +272,11 @@ fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
     let decision = &decided.decision;
     // Members that are about to hibernate wait for a snapshot.
     let has_members = etcd.spec.replicas > 0 || decision.status.replicas != Some(0);
-    let waits =
-        etcd.is_terminating || decided.has_deadline || !decision.status.is_up_to_date() && has_members;
+    let waits = etcd.is_terminating
+        || !decision.status.last_errors.is_empty()
+        || decision.status.condition(SCALE_OPERATION_COMPLETE).is_some_and(OwnedCondition::is_bad)
+        || decided.has_deadline
+        || !decision.status.is_up_to_date() && has_members;
     // Another Etcd that joins the same cluster changes nothing that belongs to this one.
     let joins = decision.status.condition(BOOTSTRAPPED).is_some_and(|condition| condition.status != "True");
     let has_steps = !decided.requests.is_empty()

@@ -3,19 +3,19 @@
 use k8s_openapi::api::core::v1::{ConfigMap, ObjectReference, PersistentVolumeClaim, Pod as KubernetesPod};
 use kube::Api;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams, Preconditions, PropagationPolicy};
-use kube::core::DynamicObject;
+use kube::core::{ApiResource, DynamicObject};
 use kube::runtime::events::{Event, EventType};
 use serde_json::{Map, Value, json};
 
 use super::reconciler::{ReconcileError, Reconciler};
-use super::watches::etcds;
+use super::watches::{etcds, pods};
 use crate::controller::decide::Reconciliation;
 use crate::controller::diff::difference;
 use crate::controller::etcd::{Etcd, without_nulls};
 use crate::controller::kind::Kind;
 use crate::controller::observe::REVISION;
 use crate::controller::ops_task::{TASKS, full_snapshot, ops_tasks};
-use crate::controller::plan::{Step, VersionedRef, record_object};
+use crate::controller::plan::{MergePatch, Patched, Step, VersionedRef, record_object};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{MANAGER, with};
 use crate::controller::status::EtcdEvent;
@@ -77,13 +77,18 @@ impl Reconciler {
                 failures.push(Problem::new(ProblemCode::ReplacePod, error.to_string()));
             }
         }
+        if let Some(stop) = &decided.stop
+            && let Some(error) = self.merge(stop).await.err().filter(|error| !error.is_conflict())
+        {
+            failures.push(Problem::new(ProblemCode::Sync(Kind::StatefulSet), error.to_string()));
+        }
         if decision.steps.contains(&Step::RemoveFinalizer) {
             self.forget(etcd);
         }
         Ok(failures)
     }
 
-    async fn step(&self, etcd: &Etcd, step: &Step) -> Result<(), CallError> {
+    pub(super) async fn step(&self, etcd: &Etcd, step: &Step) -> Result<(), CallError> {
         match step {
             Step::AddFinalizer => self.set_finalizer(etcd, true).await,
             Step::RemoveFinalizer => self.set_finalizer(etcd, false).await,
@@ -128,7 +133,11 @@ impl Reconciler {
     }
 
     /// Writes the status, and returns what the API server has kept of it.
-    async fn write_status(&self, etcd: &Etcd, status: &OwnedStatus) -> Result<OwnedStatus, ReconcileError> {
+    pub(super) async fn write_status(
+        &self,
+        etcd: &Etcd,
+        status: &OwnedStatus,
+    ) -> Result<OwnedStatus, ReconcileError> {
         self.health.metrics.writes.inc();
         let patch = json!({
             "metadata": {"resourceVersion": etcd.resource_version, "uid": etcd.uid},
@@ -247,6 +256,26 @@ impl Reconciler {
         annotations: &[(&str, Value)],
     ) -> Result<(), CallError> {
         self.patch_pod(&etcd.namespace, pod, "annotations", annotations).await
+    }
+
+    pub(super) async fn merge(
+        &self,
+        MergePatch { resource, namespace, object, patch }: &MergePatch,
+    ) -> Result<(), CallError> {
+        self.health.metrics.writes.inc();
+        let (resource, title) = match resource {
+            Patched::Object(kind) => (kind.api_resource(), kind.resource()),
+            Patched::Pod => (pods(), "pods"),
+            Patched::Claim => (ApiResource::erase::<PersistentVolumeClaim>(&()), "persistentvolumeclaims"),
+            Patched::Etcd => (etcds(), DEFINITION),
+        };
+        let metadata = patch.get("metadata").and_then(Value::as_object).cloned().unwrap_or_default();
+        let metadata =
+            metadata.into_iter().fold(version(object), |all, (name, value)| with(all, &name, Some(value)));
+        let patch = Patch::Merge(with(patch.clone(), "metadata", Some(metadata)));
+        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), namespace, &resource);
+        let target = Target::in_namespace("patch", title, namespace, &object.name);
+        target.call(api.patch(&object.name, &PatchParams::default(), &patch)).await.map(drop)
     }
 
     /// Changes labels or annotations of a pod.

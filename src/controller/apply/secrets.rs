@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use futures_util::future::try_join_all;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret as KubernetesSecret;
-use kube::Api;
 use kube::api::{ObjectMeta, Patch, PatchParams, PostParams};
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
+use kube::{Api, Client};
 use serde_json::{Value, json};
 
 use super::reconciler::Reconciler;
@@ -23,22 +23,21 @@ use crate::kubernetes::{CallError, Target};
 
 const CERTIFICATES: &str = "certificates.cert-manager.io";
 
-impl Reconciler {
-    /// Reads the Secrets that exist. `present` is what the pods have.
-    pub(super) async fn secrets(
-        &self,
-        etcd: &Etcd,
-        present: Option<&Protection>,
-    ) -> Result<Vec<Secret>, CallError> {
-        let api: Api<KubernetesSecret> = Api::namespaced(self.client.clone(), &etcd.namespace);
-        let names = secret_names(etcd, present);
-        let names = names.iter().filter(|name| !name.is_empty());
-        let found = names.map(|name| {
-            Target::in_namespace("get", "secrets", &etcd.namespace, name).call(api.get_opt(name))
-        });
-        Ok(try_join_all(found).await?.into_iter().flatten().map(read).collect())
-    }
+/// Reads the Secrets that exist. `present` is what the pods have.
+pub(super) async fn read_secrets(
+    client: &Client,
+    etcd: &Etcd,
+    present: Option<&Protection>,
+) -> Result<Vec<Secret>, CallError> {
+    let api: Api<KubernetesSecret> = Api::namespaced(client.clone(), &etcd.namespace);
+    let names = secret_names(etcd, present);
+    let names = names.iter().filter(|name| !name.is_empty());
+    let found = names
+        .map(|name| Target::in_namespace("get", "secrets", &etcd.namespace, name).call(api.get_opt(name)));
+    Ok(try_join_all(found).await?.into_iter().flatten().map(read).collect())
+}
 
+impl Reconciler {
     pub(super) async fn certificates(&self, etcd: &Etcd) -> Result<BTreeMap<String, Value>, CallError> {
         let mut all = BTreeMap::new();
         for name in certificate_names(etcd) {

@@ -19,15 +19,18 @@ use crate::kubernetes::{CallError, Target};
 const ORPHANED: (u32, Duration) = (50, Duration::from_millis(200));
 
 impl Reconciler {
+    /// Deletes the StatefulSet without its pods.
+    pub(super) async fn orphan_pods(&self, etcd: &Etcd, uid: &str) -> Result<(), CallError> {
+        let (kind, params) = (Kind::StatefulSet, delete_params(uid, None, Some(PropagationPolicy::Orphan)));
+        let target = Target::in_namespace("delete", kind.resource(), &etcd.namespace, &etcd.name);
+        target.call(self.objects(etcd, kind).delete(&etcd.name, &params)).await.map(drop)
+    }
+
     pub(super) async fn write_volume(&self, etcd: &Etcd, write: &VolumeWrite) -> Result<(), CallError> {
         let (namespace, name, kind) = (&etcd.namespace, &etcd.name, Kind::StatefulSet);
         match write {
             VolumeWrite::RenewStatefulSet { uid, object } => {
-                let (api, params) =
-                    (self.objects(etcd, kind), delete_params(uid, None, Some(PropagationPolicy::Orphan)));
-                Target::in_namespace("delete", kind.resource(), namespace, name)
-                    .call(api.delete(name, &params))
-                    .await?;
+                self.orphan_pods(etcd, uid).await?;
                 for _ in 0..ORPHANED.0 {
                     sleep(ORPHANED.1).await;
                     if self.read(kind, namespace, name).await?.is_none() {

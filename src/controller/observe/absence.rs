@@ -53,7 +53,21 @@ pub(in crate::controller) fn absences(observed: &Observed<'_>) -> Vec<Absence> {
     let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
     all.extend(evicted(etcd, observed.pods, budget.map(|budget| &budget.object)));
     all.extend(listed(observed));
+    all.extend(stopping(observed));
     all
+}
+
+/// Lists the source members that their StatefulSet is about to stop. Once they are down, the others report that.
+fn stopping(observed: &Observed<'_>) -> Vec<Absence> {
+    let healthy =
+        super::membership::listed(observed).unwrap_or_default().iter().filter(|member| !member.unhealthy);
+    let dropped =
+        healthy.filter_map(|member| observed.source_set(&member.name)).filter(|set| set.has_dropped());
+    dropped
+        .map(|set| {
+            Absence::new(set.member.clone(), Cause::Request, format!("{} is being stopped", set.member))
+        })
+        .collect()
 }
 
 /// Lists the absent members of another Etcd in the same cluster.

@@ -17,6 +17,7 @@ use crate::member::{ClusterRecord, Config, MemberId, SecurityReport, SeenStarts}
 use super::claim::ClaimFacts;
 use super::pod::{Pod, PodFacts};
 use super::related_etcd::{Neighbour, RelatedEtcd};
+use super::source_set::SourceSet;
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
@@ -81,6 +82,10 @@ pub struct MoreFacts {
     pub pods: BTreeMap<String, PodFacts>,
     /// The claims of its pods, and that of a spare member whose pod is gone, by pod.
     pub claims: BTreeMap<String, ClaimFacts>,
+    /// Whether the `ServiceAccount` that it names doesn't exist.
+    pub(in crate::controller) lacks_account: bool,
+    /// The `StatefulSets` that run source members which have to leave.
+    pub(in crate::controller) source_sets: Vec<SourceSet>,
     /// Why it isn't its turn to restart members after an upgrade of etcd-warden.
     pub(in crate::controller) upgrade_waits: Option<String>,
     /// Its Certificates of cert-manager, by name.

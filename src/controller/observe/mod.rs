@@ -17,6 +17,7 @@
 //! | `size` | how many pods are needed for now |
 //! | `retained_image` | an etcd image that stays until every member can run the next one |
 //! | `snapshot_first` | the full snapshot that is taken before a hibernation or an update |
+//! | `source_set` | the source members that leave, and their `StatefulSets` |
 //! | `succession` | a new cluster that succeeds the present one |
 
 pub(in crate::controller) mod absence;
@@ -33,6 +34,7 @@ pub(in crate::controller) mod secrets;
 pub(in crate::controller) mod security;
 mod size;
 mod snapshot_first;
+pub(in crate::controller) mod source_set;
 pub(in crate::controller) mod succession;
 mod timing;
 pub(in crate::controller) mod upgrade;
@@ -42,8 +44,10 @@ use std::ops::Deref;
 
 use super::kind::Kind;
 use super::render::{
-    Frozen, Installation, RenderInputs, is_spread, source_endpoints, storage, storage_class,
+    Frozen, Installation, RenderInputs, current_revision, is_spread, role_name, source_endpoints, storage,
+    storage_class,
 };
+use crate::etcd::raw::{at, items_of};
 use crate::etcd::{OwnedSpec, RESTORE, SOURCES_LEFT, Upgrade};
 use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
 
@@ -201,6 +205,7 @@ impl<'a> Observed<'a> {
             installation: Installation {
                 protection: Some(security.next.clone()),
                 spreads,
+                former_accounts: former_accounts(facts),
                 times: timing::intermediate(facts),
                 storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
                 ..installation.clone()
@@ -237,6 +242,11 @@ impl<'a> Observed<'a> {
         listed.any(|listed| listed.id == last && listed.name == name).then_some(last)
     }
 
+    /// Finds the StatefulSet of a source member that has to leave.
+    pub(in crate::controller) fn source_set(&self, member: &str) -> Option<&'a source_set::SourceSet> {
+        self.more.source_sets.iter().find(|set| set.member == member)
+    }
+
     /// Whether a member reports this alarm.
     pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
         self.pods
@@ -267,6 +277,26 @@ fn departed(facts: &Facts<'_>, frozen: Option<&Frozen>, starts: &Starts) -> BTre
     departed
 }
 
+/// Lists the `ServiceAccounts` of the present template, and of the pods from before it.
+fn former_accounts(facts: &Facts<'_>) -> Vec<String> {
+    let set = facts.stateful_set().map(|set| &set.object);
+    let pods = facts.pods.iter().filter_map(|pod| pod.outdated.as_ref());
+    let specs = pods
+        .chain(set.and_then(|set| set.pointer("/spec/template")))
+        .map(|pod| at(pod, "spec.serviceAccountName"));
+    // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
+    let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
+    let binding = facts.object(Kind::RoleBinding, &role_name(&facts.etcd.name)).filter(|_| is_unseen);
+    let bound = binding.into_iter().flat_map(|binding| items_of(at(&binding.object, "subjects")));
+    let bound = bound.filter(|subject| {
+        at(subject, "kind") == "ServiceAccount" && *at(subject, "namespace") == facts.etcd.namespace
+    });
+    specs
+        .chain(bound.map(|subject| at(subject, "name")))
+        .filter_map(|name| Some(name.as_str()?.to_owned()))
+        .collect()
+}
+
 /// Reads what is recorded of the cluster.
 fn read_record(facts: &Facts<'_>) -> Option<Result<ClusterRecord, String>> {
     let found = facts.cluster_record()?;
@@ -291,7 +321,9 @@ fn shows_members(facts: &Facts<'_>) -> bool {
 fn frozen(facts: &Facts<'_>, has_members: bool) -> Result<Option<Frozen>, String> {
     let name = Config::name(&facts.etcd.name);
     let set = facts.stateful_set().map(|set| &set.object);
-    let config = facts.object(Kind::ConfigMap, &name).filter(|_| has_members);
+    let config = facts
+        .object(Kind::ConfigMap, &name)
+        .filter(|config| has_members && config.belongs_to(&facts.etcd.uid));
     let read = |config: &LiveObject| {
         let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
         crate::member::format::refuse_later(starts.unwrap_or_default())?;

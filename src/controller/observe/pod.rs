@@ -1,6 +1,6 @@
 //! A member's pod, and what its agent reported.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
 use serde_json::Value;
 
@@ -354,7 +354,6 @@ fn report_state(
     };
     match report.started.parse::<Timestamp>() {
         Err(_) => ReportState::Invalid(format!("started {:?} is no time", report.started)),
-        // The kubelet writes whole seconds, which are no later than the agent's.
         Ok(began) if began < started => ReportState::Stale,
         Ok(_) if report.etcd != etcd.uid => ReportState::Invalid(format!(
             "it is about an Etcd with UID {:?}, and this one's is {:?}",
@@ -374,8 +373,16 @@ fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {
     statuses.iter().find(|status| status.name == CONTAINER)
 }
 
+/// Returns the earliest time at which the agent of a running container can have started. Runtimes note the start after the
+/// process runs, which may be in a later second.
 fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
-    Some(status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0)
+    let noted = status.state.as_ref()?.running.as_ref()?.started_at.as_ref()?.0;
+    let before = status.last_state.as_ref().and_then(|state| state.terminated.as_ref()?.finished_at.as_ref());
+    let earliest = match before {
+        Some(ended) => ended.0.checked_add(SignedDuration::from_secs(1)),
+        None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 { 10 } else { 0 })),
+    };
+    Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
 }
 
 fn condition<'p>(pod: &'p KubernetesPod, kind: &str) -> Option<(&'p str, &'p str)> {

@@ -73,7 +73,12 @@ impl<'a> Secrets<'a> {
     }
 
     /// Checks that every member can use the Secrets of a port.
-    pub(super) fn check(self, port: Port, names: &SecretNames, config: &Config) -> Result<(), String> {
+    pub(in crate::controller) fn check(
+        self,
+        port: Port,
+        names: &SecretNames,
+        config: &Config,
+    ) -> Result<(), String> {
         let explained = |name: &str, flaw: Flaw| match flaw {
             Flaw::Untrusted => format!(
                 "the Secret {name} has a certificate that no CA in the Secret {} has signed",

@@ -1,10 +1,17 @@
 //! Members that leave a cluster which goes on: those that aren't wanted any more, and those of the source cluster that the spec
 //! no longer lists. They go one at a time, the dead ones first, and the leader last.
 
+use std::cmp::Reverse;
+
+use serde_json::json;
+
 use super::proposal::{Cost, Disruption, Priority, Proposal};
+use super::step::{MergePatch, Patched};
+use crate::controller::kind::Kind;
 use crate::controller::observe::membership::{is_own, listed};
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
 use crate::controller::observe::{Observed, Pod};
-use crate::etcd::effects::leaving_sources;
+use crate::etcd::OwnedSourceMember;
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// What comes next while members have to leave a cluster that goes on.
@@ -18,6 +25,8 @@ pub(in crate::controller) enum DeparturePlan<'a> {
     RequestRemoval(&'a Pod, RemovalRequest),
     /// A member is asked to remove another one, which can't do so itself.
     RequestEviction(&'a Pod, EvictionRequest),
+    /// The source member with this name is stopped, before it is removed.
+    Stop(String, MergePatch),
 }
 
 /// A member that another one has to remove.
@@ -33,6 +42,9 @@ impl<'a> DeparturePlan<'a> {
         match self.clone() {
             Self::Done | Self::Waits(_) => None,
             Self::RequestRemoval(pod, request) => Some(propose_removal(pod, request, false)),
+            Self::Stop(member, patch) => {
+                Some(Proposal::new(Disruption::Stop(member, patch), Cost::Voter, Priority::Departure))
+            }
             Self::RequestEviction(pod, request) => {
                 // The removal of a dead member needs none of the dead ones, and they come first.
                 let dead = helpless.iter().take_while(|helpless| helpless.is_dead);
@@ -103,7 +115,9 @@ pub(super) fn helpless(observed: &Observed<'_>, config: &Config) -> Vec<Helpless
     let own = (observed.wanted..observed.etcd.spec.replicas)
         .filter_map(|ordinal| stranded(observed, config, ordinal));
     let mut all: Vec<Helpless> = own.chain(retired_sources(observed)).collect();
-    all.sort_by_key(|helpless| !helpless.is_dead);
+    // A StatefulSet stops its last pod first.
+    let ordinal = |helpless: &Helpless| observed.source_set(&helpless.request.name).map(|set| set.ordinal);
+    all.sort_by_key(|helpless| (!helpless.is_dead, Reverse(ordinal(helpless))));
     all
 }
 
@@ -120,23 +134,16 @@ fn stranded(observed: &Observed<'_>, config: &Config, ordinal: u32) -> Option<He
 
 /// Lists the members of the source cluster that are still in the cluster, and that the spec no longer lists.
 fn retired_sources(observed: &Observed<'_>) -> Vec<Helpless> {
-    let (status, spec) = (&observed.etcd.status, &observed.etcd.spec);
-    let joined = status.bootstrap_with_existing_cluster.as_ref().filter(|_| observed.sources() > 0);
-    let members = joined.map_or(&[][..], |snapshot| &snapshot.members);
-    let kept =
-        spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());
-    let leaving = leaving_sources(members.iter().map(|member| member.name.as_str()), kept);
     let listed = listed(observed).unwrap_or_default();
-    let retired =
-        members.iter().filter(|member| leaving.contains(&member.name.as_str())).filter_map(|source| {
-            let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
-            let request = EvictionRequest {
-                member: entry.id,
-                name: source.name.clone(),
-                peer_urls: source.peer_urls.clone(),
-            };
-            Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
-        });
+    let retired = leaving(observed.etcd).into_iter().filter_map(|source| {
+        let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
+        let request = EvictionRequest {
+            member: entry.id,
+            name: source.name.clone(),
+            peer_urls: source.peer_urls.clone(),
+        };
+        Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
+    });
     retired.collect()
 }
 
@@ -151,11 +158,42 @@ fn evict<'a>(observed: &Observed<'a>, helpless: &[Helpless]) -> DeparturePlan<'a
         let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
         return DeparturePlan::Waits(format!("{}: {why}", pod.name));
     }
-    let Some(Helpless { request, .. }) = helpless.first() else { return DeparturePlan::Done };
+    let Some(Helpless { request, is_dead }) = helpless.first() else { return DeparturePlan::Done };
+    if let Some(first) =
+        observed.source_set(&request.name).filter(|_| !is_dead).and_then(|set| stop(observed, set))
+    {
+        return first;
+    }
     match able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) {
         Some(pod) => DeparturePlan::RequestEviction(pod, request.clone()),
         None => DeparturePlan::Waits(format!("no member that remains can remove {}", request.name)),
     }
+}
+
+/// Plans to stop a running source member. Returns `None` if it is removed while it runs.
+fn stop<'a>(observed: &Observed<'a>, set: &SourceSet) -> Option<DeparturePlan<'a>> {
+    let (etcd, member, title) = (observed.etcd, &set.member, set.title());
+    let is_later = |other: &&OwnedSourceMember| {
+        place(other).is_some_and(|(namespace, name, ordinal)| {
+            format!("{name} -n {namespace}") == title && ordinal > set.ordinal
+        })
+    };
+    let later = etcd.spec.source().into_iter().flat_map(|source| &source.members).find(is_later);
+    Some(DeparturePlan::Waits(match later {
+        _ if set.has_dropped() => format!("{member} is being stopped"),
+        _ if !set.is_replaced_by(etcd) => set.rejoins().then(|| {
+            format!(
+                "{member} would add itself again after its removal. Let the controller stop it first: kubectl annotate \
+                 statefulset {title} {REPLACED_BY}={}/{}",
+                etcd.namespace, etcd.name
+            )
+        })?,
+        Some(later) => format!("its StatefulSet can't stop {member} before {}: remove that from the spec, too", later.name),
+        None => {
+            let patch = json!({"spec": {"replicas": set.ordinal}});
+            return Some(DeparturePlan::Stop(member.clone(), MergePatch::of(Patched::Object(Kind::StatefulSet), &set.object, patch)));
+        }
+    }))
 }
 
 /// Why no member can be asked to leave now.

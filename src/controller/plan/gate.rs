@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::objects;
 use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::is_being_resized;
-use super::step::{PodRequest, Step};
+use super::step::{MergePatch, PodRequest, Step};
 use crate::controller::observe::absence::{Absence, Cause, absences};
 use crate::controller::observe::succession::JOIN;
 use crate::controller::observe::{Neighbour, Observed};
@@ -37,6 +37,7 @@ pub(super) struct Verdict {
     pub(super) answers: Vec<Result<(), String>>,
     pub(super) steps: Vec<Step>,
     pub(super) requests: Vec<PodRequest>,
+    pub(super) stop: Option<MergePatch>,
     /// Whether evictions are held back.
     pub(super) holds_evictions: bool,
 }
@@ -182,6 +183,7 @@ impl Verdict {
             Disruption::Mark(pod, revision) => Step::MarkRevision(pod.into(), revision),
             Disruption::Removal(pod, request) => Step::RequestRemoval(pod.into(), request),
             Disruption::Eviction(pod, request) => Step::RequestEviction(pod.into(), request),
+            Disruption::Stop(_, patch) => return self.stop = Some(patch),
             Disruption::Task(pod, occasion, Action::Task(task)) => {
                 Step::RequestTask(pod.into(), TaskRequest { occasion, task })
             }

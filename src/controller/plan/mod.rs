@@ -50,6 +50,7 @@ pub(super) use operation::Operations;
 pub(super) use record::{former_clusters, record_object};
 pub(super) use rollout::RolloutPlan;
 pub(super) use secrets::{SecretsPlan, certificate_names};
+pub(super) use step::{MergePatch, Patched};
 pub use step::{PodRequest, Step, VersionedRef, VolumeWrite};
 pub(super) use verification::{JobWrite, VERIFICATION_SCHEDULED, VerificationPlan};
 pub(super) use volumes::GrowthPlan;
@@ -61,6 +62,8 @@ pub(super) struct Plan<'a> {
     pub(super) steps: Vec<Step>,
     /// The writes after them.
     pub(super) requests: Vec<PodRequest>,
+    /// The write by which a source's member is stopped.
+    pub(super) stop: Option<MergePatch>,
     /// Whether a cluster is bootstrapped.
     pub(super) bootstrap: BootstrapPlan<'a>,
     /// Whether pods are replaced.
@@ -113,7 +116,7 @@ impl<'a> Plan<'a> {
         plan.requests.extend(revocation::of_snapshots(observed, &plan.operations));
         // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
         if !observed.etcd.has_finalizer() {
-            (plan.steps, plan.requests) = (vec![Step::AddFinalizer], Vec::new());
+            (plan.steps, plan.requests, plan.stop) = (vec![Step::AddFinalizer], Vec::new(), None);
         }
         plan
     }
@@ -127,6 +130,7 @@ impl<'a> Plan<'a> {
         Self {
             steps,
             requests,
+            stop: None,
             bootstrap: BootstrapPlan::NotNeeded,
             rollout: RolloutPlan::Done,
             growth: GrowthPlan::default(),
@@ -184,6 +188,7 @@ impl<'a> Plan<'a> {
         let mut plan = Self {
             steps,
             requests: Vec::new(),
+            stop: None,
             bootstrap,
             rollout: rollout::plan(observed),
             growth: volumes::plan(observed),
@@ -248,6 +253,7 @@ impl<'a> Plan<'a> {
         if !verdict.steps.is_empty() {
             self.steps.retain(|step| !matches!(step, Step::Apply { kind: Kind::PodDisruptionBudget, .. }));
         }
+        self.stop = verdict.stop;
         self.steps.append(&mut verdict.steps);
         self.requests.append(&mut verdict.requests);
     }

@@ -54,6 +54,14 @@ fn without_hold(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
     if let Some(fault) = &observed.unreadable_config {
         return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
     }
+    if let Some(account) =
+        observed.etcd.spec.service_account_name.as_ref().filter(|_| observed.more.lacks_account)
+    {
+        let message = format!(
+            "the ServiceAccount {account} doesn't exist: create it, or correct spec.serviceAccountName"
+        );
+        return Err(Problem::new(ProblemCode::Render, message));
+    }
     let inputs = &observed.render_inputs;
     let rendered = |inputs: &RenderInputs| {
         render_for(&observed.installation, observed.etcd, observed.settings, inputs)

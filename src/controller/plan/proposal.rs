@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde_json::Value;
 
+use super::step::MergePatch;
 use crate::controller::observe::Pod;
 use crate::member::{Action, EvictionRequest, RemovalRequest};
 
@@ -64,6 +65,8 @@ pub(super) enum Disruption<'a> {
     Removal(&'a Pod, RemovalRequest),
     /// It removes another one.
     Eviction(&'a Pod, EvictionRequest),
+    /// A member of the source with this name is stopped, by this patch of its StatefulSet.
+    Stop(String, MergePatch),
     /// It carries out a task, for this occasion.
     Task(&'a Pod, String, Action),
 }
@@ -75,6 +78,7 @@ impl fmt::Display for Disruption<'_> {
             Self::Resize(pod, _) | Self::Mark(pod, _) => write!(formatter, "the resizing of {}", pod.name),
             Self::Removal(pod, _) => write!(formatter, "the removal of {}", pod.name),
             Self::Eviction(_, request) => write!(formatter, "the removal of {}", request.name),
+            Self::Stop(member, _) => write!(formatter, "the stop of {member}"),
             Self::Task(pod, _, task) => write!(formatter, "the task {} of {}", task.kind(), pod.name),
         }
     }

@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Claim, Pod};
+use crate::etcd::raw::at;
 use crate::member::{BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, TASK_REQUEST, TaskRequest};
 
 /// One write to the API server.
@@ -143,6 +144,37 @@ pub enum VolumeWrite {
         /// The pod that uses it, which is deleted, too.
         pod: Option<VersionedRef>,
     },
+}
+
+/// A merge patch of an object that the controller doesn't render. It fails if the object has changed since it was observed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::controller) struct MergePatch {
+    pub(in crate::controller) resource: Patched,
+    pub(in crate::controller) namespace: String,
+    pub(in crate::controller) object: VersionedRef,
+    pub(in crate::controller) patch: Value,
+}
+
+/// What a [`MergePatch`] changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::controller) enum Patched {
+    Object(Kind),
+    Pod,
+    Claim,
+    Etcd,
+}
+
+impl MergePatch {
+    /// Creates the patch of an object as the API server has returned it.
+    pub(in crate::controller) fn of(resource: Patched, object: &Value, patch: Value) -> Self {
+        let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
+        let object = VersionedRef {
+            name: field("name"),
+            uid: field("uid"),
+            resource_version: field("resourceVersion"),
+        };
+        Self { resource, namespace: field("namespace"), object, patch }
+    }
 }
 
 /// A pod or a claim in the version that was observed: a write to it fails if it has changed since.

@@ -12,7 +12,7 @@ use crate::controller::render::pod::{container_security, environment, resources}
 use crate::controller::render::protection::Certificates;
 use crate::controller::render::tls::Mounted;
 use crate::controller::render::volumes::DATA;
-use crate::controller::render::{Render, with};
+use crate::controller::render::{Render, platform, with};
 use crate::etcd::checks::Duration;
 use crate::etcd::{OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
@@ -152,6 +152,15 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
     }
 }
 
+/// Returns the backup's further variables or mounts if the container of etcd needs them, to begin with a backup.
+pub(super) fn of_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
+    if render.inputs.restores && matches!(destination(render), Destination::Store(..)) {
+        further
+    } else {
+        &[]
+    }
+}
+
 /// Returns the container, if the Etcd is backed up.
 pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let Destination::Store(store, scheme) = destination(render) else { return None };
@@ -160,12 +169,13 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let requests = json!({"name": apart(render, REQUESTS_VOLUME), "mountPath": REQUESTS, "readOnly": true});
     let tls = Mounted::of_clients(render);
     let mounts = [data, requests].into_iter().chain(tls.iter().map(|secret| secret.mount(render)));
+    let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
     Some(json!({
         "name": CONTAINER,
         "image": render.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": arguments(render, store, scheme),
-        "env": environment(),
+        "env": environment(&spec.backup.env),
         "resources": resources(spec.backup.resources.as_ref()),
         "securityContext": container_security(spec.run_as_root),
         "volumeMounts": mounts.chain(store_mounts(render, store, scheme, &store.prefix)).collect::<Vec<_>>(),

@@ -13,6 +13,7 @@ mod local;
 mod members_service;
 mod names;
 mod peer_service;
+mod platform;
 mod pod;
 pub(super) mod protection;
 mod role;
@@ -42,10 +43,11 @@ pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
 pub(crate) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
+pub(crate) use platform::{Platform, VOLUME_TYPES};
 pub(super) use pod::{default_resources, is_spread};
-pub(crate) use protection::root_password;
 pub(in crate::controller) use protection::wanted_root_password;
 use protection::{Level, Protection};
+pub(crate) use protection::{client_secrets, root_password};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
 pub(super) use tuning::{settings_of_pod, usable_settings};
 pub(super) use verification::{verification, verification_name};
@@ -58,11 +60,11 @@ pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Label with the name of the Etcd that an object belongs to.
 pub const PART_OF: &str = "app.kubernetes.io/part-of";
 /// Label that distinguishes the objects of an Etcd.
-const COMPONENT: &str = "app.kubernetes.io/component";
+pub(super) const COMPONENT: &str = "app.kubernetes.io/component";
 /// Label with the object's own name.
 const NAME: &str = "app.kubernetes.io/name";
 /// Value of the label `COMPONENT` on the members' pods.
-const MEMBERS: &str = "etcd-statefulset";
+pub(super) const MEMBERS: &str = "etcd-statefulset";
 /// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and created again has
 /// another UID.
 pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";
@@ -91,7 +93,11 @@ pub(crate) struct Installation {
     pub(crate) architecture: Option<String>,
     /// Which directories of the nodes an Etcd may use as its store.
     pub(crate) local_stores: LocalStores,
-    /// Why that forbids the store of the Etcd that is being reconciled.
+    /// What an Etcd may ask of its pods.
+    pub(crate) platform: Platform,
+    /// The `ServiceAccounts` of its pods that have yet to be replaced.
+    pub(crate) former_accounts: Vec<String>,
+    /// Why `local_stores` forbids the store of the Etcd that is being reconciled.
     pub(crate) refused_store: Option<String>,
     /// How its pods use TLS and authentication for now. `None` if they have what its spec asks for.
     pub(crate) protection: Option<Protection>,
@@ -212,7 +218,12 @@ pub(super) fn render_for(
         config: &config,
         protection: &protection,
     };
-    PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect()
+    let mut all = PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect::<Result<Vec<_>, _>>()?;
+    // One of the user's own accounts may have the Etcd's name.
+    all.retain(|object| {
+        object.kind != Kind::ServiceAccount || installation.platform.own_account(etcd).is_none()
+    });
+    Ok(all)
 }
 
 /// Returns kind and name of every object of an Etcd, including the record of its cluster.
@@ -249,7 +260,7 @@ fn pod_selector(etcd: &str) -> Map<String, Value> {
 }
 
 /// Returns the name of the Role and of its `RoleBinding`.
-fn role_name(etcd: &str) -> String {
+pub(super) fn role_name(etcd: &str) -> String {
     format!("{GROUP}:etcd:{etcd}")
 }
 

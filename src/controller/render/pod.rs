@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::controller::render::inputs::{COPY_AGENT, SERVICE_ENDPOINTS};
 use crate::controller::render::names::CONTAINER;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
-use crate::controller::render::{Render, RenderError, backup, pod_selector, tuning, with};
+use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -22,11 +22,11 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
     let wanted = &render.etcd.spec;
     let constraints = &wanted.scheduling_constraints;
     let spec = json!({
-        "serviceAccountName": render.etcd.name,
+        "serviceAccountName": platform::account(render),
         "automountServiceAccountToken": true,
         "enableServiceLinks": false,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
-        "securityContext": pod_security(wanted.run_as_root),
+        "securityContext": pod_security(render),
         "initContainers": [copy(render)],
         "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
         "volumes": volumes(render),
@@ -34,19 +34,16 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
     let is_free = render.installation.spreads && constraints.topology_spread_constraints.is_empty();
     let spread = || is_free.then(|| default_affinity(&render.etcd.name));
     let optional = [
-        (
-            "nodeSelector",
-            render.installation.architecture.as_ref().map(|name| json!({"kubernetes.io/arch": name})),
-        ),
         ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity)).or_else(spread)),
         ("priorityClassName", wanted.priority_class_name.as_ref().map(|class| json!(class))),
         (
             "topologySpreadConstraints",
             Some(json!(constraints.topology_spread_constraints)).filter(|list| *list != json!([])),
         ),
-        ("tolerations", Some(json!(constraints.tolerations)).filter(|list| *list != json!([]))),
     ];
-    Ok(optional.into_iter().fold(spec, |spec, (name, value)| with(spec, name, value)))
+    Ok(optional
+        .into_iter()
+        .fold(platform::placed(render, spec), |spec, (name, value)| with(spec, name, value)))
 }
 
 /// Prefers different nodes, and then different zones. It keeps no pod from being scheduled.
@@ -62,10 +59,13 @@ pub(in crate::controller) fn is_spread(etcd: &str, pod: &Value) -> bool {
     pod.pointer("/spec/affinity") == Some(&default_affinity(etcd))
 }
 
-pub(super) fn pod_security(root: bool) -> Value {
+pub(super) fn pod_security(render: Render<'_>) -> Value {
     let seccomp = json!({"type": "RuntimeDefault"});
-    if root {
+    if render.etcd.spec.run_as_root {
         return json!({"runAsUser": 0, "runAsGroup": 0, "runAsNonRoot": false, "seccompProfile": seccomp});
+    }
+    if render.installation.platform.assigns_users {
+        return json!({"runAsNonRoot": true, "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": seccomp});
     }
     json!({
         "runAsUser": USER, "runAsGroup": USER, "runAsNonRoot": true, "fsGroup": USER,
@@ -86,13 +86,19 @@ pub(super) fn container_security(root: bool) -> Value {
 
 /// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
 pub(super) fn copy(render: Render<'_>) -> Value {
+    // A ResourceQuota demands a kind of limit of every container. Fixed values let etcd's own change without a restart.
+    let of_etcd = render.etcd.spec.etcd.resources.as_ref().and_then(|resources| resources.limits.as_ref());
+    let limits = [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].into_iter();
+    let limits: Value =
+        limits.filter(|(name, _)| of_etcd.is_some_and(|all| all.contains_key(*name))).collect();
+    let requests = json!({"requests": {"cpu": "10m", "memory": "16Mi"}});
     json!({
         "name": COPY_AGENT,
         "image": render.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": ["agent", "--copy-to", format!("{PROGRAM_DIRECTORY}/etcd-warden")],
         "securityContext": container_security(render.etcd.spec.run_as_root),
-        "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
+        "resources": with(requests, "limits", Some(limits).filter(|limits| *limits != json!({}))),
         "volumeMounts": [program_mount(render)],
     })
 }
@@ -113,7 +119,7 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
         "image": image,
         "imagePullPolicy": "IfNotPresent",
         "command": command.into_iter().chain(render.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
-        "env": environment(),
+        "env": environment(backup::of_restore(render, &render.etcd.spec.backup.env).iter().chain(&wanted.env)),
         "ports": ports(render),
         "resources": resources(wanted.resources.as_ref()),
         "securityContext": container_security(render.etcd.spec.run_as_root),
@@ -138,11 +144,13 @@ pub(in crate::controller) fn default_resources() -> ResourceRequirements {
     ResourceRequirements { requests: Some(requests.into()), ..ResourceRequirements::default() }
 }
 
-/// Returns variables that name the pod.
-pub(super) fn environment() -> Vec<Value> {
+/// Returns variables that name the pod, and the further ones of the spec.
+pub(super) fn environment<'a>(further: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
     [("POD_NAME", "metadata.name"), ("POD_NAMESPACE", "metadata.namespace"), ("POD_UID", "metadata.uid")]
         .map(|(name, path)| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}))
-        .to_vec()
+        .into_iter()
+        .chain(platform::variables(further))
+        .collect()
 }
 
 fn ports(render: Render<'_>) -> Vec<Value> {

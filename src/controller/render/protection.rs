@@ -178,6 +178,17 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
     Protection::wanted(etcd).authentication.map(|credentials| credentials.root)
 }
 
+/// Returns Secret and key of the CA, the certificate and the private key with which the members' own clients connect.
+pub(crate) fn client_secrets(etcd: &Etcd) -> Option<[PasswordRef; 3]> {
+    let wanted = Protection::wanted(etcd);
+    let names = wanted.clients.secrets()?;
+    let own = names.client.as_ref().unwrap_or(&names.server);
+    Some(
+        [(&names.ca, &*names.ca_key), (own, "tls.crt"), (own, "tls.key")]
+            .map(|(secret, key)| PasswordRef::new(secret, key)),
+    )
+}
+
 /// Returns the name of the Secret with the CAs.
 pub(in crate::controller) fn ca_secret(etcd: &Etcd) -> String {
     let named = etcd.spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone());

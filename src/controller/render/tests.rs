@@ -168,7 +168,11 @@ const OF_TASKS: [&str; 7] = [
 fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
     let spec = &sample["spec"];
-    let before = rendered(spec.clone(), &RenderInputs::default());
+    let mut installation = Installation::default();
+    installation.platform.service_accounts.push("*".to_owned());
+    let rendered =
+        |spec| render_for(&installation, &etcd(spec), &settings(), &RenderInputs::default()).unwrap();
+    let before = rendered(spec.clone());
     // `controller::tests::security` checks the fields that act on Secrets.
     for place in
         sample::places(spec, "spec").into_iter().filter(|place| !place.path.starts_with("spec.security"))
@@ -176,8 +180,7 @@ fn no_field_is_silently_ignored() {
         let mut changed = spec.clone();
         let at = changed.pointer_mut(&place.pointer).unwrap();
         *at = other(at, &place.path);
-        let acts = rendered(changed, &RenderInputs::default()) != before
-            || OF_TASKS.iter().any(|field| place.path.starts_with(field));
+        let acts = rendered(changed) != before || OF_TASKS.iter().any(|field| place.path.starts_with(field));
         let named = crate::controller::status::is_named(&place.path);
         assert!(acts != named, "{}: acted on: {acts}, named as not supported: {named}", place.path);
     }
@@ -189,7 +192,7 @@ fn other(value: &Value, path: &str) -> Value {
         Value::String(_) => "other".into(),
         Value::Bool(value) => (!value).into(),
         Value::Number(_) => 4.into(),
-        Value::Array(_) if path.starts_with("spec.schedulingConstraints") => json!([]),
+        Value::Array(items) if items[0].is_object() => json!([]),
         Value::Array(_) => json!(["other"]),
         Value::Object(_) if path.ends_with("labels") || path.ends_with("annotations") => {
             json!({"key": "other"})

@@ -6,7 +6,9 @@ use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
 use super::names::apart;
 use super::pod::{container_security, copy, image, pod_security, resources};
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
-use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, owner, with};
+use super::{
+    BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, owner, platform, with,
+};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::text::sha256;
@@ -15,6 +17,8 @@ use crate::text::sha256;
 const NAME_MAX: usize = 52;
 /// A run that takes longer has failed. Otherwise one whose pod never starts would keep all later ones from running.
 const SECONDS_MAX: u32 = 6 * 3600;
+/// The label by which a pod on AKS gets its workload identity.
+const AZURE_IDENTITY: &str = "azure.workload.identity/use";
 const SCRATCH: &str = "/var/etcd/scratch";
 
 /// Returns the name of an Etcd's `CronJob`.
@@ -46,6 +50,7 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
     // Whatever selects the members must not select its pods.
     let labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
+    let labels = with(labels, AZURE_IDENTITY, etcd.spec.labels.get(AZURE_IDENTITY).map(|value| json!(value)));
     Ok(json!({
         "apiVersion": "batch/v1", "kind": "CronJob",
         "metadata": {
@@ -83,23 +88,22 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
         store.secret.map(|_| json!({"name": credentials, "mountPath": CREDENTIALS, "readOnly": true}));
     let mounts =
         [program.clone(), json!({"name": "scratch", "mountPath": SCRATCH})].into_iter().chain(secret);
+    let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
     let own =
         [json!({"name": program.get("name"), "emptyDir": {}}), json!({"name": "scratch", "emptyDir": {}})];
     let secret = volumes(render)
         .into_iter()
         .filter(|volume| volume.get("name").is_some_and(|name| *name == credentials));
     let pod = json!({
-        "restartPolicy": "Never", "serviceAccountName": render.etcd.name, "automountServiceAccountToken": false,
-        "enableServiceLinks": false, "securityContext": pod_security(spec.run_as_root),
+        "restartPolicy": "Never", "serviceAccountName": platform::account(render), "automountServiceAccountToken": false,
+        "enableServiceLinks": false, "securityContext": pod_security(render),
         "initContainers": [copy(render)],
         "containers": [{
             "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
-            "command": command, "resources": resources(spec.etcd.resources.as_ref()),
+            "command": command, "env": platform::variables(&spec.backup.env), "resources": resources(spec.etcd.resources.as_ref()),
             "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts.collect::<Vec<_>>(),
         }],
-        "volumes": own.into_iter().chain(secret).collect::<Vec<_>>(),
-        "tolerations": spec.scheduling_constraints.tolerations,
+        "volumes": own.into_iter().chain(secret).chain(platform::volumes(render)).collect::<Vec<_>>(),
     });
-    let architecture = render.installation.architecture.as_ref();
-    Ok(with(pod, "nodeSelector", architecture.map(|name| json!({"kubernetes.io/arch": name}))))
+    Ok(platform::placed(render, pod))
 }

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::controller::render::names::{apart, template};
 use crate::controller::render::tls::{Mounted, copies};
-use crate::controller::render::{Render, backup, with};
+use crate::controller::render::{Render, backup, platform, with};
 
 /// Directory of a member's data.
 pub(super) const DATA: &str = "/var/etcd/data";
@@ -23,6 +23,7 @@ pub(super) fn volumes(render: Render<'_>) -> Vec<Value> {
         .chain(secrets)
         .chain(copies(render).map(|(volume, _)| volume))
         .chain(backup::volumes(render))
+        .chain(platform::volumes(render))
         .collect()
 }
 
@@ -34,10 +35,14 @@ pub(super) fn mounts(render: Render<'_>) -> Vec<Value> {
     ];
     let secrets = Mounted::all(render);
     let secrets = secrets.iter().map(|secret| secret.mount(render));
+    let spec = &render.etcd.spec;
+    let further =
+        backup::of_restore(render, &spec.backup.volume_mounts).iter().chain(&spec.etcd.volume_mounts);
     own.into_iter()
         .chain(secrets)
         .chain(copies(render).map(|(_, mount)| mount))
         .chain(backup::restore_mounts(render))
+        .chain(platform::mounts(render, further))
         .collect()
 }
 

@@ -30,7 +30,7 @@ use super::render::{current_revision, selector};
 use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
 
 pub use conditions::conditions_written;
-pub(super) use conditions::{AUTHENTICATION_READY, AUTOSCALING, TLS_READY};
+pub(super) use conditions::{AUTHENTICATION_READY, AUTOSCALING, TLS_READY, written as condition};
 pub use events::EtcdEvent;
 pub(super) use events::events;
 pub(super) use phase::phases;

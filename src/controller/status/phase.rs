@@ -53,7 +53,7 @@ const RUNNING: &str = "Running";
 
 /// Lists every phase.
 pub(in crate::controller) fn phases() -> impl Iterator<Item = &'static str> {
-    PHASES.iter().map(|(name, _)| *name).chain([RUNNING])
+    PHASES.iter().map(|(name, _)| *name).chain([RUNNING]).chain(crate::controller::takeover::PHASES)
 }
 
 /// Phases in which nothing is being done.

@@ -140,7 +140,12 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
 /// Returns a running cluster whose pods have 1 CPU and 1Gi, and whose spec has changed since.
 fn resized(resources: &Value, change: Edit) -> World {
     let spec = |resources: &Value| json!({"replicas": 3, "etcd": {"resources": resources}});
-    let mut world = World::running(&spec(&json!({"requests": {"cpu": "1", "memory": "1Gi"}})));
+    let mut before = json!({"requests": {"cpu": "1", "memory": "1Gi"}});
+    // A first limit would also change the init container.
+    if resources["limits"].is_object() {
+        before["limits"] = json!({"memory": "1Gi"});
+    }
+    let mut world = World::running(&spec(&before));
     world.record("9");
     world.etcd.status = world.decide().status;
     let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();

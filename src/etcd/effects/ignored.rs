@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::etcd::StoreType;
 use crate::etcd::crd::spec_schema;
+use crate::etcd::extras::reserved;
 use crate::etcd::raw::at;
 
 const PROVIDER: &str = "spec.backup.store.provider";
@@ -26,11 +27,6 @@ const NOT_ACTED_ON: &[(&str, &str)] = &[
         "members connect to each other with their serving certificate",
     ),
     ("spec.etcd.additionalAdvertisedURLs", "write peer URLs in spec.etcd.additionalAdvertisePeerURLs"),
-    ("spec.etcd.env", "containers get no further variables"),
-    ("spec.backup.env", "containers get no further variables"),
-    ("spec.volumes", "pods get no further volumes"),
-    ("spec.etcd.volumeMounts", "pods get no further volumes"),
-    ("spec.backup.volumeMounts", "pods get no further volumes"),
     ("spec.externallyManagedMemberAddresses", "members run in the controller's own pods"),
     ("spec.selector", "pods are selected by labels of the controller's own"),
 ];
@@ -49,7 +45,7 @@ pub(crate) fn ignored_fields(object: &Value) -> Vec<(&'static str, String)> {
     let provider = at(object, PROVIDER).as_str().filter(|provider| !provider.is_empty());
     let provider = provider.filter(|provider| !StoreType::of(provider).is_some_and(StoreType::is_supported));
     let provider = provider.map(|provider| (PROVIDER, format!("no backups are taken to {provider}")));
-    set.map(|(field, why)| (*field, (*why).to_owned())).chain(provider).collect()
+    set.map(|(field, why)| (*field, (*why).to_owned())).chain(provider).chain(reserved(object)).collect()
 }
 
 fn is_default(value: &Value, schema: &Value) -> bool {

@@ -6,7 +6,8 @@ use serde_json::{Map, Value, json};
 use super::{Cluster, place, quantity};
 use crate::etcd::backup_place::StoreType;
 use crate::etcd::checks::{Duration, Quantity};
-use crate::etcd::raw::at;
+use crate::etcd::extras::{reserved_mount, reserved_variable};
+use crate::etcd::raw::{at, items_of};
 use crate::etcd::settings::text;
 use crate::etcd::{CLIENT_PORT, OwnedHealthCheck, PEER_PORT, READINESS_PORT};
 
@@ -22,6 +23,12 @@ const OF_MEMBERS: &[Row] = &[
     ("spec.priorityClassName", Value::clone),
     ("spec.runAsRoot", Value::clone),
     ("spec.schedulingConstraints.affinity", Value::clone),
+    ("spec.serviceAccountName", |name| or(name, "")),
+    ("spec.imagePullSecrets", |list| or(list, json!([]))),
+    ("spec.volumes", |list| or(list, json!([]))),
+    ("spec.etcd.env", |list| without(list, reserved_variable)),
+    ("spec.etcd.volumeMounts", |list| without(list, reserved_mount)),
+    ("spec.schedulingConstraints.nodeSelector", |labels| or(labels, json!({}))),
     ("spec.schedulingConstraints.tolerations", |list| or(list, json!([]))),
     ("spec.schedulingConstraints.topologySpreadConstraints", |list| or(list, json!([]))),
     ("spec.sharedConfig.autoCompactionMode", |mode| or(mode, "periodic")),
@@ -38,7 +45,11 @@ const OF_MEMBERS: &[Row] = &[
     ("spec.etcd.backendBboltFreelistType", Value::clone),
     ("spec.etcd.clientPort", |port| or(port, CLIENT_PORT)),
     ("spec.etcd.wrapperPort", |port| or(port, READINESS_PORT)),
-    (RESOURCES, |resources| sizes(resources, false)),
+    // The init container has the same kinds of limits.
+    (RESOURCES, |resources| {
+        let limits = at(resources, "limits").as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+        json!([sizes(resources, false), limits.collect::<Value>()])
+    }),
 ];
 
 const OF_BACKUPS: &[Row] = &[
@@ -49,6 +60,8 @@ const OF_BACKUPS: &[Row] = &[
     ("spec.backup.garbageCollectionPeriod", |period| {
         period.as_str().and_then(Duration::read).is_some_and(Duration::is_zero).into()
     }),
+    ("spec.backup.env", |list| without(list, reserved_variable)),
+    ("spec.backup.volumeMounts", |list| without(list, reserved_mount)),
     (BACKUP_RESOURCES, |resources| sizes(resources, false)),
 ];
 
@@ -91,6 +104,10 @@ pub(super) fn changes(
 
 fn or(value: &Value, default: impl Into<Value>) -> Value {
     if value.is_null() { default.into() } else { value.clone() }
+}
+
+fn without(list: &Value, reserved: fn(&Value) -> Option<String>) -> Value {
+    items_of(list).iter().filter(|entry| reserved(entry).is_none()).cloned().collect()
 }
 
 /// Returns the labels without those that the controller sets itself.

@@ -31,7 +31,7 @@ pub struct Etcd<'a> {
     pub shop: &'a Namespace<'a>,
     pub name: String,
     api: Api,
-    /// The TLS flags of etcdctl in a member's pod.
+    /// The flags for TLS and the user of etcdctl in a member's pod.
     pub flags: Vec<String>,
 }
 
@@ -78,7 +78,7 @@ impl<'a> Etcd<'a> {
     /// Creates the Etcd.
     #[track_caller]
     pub fn create(shop: &'a Namespace<'a>, name: &str, spec: &Value) -> Self {
-        let etcd = Self { shop, name: name.to_owned(), api: shop.bed.api(), flags: Vec::new() };
+        let etcd = Self::named(shop, name);
         let object = json!({
             "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
             "metadata": {"name": name, "namespace": shop.name}, "spec": spec,
@@ -90,6 +90,11 @@ impl<'a> Etcd<'a> {
             return Self { flags: flags.into(), ..etcd };
         }
         etcd
+    }
+
+    /// Returns one that is created in another way.
+    pub fn named(shop: &'a Namespace<'a>, name: &str) -> Self {
+        Self { shop, name: name.to_owned(), api: shop.bed.api(), flags: Vec::new() }
     }
 
     fn path(&self, resource: &str, name: &str) -> String {
@@ -282,7 +287,7 @@ impl<'a> Etcd<'a> {
 
     /// Returns the client URL of a member.
     pub fn client_url(&self, ordinal: u32) -> String {
-        let scheme = if self.flags.is_empty() { "http" } else { "https" };
+        let scheme = if self.flags.iter().all(|flag| flag.starts_with("--user")) { "http" } else { "https" };
         format!("{scheme}://{0}-{ordinal}.{0}-peer.{1}.svc:2379", self.name, self.shop.name)
     }
 

@@ -18,20 +18,34 @@ pub struct Source<'a> {
     size: u32,
     /// Whether its peers use etcd's automatic TLS.
     has_auto_tls: bool,
+    /// The flags by which its members find each other. Without any, they get a list.
+    discovery: Vec<String>,
 }
 
 impl<'a> Source<'a> {
     /// Starts the cluster. Its pods find each other at once; clients find it only after [`Self::publish`].
     pub fn start(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
-        Self { shop, name: name.to_owned(), size, has_auto_tls: false }.create(image)
+        Self { shop, name: name.to_owned(), size, has_auto_tls: false, discovery: Vec::new() }.create(image)
     }
 
     /// Starts a cluster whose peers use etcd's automatic TLS, and waits until it serves.
     pub fn with_auto_tls(shop: &'a Namespace<'a>, name: &str, size: u32, image: &str) -> Self {
-        let source = Self { shop, name: name.to_owned(), size, has_auto_tls: true }.create(image);
+        let source = Self { shop, name: name.to_owned(), size, has_auto_tls: true, discovery: Vec::new() }
+            .create(image);
         source.publish();
         source.until_ready();
         source
+    }
+
+    /// Starts a cluster whose members find each other by these flags.
+    pub fn discovering(
+        shop: &'a Namespace<'a>,
+        name: &str,
+        size: u32,
+        image: &str,
+        discovery: Vec<String>,
+    ) -> Self {
+        Self { shop, name: name.to_owned(), size, has_auto_tls: false, discovery }.create(image)
     }
 
     fn create(self, image: &str) -> Self {
@@ -95,7 +109,7 @@ impl<'a> Source<'a> {
     fn pod(&self, ordinal: u32, image: &str) -> Value {
         let (name, url) = (self.member(ordinal), self.peer_url(ordinal));
         let all = (0..self.size).map(|other| format!("{}={}", self.member(other), self.peer_url(other)));
-        let arguments = [
+        let mut arguments = vec![
             format!("--name={name}"),
             "--data-dir=/data".to_owned(),
             "--listen-client-urls=http://0.0.0.0:2379".to_owned(),
@@ -103,8 +117,13 @@ impl<'a> Source<'a> {
             format!("--listen-peer-urls={}://0.0.0.0:2380", self.peer_scheme()),
             format!("--peer-auto-tls={}", self.has_auto_tls),
             format!("--initial-advertise-peer-urls={url}"),
-            format!("--initial-cluster={}", all.collect::<Vec<_>>().join(",")),
         ];
+        arguments.extend(self.discovery.iter().cloned());
+        arguments.extend(
+            self.discovery
+                .is_empty()
+                .then(|| format!("--initial-cluster={}", all.collect::<Vec<_>>().join(","))),
+        );
         json!({
             "apiVersion": "v1", "kind": "Pod",
             "metadata": {"name": name, "labels": {"source": self.name}},

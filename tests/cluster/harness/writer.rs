@@ -85,6 +85,19 @@ impl<'a> Writer<'a> {
         Self::run(shop, env, secret.map(|secret| ("tls", secret)), clients, SCRIPT)
     }
 
+    /// Starts one client that logs in as `NAME:PASSWORD`.
+    #[track_caller]
+    pub fn as_user(shop: &'a Namespace<'a>, endpoints: &str, user: &str) -> Self {
+        let env = [("ETCDCTL_ENDPOINTS", endpoints), ("ETCDCTL_USER", user)];
+        Self::run(
+            shop,
+            env.map(|(name, value)| json!({"name": name, "value": value})).into(),
+            None,
+            1,
+            SCRIPT,
+        )
+    }
+
     /// Starts clients of an Etcd that have nothing but its Secret for applications, and follow its changes.
     #[track_caller]
     pub fn of(etcd: &Etcd<'a>, clients: u32) -> Self {

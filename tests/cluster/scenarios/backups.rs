@@ -12,7 +12,7 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Output, Writer, even
 const SOON: Duration = Duration::from_mins(2);
 
 /// Starts an object store with a bucket. Returns its URL, which the host reaches as well.
-fn store(shop: &Namespace<'_>) -> String {
+pub(super) fn store(shop: &Namespace<'_>) -> String {
     let command = "mkdir -p /data/backups && exec /versitygw --region eu-central-1 --port :7070 posix /data";
     let labels = json!({"app": "s3"});
     shop.apply(&json!({

@@ -2,7 +2,7 @@
 
 use crate::harness::chart::{kustomized, objects};
 
-const COMPONENTS: [&str; 4] = ["cert-manager", "monitoring", "network-policy", "warn-only"];
+const COMPONENTS: [&str; 5] = ["cert-manager", "monitoring", "network-policy", "openshift", "warn-only"];
 
 #[test]
 #[ignore = "needs kubectl and Helm: tests/run smoke"]

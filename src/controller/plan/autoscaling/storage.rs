@@ -62,13 +62,15 @@ pub(super) fn scale(observed: &Observed<'_>, status: &mut Autoscaled) -> Option<
         (status.storage_capacity, status.storage_reason) = (Some(quantity(needed)), Some(reason));
         return None;
     }
-    let is_below = |size: Option<Quantity>, least| size.and_then(Quantity::rounded_up).is_some_and(|size| size < least);
+    let is_below =
+        |size: Option<Quantity>, least| size.and_then(Quantity::rounded_up).is_some_and(|size| size < least);
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let claims: Vec<_> = staying.filter_map(|pod| Some((pod, pod.claim.as_ref()?))).collect();
     let small = || claims.iter().filter(|(_, claim)| is_below(claim.capacity(), needed));
     let rejected =
         observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
-    let fault = small().find_map(|(pod, claim)| Some((pod, rejected.map(|it| &it.message).or(claim.fault.as_ref())?)));
+    let fault = small()
+        .find_map(|(pod, claim)| Some((pod, rejected.map(|it| &it.message).or(claim.fault.as_ref())?)));
     if let Some((pod, why)) = fault {
         return Some(Limit::Volume(format!(
             "the quota stays {} until the volume of {} has {}: {why}",

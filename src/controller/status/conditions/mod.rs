@@ -68,7 +68,7 @@ const CONDITIONS: [(&str, Check); 18] = [
 
 /// Lists the types of the conditions that the controller writes.
 pub fn conditions_written() -> impl Iterator<Item = &'static str> {
-    CONDITIONS.iter().map(|(kind, _)| *kind)
+    CONDITIONS.iter().map(|(kind, _)| *kind).chain([crate::controller::takeover::TAKEN_OVER])
 }
 
 /// Why a condition has its status. Each reason belongs to one status.
@@ -211,8 +211,18 @@ pub(super) fn conditions(observed: &Observed<'_>, plan: &Plan<'_>) -> Vec<OwnedC
 
 /// Writes a condition. Its times change only if something else does.
 fn condition(kind: &str, found: &Finding, before: Option<&OwnedCondition>, now: &str) -> OwnedCondition {
-    let (status, reason) = (found.reason.status(), format!("{:?}", found.reason));
-    let message = escaped(&shortened(&found.message, MESSAGE_MAX));
+    written(kind, (found.reason.status(), format!("{:?}", found.reason)), &found.message, before, now)
+}
+
+/// Does the same for any status and reason.
+pub(in crate::controller) fn written(
+    kind: &str,
+    (status, reason): (&str, String),
+    message: &str,
+    before: Option<&OwnedCondition>,
+    now: &str,
+) -> OwnedCondition {
+    let message = escaped(&shortened(message, MESSAGE_MAX));
     if let Some(before) = before
         .filter(|before| before.status == status && before.reason == reason && before.message == message)
     {
@@ -543,6 +553,7 @@ fn scale_operation_complete(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<
     let next = match &plan.departure {
         DeparturePlan::Done => None,
         DeparturePlan::Waits(why) => Some(why.clone()),
+        DeparturePlan::Stop(member, _) => Some(format!("{member} is being stopped")),
         DeparturePlan::RequestRemoval(pod, request) => {
             Some(format!("{} ({}) is asked to leave the cluster", pod.name, request.member))
         }
@@ -600,6 +611,7 @@ fn supported(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
     // This comes first, since the message is read back, and may be shortened.
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(observed.etcd, &observed.render_inputs));
+    unsupported.extend(observed.installation.platform.refusals(observed.etcd));
     unsupported.extend(unsupported_sizes(observed, &plan.growth));
     Some(if unsupported.is_empty() {
         finding(Reason::AllFieldsSupported, "every field of the spec is supported")

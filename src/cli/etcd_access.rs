@@ -1,0 +1,138 @@
+//! The flags by which a person names a running etcd. They and their variables are etcdctl's.
+
+use std::future::ready;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use zeroize::Zeroizing;
+
+use super::Failure;
+use super::values::duration;
+use crate::etcd_client::tls::Files;
+use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
+use crate::import::discover;
+
+const CONNECTION: &str = "Connection, as for etcdctl";
+
+/// The flags.
+#[derive(Clone, Debug, clap::Args)]
+pub(super) struct EtcdAccess {
+    /// Client URLs, separated by commas [default: 127.0.0.1:2379]
+    #[arg(long, env = "ETCDCTL_ENDPOINTS", hide_env = true, value_name = "URLS", value_delimiter = ',', help_heading = CONNECTION)]
+    endpoints: Vec<String>,
+    /// Domain whose SRV records name the endpoints
+    #[arg(short, long, env = "ETCDCTL_DISCOVERY_SRV", hide_env = true, value_name = "DOMAIN", help_heading = CONNECTION)]
+    discovery_srv: Option<String>,
+    /// Suffix of the service in these records
+    #[arg(long, env = "ETCDCTL_DISCOVERY_SRV_NAME", hide_env = true, value_name = "NAME", help_heading = CONNECTION)]
+    discovery_srv_name: Option<String>,
+    /// CA of the servers' certificates
+    #[arg(long, env = "ETCDCTL_CACERT", hide_env = true, value_name = "FILE", help_heading = CONNECTION)]
+    cacert: Option<PathBuf>,
+    /// Client certificate
+    #[arg(long, env = "ETCDCTL_CERT", hide_env = true, value_name = "FILE", requires = "key", help_heading = CONNECTION)]
+    cert: Option<PathBuf>,
+    /// Its key
+    #[arg(long, env = "ETCDCTL_KEY", hide_env = true, value_name = "FILE", requires = "cert", help_heading = CONNECTION)]
+    key: Option<PathBuf>,
+    /// Accepts any certificate of a server
+    #[arg(long, env = "ETCDCTL_INSECURE_SKIP_TLS_VERIFY", hide_env = true, help_heading = CONNECTION)]
+    insecure_skip_tls_verify: bool,
+    /// User, as NAME or NAME:PASSWORD
+    #[arg(long, env = "ETCDCTL_USER", hide_env = true, value_name = "NAME", help_heading = CONNECTION)]
+    user: Option<String>,
+    /// Its password. Other users of this machine can read flags, and not the variable
+    #[arg(long, env = "ETCDCTL_PASSWORD", hide_env = true, value_name = "TEXT", requires = "user", help_heading = CONNECTION)]
+    password: Option<String>,
+    /// Time for each answer
+    #[arg(long, alias = "dial-timeout", env = "ETCDCTL_COMMAND_TIMEOUT", hide_env = true, value_name = "DURATION", default_value = "5s", value_parser = duration, overrides_with = "command_timeout", help_heading = CONNECTION)]
+    command_timeout: Duration,
+}
+
+/// Creates clients with the person's certificates and password.
+pub(super) struct Dialler {
+    clients: Clients,
+    files: Files,
+    skips_verification: bool,
+    patience: Duration,
+}
+
+impl Dialler {
+    pub(super) fn dial(&self, url: &str) -> Result<Endpoint, Fault> {
+        let trust = if self.skips_verification {
+            Trust::Unverified(&self.files)
+        } else {
+            Trust::Authorities(&self.files, None)
+        };
+        Ok(self.clients.connect(url, trust, false)?.with_patience(self.patience))
+    }
+}
+
+impl EtcdAccess {
+    /// Returns the URLs, each with its scheme.
+    pub(super) async fn urls(&self) -> Result<Vec<String>, Failure> {
+        let given =
+            self.endpoints.iter().map(|url| url.trim().trim_end_matches('/')).filter(|url| !url.is_empty());
+        let mut given: Vec<&str> = given.collect();
+        let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
+        let urls = match &self.discovery_srv {
+            Some(_) if !given.is_empty() => {
+                return Err(Failure::Usage(
+                    "--endpoints and --discovery-srv are both set, perhaps by variables: give one".to_owned(),
+                ));
+            }
+            Some(domain) => {
+                discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
+            }
+            None => {
+                given.extend(given.is_empty().then_some("127.0.0.1:2379"));
+                let scheme = if has_tls { "https" } else { "http" };
+                given
+                    .iter()
+                    .map(
+                        |url| {
+                            if url.contains("://") { (*url).to_owned() } else { format!("{scheme}://{url}") }
+                        },
+                    )
+                    .collect()
+            }
+        };
+        match urls.iter().find(|url| url.starts_with("https:")) {
+            Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => Err(Failure::Usage(
+                format!("{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"),
+            )),
+            _ => Ok(urls),
+        }
+    }
+
+    pub(super) fn dialler(&self) -> Result<Dialler, Failure> {
+        let read = |path: &Option<PathBuf>| match path {
+            Some(path) => std::fs::read(path)
+                .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display()))),
+            None => Ok(Vec::new()),
+        };
+        let user =
+            match (&self.user, &self.password) {
+                (None, _) => None,
+                (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
+                (Some(both), None) => Some(both.split_once(':').ok_or_else(|| {
+                    Failure::Usage("--user has no password: set ETCDCTL_PASSWORD".to_owned())
+                })?),
+            };
+        let user = user.map(|(name, password)| {
+            let password = Zeroizing::new(password.to_owned());
+            User { name: name.to_owned(), password: Box::new(move || ready(Ok(password.clone())).boxed()) }
+        });
+        Ok(Dialler {
+            clients: Clients::new(None, user),
+            files: Files {
+                ca: read(&self.cacert)?,
+                certificate: read(&self.cert)?,
+                key: read(&self.key)?.into(),
+            },
+            skips_verification: self.insecure_skip_tls_verify,
+            patience: self.command_timeout,
+        })
+    }
+}

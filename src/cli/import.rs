@@ -1,0 +1,109 @@
+//! `import`: prints the Etcd that joins a running cluster.
+
+use futures_util::future::join_all;
+use serde_json::Value;
+
+use super::etcd_access::EtcdAccess;
+use super::output::print_as_is;
+use super::{Failure, run_until_done};
+use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
+use crate::text::{escaped, size};
+use crate::{manifest, telemetry};
+
+const NEW: &str = "The new Etcd";
+
+/// The flags of `import`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  etcd-warden import main -n shop --endpoints 10.0.0.7:2379 > main.yaml
+  etcd-warden import main -n shop -d example.org --cacert ca.crt | kubectl apply -f -
+
+It changes nothing. If something would stop the join, it prints that with the fix, and no manifest.
+etcdctl's variables work: --endpoints is ETCDCTL_ENDPOINTS, and so on.")]
+pub(super) struct Args {
+    /// Name of the new Etcd
+    name: String,
+    /// Its namespace [default: none, kubectl decides]
+    #[arg(short, long, value_name = "NAME", help_heading = NEW)]
+    namespace: Option<String>,
+    /// Number of its members
+    #[arg(long, value_name = "NUMBER", default_value = "3", help_heading = NEW)]
+    replicas: u32,
+    /// Its image [default: etcd's own, of the source's minor]
+    #[arg(long, value_name = "IMAGE", help_heading = NEW)]
+    image: Option<String>,
+    /// The source's peers have etcd's automatic TLS [default: found out, if one can be reached]
+    #[arg(long, help_heading = NEW)]
+    peer_auto_tls: bool,
+    /// Further fields in YAML or JSON, such as '{spec: {storageClass: fast}}'
+    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+    #[arg(long, value_name = "TEXT", value_parser = patch, help_heading = NEW)]
+    patch: Option<Value>,
+    #[command(flatten)]
+    access: EtcdAccess,
+}
+
+fn patch(text: &str) -> Result<Value, String> {
+    let file = manifest::read(text);
+    let value =
+        file.documents.first().filter(|_| file.errors.is_empty()).map(|document| document.root(text).value());
+    let is_manifest = |value: &Value| {
+        value
+            .as_object()
+            .is_some_and(|fields| fields.keys().all(|key| ["metadata", "spec"].contains(&key.as_str())))
+    };
+    value.filter(is_manifest).ok_or_else(|| {
+        "write an object with spec or metadata, such as '{spec: {storageClass: fast}}'".to_owned()
+    })
+}
+
+pub(super) fn run(args: Args) -> Result<(), Failure> {
+    run_until_done(async {
+        let (dialler, urls) = (args.access.dialler()?, args.access.urls().await?);
+        let endpoints: Result<Vec<_>, _> = urls.iter().map(|url| dialler.dial(url)).collect();
+        let endpoints = endpoints.map_err(|fault| Failure::Usage(escaped(&fault.to_string())))?;
+        let survey = Survey::take(&endpoints, Some(&|url| dialler.dial(url))).await;
+        let survey = survey.map_err(|fault| Failure::Failed(escaped(&fault)))?;
+        let peers = survey.members.iter().flat_map(|member| &member.peer_urls);
+        let wish = Wish {
+            peer_auto_tls: if args.peer_auto_tls { Some(true) } else { is_automatic(peers).await },
+            client_auto_tls: is_automatic(urls.iter()).await == Some(true),
+            name: args.name,
+            namespace: args.namespace,
+            replicas: args.replicas,
+            image: args.image,
+            patch: args.patch,
+            endpoints: urls,
+        };
+        print(&survey, &plan(&survey, &wish))
+    })
+}
+
+async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
+    join_all(urls.filter(|url| url.starts_with("https:")).map(|url| has_automatic_tls(url)))
+        .await
+        .into_iter()
+        .flatten()
+        .next()
+}
+
+fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
+    let release = survey.release().map(|release| format!(", etcd {release}")).unwrap_or_default();
+    let found = format!(
+        "cluster {}: {} members{release}, {}",
+        survey.cluster,
+        survey.members.len(),
+        size(survey.size())
+    );
+    let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };
+    for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
+        telemetry::write(format!("{}\n", escaped(&line)).as_bytes());
+    }
+    if !faults.is_empty() {
+        return Err(Failure::Reported(1));
+    }
+    let text = serde_saphyr::to_string(manifest)
+        .map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))?;
+    print_as_is(text.as_bytes())
+}

@@ -1,0 +1,362 @@
+//! `takeover` and `hand-back`. They check what the controller can't see, write an annotation, and watch.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use jiff::Timestamp;
+use k8s_openapi::api::admissionregistration::v1::ValidatingWebhookConfiguration;
+use k8s_openapi::api::core::v1::Secret;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, ResourceExt as _};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Common, Wait};
+use crate::cli::Failure;
+use crate::cli::output::print_as_is;
+use crate::cli::tunnel::Tunnel;
+use crate::cli::which::{Named, failed, tell};
+use crate::controller::render::{Installation, Settings};
+use crate::controller::takeover::{Check, DRUID_FINALIZER, State, TAKEN_OVER, Takeover};
+use crate::controller::{Etcd, inventory};
+use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
+use crate::etcd::{Minor, Release};
+use crate::etcd_client::Clients;
+use crate::import::{Survey, faults, image_for};
+use crate::kubernetes::Target;
+use crate::member::Config;
+use crate::text::{escaped, size};
+
+const STEPS: [&str; 7] = [
+    "the cluster's id is recorded, so that no other cluster can be formed",
+    "Services, budget and configuration serve old and new pods",
+    "etcd-druid's StatefulSet is deleted, and its pods stay",
+    "a new StatefulSet adopts the pods",
+    "one pod after the other is replaced, while all others are healthy, the leader last",
+    "the objects serve the new pods alone, and etcd-druid's finalizers are removed",
+    "backups go on in the same prefix, with a full snapshot. etcd-druid's snapshots stay until you delete them",
+];
+
+const STEPS_BACK: [&str; 4] = [
+    "Services and budget serve old and new pods",
+    "the StatefulSet is deleted, and its pods stay",
+    "pods, volumes and objects get etcd-druid's label, and spec.etcd.image is as before",
+    "you start etcd-druid, which replaces one pod after the other",
+];
+
+pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), Failure> {
+    let (named, etcd) = common.connect().await?;
+    let name = &etcd.name;
+    match State::of(&etcd) {
+        Some(State::ManagedByDruid | State::ChecksFailed) => {
+            let patch = check(common, &named, &etcd, image).await?;
+            if !request(common, &named, &patch, &STEPS).await? {
+                return Ok(());
+            }
+        }
+        Some(State::HandingBack) => {
+            return Err(Failure::Failed(format!("{name} is being handed back: wait until that has ended")));
+        }
+        // An interrupted command goes on, and a way back that waits is withdrawn.
+        Some(State::InProgress | State::Complete | State::HandBackWaits) => {
+            print_as_is(format!("the takeover of {name} has begun already\n").as_bytes())?;
+            if !request(common, &named, &json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[]).await?
+            {
+                return Ok(());
+            }
+        }
+        None if etcd.has_finalizer() => {
+            return Err(Failure::Failed(format!("etcd-warden runs {name} already")));
+        }
+        None => {
+            return Err(Failure::Failed(format!(
+                "{name} has no condition {TAKEN_OVER}: install etcd-warden's controller, which says whether it is etcd-druid's"
+            )));
+        }
+    }
+    let is_done = |etcd: &Etcd| State::of(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
+    let etcd = follow(&named, &common.wait, is_done).await?;
+    release_secrets(&named, &etcd).await?;
+    print_as_is(
+        format!("{name} is taken over. Write the same spec.etcd.image into your manifest\n").as_bytes(),
+    )
+}
+
+/// Prints every check. Returns the patch that requests the takeover.
+async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String>) -> Result<Value, Failure> {
+    let survey = survey(common, named, etcd).await;
+    let found = survey.as_ref().ok();
+    let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
+    let former = etcd
+        .spec
+        .etcd
+        .image
+        .clone()
+        .filter(|_| plain.is_none())
+        .or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
+    // Without an answer of the cluster, these stand in, so that the other checks still say something.
+    let release = found.and_then(Survey::release).unwrap_or(Release::new(3, 5, 0));
+    let (image, cluster) =
+        (image.or(plain).unwrap_or_else(|| image_for(release)), found.map(|found| found.cluster.to_string()));
+    let mut wanted = etcd.clone();
+    wanted.spec.etcd.image = Some(image.clone());
+    wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
+    let inventory = inventory(&named.cluster.client, &wanted).await.map_err(failed)?;
+    let (settings, installation) = (Settings::default(), Installation::default());
+    let takeover = Takeover {
+        etcd: &wanted,
+        inventory: &inventory,
+        settings: &settings,
+        installation: &installation,
+        now: Timestamp::now(),
+    };
+    let mut checks = takeover.checks();
+    checks.insert(1, ("its webhook is gone", webhook(named).await?));
+    checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
+    checks.extend(
+        found
+            .zip(takeover.config().ok())
+            .into_iter()
+            .flat_map(|(found, config)| checks_of_cluster(found, &config, &image)),
+    );
+    print_checks(&checks)?;
+    let members = if etcd.spec.replicas < 3 {
+        ". With fewer than three members, it is away while a pod is replaced"
+    } else {
+        ""
+    };
+    let backups = if etcd.spec.backup.store.is_none() {
+        ". It has no backups: run etcdctl snapshot save first"
+    } else {
+        ""
+    };
+    print_as_is(
+        escaped(&format!(
+            "cluster {} gets the image {image}{members}{backups}",
+            cluster.as_deref().unwrap_or_default()
+        ))
+        .as_bytes(),
+    )?;
+    print_as_is(b"\n")?;
+    Ok(json!({
+        "metadata": {"uid": etcd.uid, "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}},
+        "spec": {"etcd": {"image": image}},
+    }))
+}
+
+async fn survey(common: &Common, named: &Named, etcd: &Etcd) -> Result<Survey, Failure> {
+    let (mut tunnels, clients) = (Vec::new(), Clients::default());
+    for ordinal in 0..etcd.spec.replicas {
+        tunnels.push(Tunnel::open(&common.etcd, named, etcd, ordinal, &clients).await?);
+    }
+    let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
+    let survey = Survey::take(&endpoints, None).await.map_err(Failure::Failed)?;
+    match survey.members.iter().find(|member| !survey.statuses.contains_key(&member.id)) {
+        Some(silent) => Err(Failure::Failed(format!(
+            "{:?} doesn't, or isn't in a pod of this Etcd: repair or remove it",
+            silent.name
+        ))),
+        None => Ok(survey),
+    }
+}
+
+fn checks_of_cluster(survey: &Survey, config: &Config, image: &str) -> [Check; 5] {
+    let stranger = (0..config.replicas).find(|ordinal| {
+        let urls = config.peer_urls(*ordinal);
+        let is_it = |name: &str, its: &[String]| {
+            name == config.member(*ordinal) && BTreeSet::from_iter(its) == BTreeSet::from_iter(&urls)
+        };
+        !survey.members.iter().any(|member| is_it(&member.name, &member.peer_urls))
+    });
+    let stranger = stranger.map(|ordinal| {
+        format!(
+            "the cluster has no member {} at {}: run etcdctl member update",
+            config.member(ordinal),
+            config.peer_urls(ordinal).join(",")
+        )
+    });
+    let mut releases = survey.statuses.values().map(|status| &status.version);
+    let other = releases.find(|version| {
+        Minor::of_version(version) != Minor::of_image(image)
+            || Minor::of_version(version) < Some(Minor::new(3, 5))
+    });
+    let is_full = survey.size() >= config.etcd.quota_bytes;
+    [
+        ("all members are healthy voters, without an alarm", faults(survey).into_iter().next()),
+        ("they have the names and URLs of the spec", stranger),
+        (
+            "the image has their minor, 3.5 or later",
+            other.map(|version| format!("a member runs {version}, and the image is {image}: give --image, or let etcd-druid update 3.4")),
+        ),
+        ("authentication is off", survey.has_authentication.then(|| "run etcdctl auth disable, and enable it by the spec afterwards".to_owned())),
+        ("the database fits the quota", is_full.then(|| format!("it has {}: raise spec.etcd.quota", size(survey.size())))),
+    ]
+}
+
+/// Without its server, it would reject every change of the objects.
+async fn webhook(named: &Named) -> Result<Option<String>, Failure> {
+    const NAME: &str = "etcd-druid";
+    let api: Api<ValidatingWebhookConfiguration> = Api::all(named.cluster.client.clone());
+    let found = Target::of_cluster("get", "validatingwebhookconfigurations", NAME)
+        .call(api.get_metadata_opt(NAME))
+        .await;
+    Ok(found.map_err(failed)?.map(|_| format!("kubectl delete validatingwebhookconfiguration {NAME}")))
+}
+
+fn print_checks(checks: &[Check]) -> Result<(), Failure> {
+    for (what, fault) in checks {
+        let line = fault
+            .as_ref()
+            .map_or_else(|| format!("ok      {what}"), |fault| format!("FAILED  {what}: {fault}"));
+        print_as_is((escaped(&line) + "\n").as_bytes())?;
+    }
+    if checks.iter().all(|(_, fault)| fault.is_none()) {
+        return Ok(());
+    }
+    Err(Failure::Failed("a check has failed, and nothing was changed".to_owned()))
+}
+
+async fn patch(named: &Named, patch: &Value, dry_run: bool) -> Result<(), Failure> {
+    let (api, params) = (named.api(), PatchParams { dry_run, ..PatchParams::default() });
+    named
+        .request("patch")
+        .call(api.patch(&named.name, &params, &Patch::Merge(patch)))
+        .await
+        .map(drop)
+        .map_err(failed)
+}
+
+/// Stores a request. Returns whether to wait for its end.
+async fn request(common: &Common, named: &Named, change: &Value, steps: &[&str]) -> Result<bool, Failure> {
+    patch(named, change, common.dry_run).await?;
+    if common.dry_run {
+        let steps = steps.iter().zip(1..).map(|(step, number)| format!("{number}. {step}\n"));
+        print_as_is(
+            ["dry run, nothing was changed\n".to_owned()]
+                .into_iter()
+                .chain(steps)
+                .collect::<String>()
+                .as_bytes(),
+        )?;
+    }
+    Ok(!common.dry_run && !common.wait.no_wait)
+}
+
+/// Prints the condition's messages until the Etcd is as wanted.
+async fn follow(named: &Named, wait: &Wait, is_done: impl Fn(&Etcd) -> bool) -> Result<Etcd, Failure> {
+    /// A state that refuses may be from before the request. Another replica of the controller takes over in less.
+    const REFUSED: Duration = Duration::from_mins(1);
+    let (began, mut at_work, mut told) = (Instant::now(), Instant::now(), String::new());
+    loop {
+        sleep(Duration::from_millis(500)).await;
+        let etcd = named.etcd().await?;
+        if is_done(&etcd) {
+            return Ok(etcd);
+        }
+        let message = etcd.status.condition(TAKEN_OVER).map_or("", |condition| &condition.message);
+        let is_requested = etcd.annotations.contains_key(HAND_BACK);
+        match State::of(&etcd) {
+            Some(State::InProgress | State::HandingBack) => at_work = Instant::now(),
+            Some(State::Complete) if !is_requested => at_work = Instant::now(),
+            _ if at_work.elapsed() > REFUSED => {
+                return Err(Failure::Failed(escaped(&format!(
+                    "the controller doesn't begin, and the request stays stored: {message}"
+                ))));
+            }
+            Some(State::ChecksFailed | State::HandBackWaits) => {}
+            _ => continue,
+        }
+        tell(&mut told, message)?;
+        if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
+            return Err(Failure::Failed(
+                "--timeout is over, and the controller goes on: run the command again to follow it"
+                    .to_owned(),
+            ));
+        }
+    }
+}
+
+/// Removes etcd-druid's finalizer from the Secrets of a spec. The controller may only write its own.
+async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Failure> {
+    fn find<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
+        for (key, value) in value.as_object().into_iter().flatten() {
+            names.extend(
+                value
+                    .get("name")
+                    .and_then(Value::as_str)
+                    .filter(|name| key.ends_with("ecretRef") && !name.is_empty()),
+            );
+            find(value, names);
+        }
+    }
+    let (spec, mut names) = (json!(etcd.spec), BTreeSet::new());
+    find(&spec, &mut names);
+    let api: Api<Secret> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
+    for name in names {
+        let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
+        let Some(secret) = target("get").call(api.get_metadata_opt(name)).await.map_err(failed)? else {
+            continue;
+        };
+        let others: Vec<&String> =
+            secret.finalizers().iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
+        if others.len() < secret.finalizers().len() {
+            let patch = Patch::Merge(
+                json!({"metadata": {"resourceVersion": secret.resource_version(), "finalizers": others}}),
+            );
+            target("patch")
+                .call(api.patch_metadata(name, &PatchParams::default(), &patch))
+                .await
+                .map_err(failed)?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<(), Failure> {
+    let (named, etcd) = common.connect().await?;
+    let (name, namespace) = (&etcd.name, &etcd.namespace);
+    if matches!(State::of(&etcd), None | Some(State::InProgress | State::Complete | State::HandBackWaits)) {
+        let inventory = inventory(&named.cluster.client, &etcd).await.map_err(failed)?;
+        let (settings, installation) = (Settings::default(), Installation::default());
+        let takeover = Takeover {
+            etcd: &etcd,
+            inventory: &inventory,
+            settings: &settings,
+            installation: &installation,
+            now: Timestamp::now(),
+        };
+        let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
+        let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
+            "its images have etcd 3.5, and spec.etcd.image names none: go back to 3.5, or give --image"
+                .to_owned()
+        });
+        let stranger = (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
+        let own = [("etcd-warden runs it", stranger), ("etcd-druid has its minor", later)];
+        print_checks(&[&own[..], &takeover.checks_of_way_back()].concat())?;
+    }
+    let change = json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
+    if !request(common, &named, &change, &STEPS_BACK).await? {
+        return print_as_is(if common.dry_run {
+            b""
+        } else {
+            b"run the command again to restore spec.etcd.image\n"
+        });
+    }
+    let etcd = follow(&named, &common.wait, |etcd| State::of(etcd) == Some(State::ManagedByDruid)).await?;
+    // Until now, the controller would have rolled it out.
+    let present = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none());
+    let image = image.or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned()).or(present);
+    patch(
+        &named,
+        &json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}}),
+        false,
+    )
+    .await?;
+    print_as_is(
+        format!(
+            "{name} is handed back, and nothing creates its pods again until you go on: start etcd-druid, and run\n  kubectl annotate \
+             etcd {name} -n {namespace} druid.gardener.cloud/operation=reconcile\n"
+        )
+        .as_bytes(),
+    )
+}

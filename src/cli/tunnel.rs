@@ -1,0 +1,81 @@
+//! Reaches the etcd in a pod through `kubectl port-forward`.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+
+use super::Failure;
+use super::which::{EtcdArgs, Named};
+use crate::controller::Etcd;
+use crate::controller::render::client_secrets;
+use crate::etcd::CLIENT_PORT;
+use crate::etcd_client::tls::Files;
+use crate::etcd_client::{Clients, Endpoint, Trust};
+use crate::text::escaped;
+
+/// A client of one member. The tunnel closes when it is dropped.
+pub(super) struct Tunnel {
+    pub(super) endpoint: Endpoint,
+    _kubectl: Child,
+}
+
+impl Tunnel {
+    /// Opens it, with the certificates that the Etcd's own pods use.
+    pub(super) async fn open(
+        args: &EtcdArgs,
+        named: &Named,
+        etcd: &Etcd,
+        ordinal: u32,
+        clients: &Clients,
+    ) -> Result<Self, Failure> {
+        let (pod, port) =
+            (format!("{}-{ordinal}", etcd.name), etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT));
+        let failed = |why: &str| {
+            Failure::Failed(escaped(&format!("can't reach {pod} by kubectl port-forward: {}", why.trim())))
+        };
+        let mut command = Command::from(args.kubectl());
+        command.args([
+            "port-forward",
+            "--address=127.0.0.1",
+            "--namespace",
+            &named.namespace,
+            &format!("pod/{pod}"),
+            &format!(":{port}"),
+        ]);
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+        let mut kubectl = command.spawn().map_err(|error| failed(&format!("{error}; install kubectl")))?;
+        let mut lines =
+            BufReader::new(kubectl.stdout.take().ok_or_else(|| failed("it has no output"))?).lines();
+        let first =
+            timeout(Duration::from_secs(30), lines.next_line()).await.map_err(|_| failed("no answer"))?;
+        let Some(address) = first.ok().flatten().and_then(|line| Some(line.split(' ').nth(2)?.to_owned()))
+        else {
+            let said = kubectl.wait_with_output().await.map(|output| output.stderr).unwrap_or_default();
+            return Err(failed(&String::from_utf8_lossy(&said)));
+        };
+        // It writes a line for each connection, and would end at a closed pipe.
+        tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+        let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
+        let files = match client_secrets(etcd) {
+            Some([ca, certificate, key]) => Some(Files {
+                ca: named.secret(&ca).await?,
+                certificate: named.secret(&certificate).await?,
+                key: named.secret(&key).await?.into(),
+            }),
+            None => None,
+        };
+        let (scheme, trust) = match &files {
+            Some(files) => ("https", Trust::Authorities(files, Some(&host))),
+            None if etcd.spec.security.client_auto_tls => ("https", Trust::Anybody),
+            None => ("http", Trust::Nobody),
+        };
+        let endpoint = clients.connect(&format!("{scheme}://{address}"), trust, false);
+        Ok(Self {
+            endpoint: endpoint.map_err(|fault| Failure::Failed(escaped(&fault.to_string())))?,
+            _kubectl: kubectl,
+        })
+    }
+}

@@ -1,0 +1,75 @@
+//! The source members that have to leave, and the `StatefulSets` that run them. Members of Bitnami's chart and of etcd-druid add
+//! themselves again if they restart after their removal, so they are stopped first.
+
+use serde_json::Value;
+
+use crate::controller::etcd::Etcd;
+use crate::controller::render::{MANAGED_BY, MANAGER};
+use crate::controller::takeover::DRUID;
+use crate::etcd::effects::leaving_sources;
+use crate::etcd::raw::{at, items_of};
+use crate::etcd::{MemberUrl, OwnedSourceMember, SOURCES_LEFT};
+
+/// Annotation of a StatefulSet with the Etcd, as `NAMESPACE/NAME`, whose controller may scale it down.
+pub(in crate::controller) const REPLACED_BY: &str = "etcd-warden.dev/replaced-by";
+
+/// The StatefulSet of a source member.
+#[derive(Clone, Debug)]
+pub(in crate::controller) struct SourceSet {
+    pub(in crate::controller) member: String,
+    pub(in crate::controller) ordinal: u64,
+    pub(in crate::controller) object: Value,
+}
+
+/// Lists the members of the source that the spec no longer lists.
+pub(in crate::controller) fn leaving(etcd: &Etcd) -> Vec<&OwnedSourceMember> {
+    let joined =
+        etcd.status.bootstrap_with_existing_cluster.as_ref().filter(|_| !etcd.status.is_true(SOURCES_LEFT));
+    let members = joined.map_or(&[][..], |snapshot| &snapshot.members);
+    let kept =
+        etcd.spec.source().into_iter().flat_map(|source| &source.members).map(|member| member.name.as_str());
+    let names = leaving_sources(members.iter().map(|member| member.name.as_str()), kept);
+    members.iter().filter(|member| names.contains(&member.name.as_str())).collect()
+}
+
+/// Returns namespace, StatefulSet and ordinal of a member whose peer URL is that of a pod.
+pub(in crate::controller) fn place(member: &OwnedSourceMember) -> Option<(String, String, u64)> {
+    member.peer_urls.iter().find_map(|url| {
+        let host = MemberUrl::read(url).host();
+        let [pod, _, namespace, "svc", ..] = host.split('.').collect::<Vec<_>>()[..] else { return None };
+        let (set, ordinal) = pod.rsplit_once('-')?;
+        Some((namespace.to_owned(), set.to_owned(), crate::etcd::ordinal(ordinal)?))
+    })
+}
+
+impl SourceSet {
+    fn label(&self, name: &str) -> &str {
+        at(&self.object, "metadata.labels").get(name).and_then(Value::as_str).unwrap_or_default()
+    }
+
+    /// Returns its name and namespace, as kubectl takes them.
+    pub(in crate::controller) fn title(&self) -> String {
+        let [name, namespace] =
+            ["metadata.name", "metadata.namespace"].map(|path| at(&self.object, path).as_str());
+        format!("{} -n {}", name.unwrap_or_default(), namespace.unwrap_or_default())
+    }
+
+    /// Whether its owner lets this Etcd scale it down.
+    pub(in crate::controller) fn is_replaced_by(&self, etcd: &Etcd) -> bool {
+        let named = at(&self.object, "metadata.annotations").get(REPLACED_BY).and_then(Value::as_str);
+        named.and_then(|named| named.split_once('/')) == Some((&etcd.namespace, &etcd.name))
+            && self.label(MANAGED_BY) != MANAGER
+    }
+
+    /// Whether its members add themselves again. Copies of Bitnami's image have other names, and the same variable.
+    pub(in crate::controller) fn rejoins(&self) -> bool {
+        let containers = items_of(at(&self.object, "spec.template.spec.containers"));
+        let mut variables = containers.iter().flat_map(|container| items_of(at(container, "env")));
+        self.label(MANAGED_BY) == DRUID || variables.any(|variable| at(variable, "name") == "ETCD_ON_K8S")
+    }
+
+    /// Whether it runs the member no longer.
+    pub(in crate::controller) fn has_dropped(&self) -> bool {
+        at(&self.object, "spec.replicas").as_u64().is_some_and(|replicas| replicas <= self.ordinal)
+    }
+}

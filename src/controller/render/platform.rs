@@ -1,0 +1,155 @@
+//! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and volumes. The administrator limits
+//! them, and what is beyond the limits is left out.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Map, Value, json};
+
+use super::names::apart;
+use super::{Render, with};
+use crate::controller::etcd::Etcd;
+use crate::etcd::extras::{reserved_mount, reserved_variable};
+use crate::etcd::raw::at;
+use crate::text::{quoted, sha256};
+
+/// The types of volumes that give a pod nothing but objects of its own namespace.
+pub(crate) const VOLUME_TYPES: [&str; 5] = ["configMap", "downwardAPI", "emptyDir", "projected", "secret"];
+
+/// The administrator's settings for pods.
+#[derive(Clone, Debug)]
+pub(crate) struct Platform {
+    pub(crate) volume_types: Vec<String>,
+    /// Each is `NAME` or `NAMESPACE/NAME`, and `*` matches any.
+    pub(crate) service_accounts: Vec<String>,
+    /// All pods get these, for the agent's image.
+    pub(crate) pull_secrets: Vec<String>,
+    /// Whether the platform gives each pod its user and groups.
+    pub(crate) assigns_users: bool,
+}
+
+impl Default for Platform {
+    fn default() -> Self {
+        let volume_types = VOLUME_TYPES.map(str::to_owned).into();
+        Self { volume_types, service_accounts: Vec::new(), pull_secrets: Vec::new(), assigns_users: false }
+    }
+}
+
+fn named_account(etcd: &Etcd) -> Option<&str> {
+    etcd.spec.service_account_name.as_deref().filter(|name| !name.is_empty())
+}
+
+fn name(entry: &Value) -> &str {
+    at(entry, "name").as_str().unwrap_or_default()
+}
+
+impl Platform {
+    /// Returns the `ServiceAccount` that the spec names, if that is allowed.
+    pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
+        named_account(etcd).filter(|account| {
+            self.service_accounts.iter().any(|allowed| {
+                let (namespace, name) = allowed.split_once('/').unwrap_or(("*", allowed));
+                ["*", &etcd.namespace].contains(&namespace) && ["*", account].contains(&name)
+            })
+        })
+    }
+
+    fn forbidden_type<'a>(&self, volume: &'a Value) -> Option<&'a String> {
+        let mut types = volume.as_object()?.keys().filter(|key| *key != "name");
+        types.find(|kind| !self.volume_types.contains(kind))
+    }
+
+    /// Lists what a spec asks for, and the administrator doesn't allow.
+    pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
+        let account = named_account(etcd).filter(|_| self.own_account(etcd).is_none()).map(|account| {
+            format!(
+                "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}/{account}",
+                etcd.name, etcd.namespace
+            )
+        });
+        let volumes = etcd.spec.volumes.iter().filter_map(|volume| {
+            let (name, kind) = (quoted(name(volume)), quoted(self.forbidden_type(volume)?));
+            Some(format!(
+                "spec.volumes: {name} is left out, until the controller's --volume-types allows {kind}"
+            ))
+        });
+        account.into_iter().chain(volumes).collect()
+    }
+}
+
+/// Returns the `ServiceAccount` of the pods.
+pub(super) fn account(render: Render<'_>) -> &str {
+    render.installation.platform.own_account(render.etcd).unwrap_or(&render.etcd.name)
+}
+
+/// Adds to a pod's spec on which nodes it runs, and how they pull its images.
+pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
+    let (spec, installation) = (&render.etcd.spec, render.installation);
+    let mut nodes = spec.scheduling_constraints.node_selector.clone();
+    nodes.extend(installation.architecture.clone().map(|name| ("kubernetes.io/arch".to_owned(), name)));
+    let own = spec.image_pull_secrets.iter().map(|secret| &secret.name);
+    let secrets: BTreeSet<&String> =
+        own.chain(&installation.platform.pull_secrets).filter(|name| !name.is_empty()).collect();
+    let fields = [
+        ("nodeSelector", json!(nodes)),
+        ("tolerations", json!(spec.scheduling_constraints.tolerations)),
+        ("imagePullSecrets", secrets.into_iter().map(|name| json!({"name": name})).collect()),
+    ];
+    let is_set = |value: &Value| *value != json!([]) && *value != json!({});
+    fields.into_iter().fold(pod, |pod, (field, value)| with(pod, field, Some(value).filter(is_set)))
+}
+
+/// Returns the further variables of a container. Of two with one name the last counts, as in Kubernetes.
+pub(super) fn variables<'a>(wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
+    let mut all: Vec<Value> = Vec::new();
+    for variable in wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()) {
+        all.retain(|earlier| name(earlier) != name(variable));
+        all.push(as_stored(variable));
+    }
+    all
+}
+
+fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = &Value> {
+    render
+        .etcd
+        .spec
+        .volumes
+        .iter()
+        .filter(|volume| render.installation.platform.forbidden_type(volume).is_none())
+}
+
+/// Returns the further volumes of a pod.
+pub(super) fn volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
+    allowed_volumes(render).map(move |volume| renamed(render, volume))
+}
+
+/// Returns the further mounts of a container. Of two at one path the last counts.
+pub(super) fn mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
+    let has_volume = |mount: &&Value| allowed_volumes(render).any(|volume| name(volume) == name(mount));
+    let mut all: Vec<Value> = Vec::new();
+    for mount in wanted.into_iter().filter(has_volume).filter(|mount| reserved_mount(mount).is_none()) {
+        all.retain(|earlier| at(earlier, "mountPath") != at(mount, "mountPath"));
+        all.push(renamed(render, mount));
+    }
+    all
+}
+
+/// Gives a volume, or its mount, a name that none of the controller's own has.
+fn renamed(render: Render<'_>, entry: &Value) -> Value {
+    /// Longer ones wouldn't be labels with the prefix and a suffix.
+    const LONGEST: usize = 50;
+    let own = Some(name(entry)).filter(|own| own.len() <= LONGEST);
+    let own = own.map_or_else(|| format!("{:.16}", sha256(name(entry).as_bytes())), str::to_owned);
+    with(as_stored(entry), "name", Some(apart(render, &format!("extra-{own}")).into()))
+}
+
+/// Removes the values that the API server doesn't store.
+fn as_stored(value: &Value) -> Value {
+    match value {
+        Value::Array(items) => items.iter().map(as_stored).collect(),
+        Value::Object(fields) => {
+            let set = fields.iter().filter(|(_, value)| **value != false && **value != "");
+            set.map(|(key, value)| (key.clone(), as_stored(value))).collect::<Map<_, _>>().into()
+        }
+        other => other.clone(),
+    }
+}

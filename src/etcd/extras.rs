@@ -1,0 +1,102 @@
+//! The further variables and mounts of a spec that no container gets. With them, the author of an Etcd could mislead the agent, or
+//! run other programs than those of an allowed image.
+
+use std::path::{Component, Path};
+
+use serde_json::Value;
+
+use super::raw::{at, items_of};
+use crate::text::quoted;
+
+const VARIABLES: [&str; 7] =
+    ["BASH_ENV", "ENV", "KUBECONFIG", "PATH", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
+const VARIABLE_PREFIXES: [&str; 3] = ["ETCD_", "KUBERNETES_", "LD_"];
+
+/// Programs, libraries, the agent's own files, and the member's token.
+const PATHS: [&str; 22] = [
+    "/bin",
+    "/dev",
+    "/etc/ld.so.cache",
+    "/etc/ld.so.preload",
+    "/etcd-warden",
+    "/lib",
+    "/lib64",
+    "/opt",
+    "/proc",
+    "/run/secrets/kubernetes.io",
+    "/sbin",
+    "/sys",
+    "/usr/bin",
+    "/usr/lib",
+    "/usr/lib64",
+    "/usr/local/bin",
+    "/usr/local/lib",
+    "/usr/local/sbin",
+    "/usr/sbin",
+    "/var/etcd",
+    "/var/run/secrets/kubernetes.io",
+    "/warden",
+];
+
+/// Says why a container doesn't get a variable.
+pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
+    let name = at(variable, "name").as_str()?;
+    let is_reserved =
+        VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+    let remedy =
+        if name.starts_with("ETCD_") { "; etcd's settings belong in spec.etcd.settings" } else { "" };
+    is_reserved.then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
+}
+
+/// Says why a container doesn't get a mount.
+pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
+    let text = at(mount, "mountPath").as_str().unwrap_or_default();
+    let path = Path::new(text);
+    if !path.has_root() || path.components().any(|part| part == Component::ParentDir) {
+        return Some(format!("the mountPath {} must begin with /, and have no ..", quoted(text)));
+    }
+    let reserved =
+        PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path))?;
+    Some(format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)))
+}
+
+/// Lists the fields of an Etcd with a reserved entry, each with the reason.
+pub(super) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, String)> {
+    type Check = fn(&Value) -> Option<String>;
+    let fields: [(&str, Check); 4] = [
+        ("spec.etcd.env", reserved_variable),
+        ("spec.backup.env", reserved_variable),
+        ("spec.etcd.volumeMounts", reserved_mount),
+        ("spec.backup.volumeMounts", reserved_mount),
+    ];
+    fields.into_iter().flat_map(|(field, check)| {
+        items_of(at(object, field)).iter().filter_map(check).map(move |why| (field, why))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn no_mount_hides_a_program_or_the_data() {
+        let is_reserved = |path: &&str| reserved_mount(&json!({"mountPath": path})).is_some();
+        let hiding = [
+            "/",
+            "/usr",
+            "/etc",
+            "//usr/./local/bin/etcd",
+            "/tmp/../bin",
+            "bin",
+            "",
+            "/var/etcd/data/x",
+            "/var/run",
+        ];
+        assert!(hiding.iter().all(is_reserved));
+        let usual =
+            ["/etc/ssl/certs", "/var/run/secrets/eks.amazonaws.com/serviceaccount", "/library", "/tmp"];
+        assert_eq!(usual.into_iter().find(is_reserved), None);
+    }
+}

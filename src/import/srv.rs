@@ -1,0 +1,91 @@
+//! Finds the client endpoints of a cluster in DNS SRV records, as etcdctl does.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use simple_dns::rdata::RData;
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket};
+use tokio::time::timeout;
+
+const RESOLVER: &str = "/etc/resolv.conf";
+const ANSWER: Duration = Duration::from_secs(5);
+
+/// Returns the URLs in the records of a domain. `name` is the suffix of `--discovery-srv-name`.
+pub(crate) async fn discover(domain: &str, name: Option<&str>) -> Result<Vec<String>, String> {
+    let text = tokio::fs::read(RESOLVER).await.map_err(|error| format!("can't read {RESOLVER}: {error}"))?;
+    let (config, _) = resolv_conf::Config::parse_with_errors(&text);
+    let servers: Vec<SocketAddr> =
+        config.get_nameservers_or_local().iter().map(|ip| (IpAddr::from(ip), 53).into()).collect();
+    let searched = config.get_last_search_or_domain().filter(|_| !domain.ends_with('.'));
+    let domains = [domain.to_owned()].into_iter().chain(searched.map(|suffix| format!("{domain}.{suffix}")));
+    let suffix = name.map(|name| format!("-{name}")).unwrap_or_default();
+    let mut fault = String::new();
+    for domain in domains {
+        let mut urls = Vec::new();
+        for (service, scheme) in [("etcd-client-ssl", "https"), ("etcd-client", "http")] {
+            match look_up(&servers, &format!("_{service}{suffix}._tcp.{domain}")).await {
+                Ok(found) => urls.extend(found.iter().map(|address| format!("{scheme}://{address}"))),
+                Err(error) => fault = format!(" ({error})"),
+            }
+        }
+        if !urls.is_empty() {
+            urls.sort();
+            return Ok(urls);
+        }
+    }
+    Err(format!(
+        "DNS has no SRV record _etcd-client{suffix}._tcp.{domain} or _etcd-client-ssl{suffix}._tcp.{domain}{fault}: correct the \
+         domain, or give --endpoints"
+    ))
+}
+
+/// Returns host and port of each record, from the first server that answers.
+async fn look_up(servers: &[SocketAddr], name: &str) -> io::Result<Vec<String>> {
+    let mut query = Packet::new_query(fastrand::u16(..));
+    query.set_flags(PacketFlag::RECURSION_DESIRED);
+    query.questions.push(Question::new(
+        Name::new(name).map_err(io::Error::other)?,
+        TYPE::SRV.into(),
+        CLASS::IN.into(),
+        false,
+    ));
+    let mut answer = Err(io::Error::other("no name server"));
+    for server in servers {
+        answer = timeout(ANSWER, ask(*server, &query))
+            .await
+            .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()));
+        answer = answer.map_err(|error| io::Error::other(format!("{server}: {error}")));
+        if answer.is_ok() {
+            break;
+        }
+    }
+    answer
+}
+
+async fn ask(server: SocketAddr, query: &Packet<'_>) -> io::Result<Vec<String>> {
+    let (bytes, mut buffer) = (query.build_bytes_vec().map_err(io::Error::other)?, vec![0; 4096]);
+    let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
+    socket.connect(server).await?;
+    socket.send(&bytes).await?;
+    let length = socket.recv(&mut buffer).await?;
+    buffer.truncate(length);
+    if Packet::parse(&buffer).map_or(true, |answer| answer.has_flags(PacketFlag::TRUNCATION)) {
+        let mut stream = TcpStream::connect(server).await?;
+        let length = u16::try_from(bytes.len()).map_err(io::Error::other)?;
+        stream.write_all(&[&length.to_be_bytes(), &bytes[..]].concat()).await?;
+        buffer.resize(stream.read_u16().await?.into(), 0);
+        stream.read_exact(&mut buffer).await?;
+    }
+    let answer = Packet::parse(&buffer).map_err(io::Error::other)?;
+    if answer.id() != query.id() || !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
+        return Err(io::Error::other(format!("the answer is {:?}, or about another query", answer.rcode())));
+    }
+    let address = |data: &RData<'_>| match data {
+        RData::SRV(record) => Some(format!("{}:{}", record.target, record.port)),
+        _ => None,
+    };
+    Ok(answer.answers.iter().filter_map(|record| address(&record.rdata)).collect())
+}

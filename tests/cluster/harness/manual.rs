@@ -1,0 +1,75 @@
+//! Runs the commands of the page on migration, on a machine that resolves the names in a bed.
+
+use std::fmt::Write as _;
+use std::fs;
+use std::process::Command;
+
+use serde_json::{Value, json};
+
+use super::{Namespace, Output, spec};
+
+const PAGE: &str = include_str!("../../../docs/migrate.md");
+
+/// A person's shell.
+pub struct Shell<'a> {
+    shop: &'a Namespace<'a>,
+    image: &'static str,
+    pub variables: Vec<(&'static str, String)>,
+    /// What `import` adds to the spec, so that it fits a bed.
+    pub spec: Value,
+}
+
+impl<'a> Shell<'a> {
+    /// `import` and `takeover` get this image.
+    pub fn new(shop: &'a Namespace<'a>, image: &'static str) -> Self {
+        let small = spec(3, image);
+        let spec = json!({"runAsRoot": true, "etcd": {"resources": small["etcd"]["resources"]}});
+        Self { shop, image, variables: Vec::new(), spec }
+    }
+
+    /// Returns the block of commands with this number, below a heading.
+    pub fn block(heading: &str, number: usize) -> &'static str {
+        let (_, section) = PAGE.split_once(&format!("# {heading}\n")).unwrap();
+        let block = section.split("\n#").next().unwrap().split("```sh\n").nth(number + 1).unwrap();
+        block.split("```").next().unwrap()
+    }
+
+    #[track_caller]
+    pub fn follow(&self, heading: &str, number: usize) -> String {
+        self.run(Self::block(heading, number)).ok()
+    }
+
+    pub fn run(&self, commands: &str) -> Output {
+        let (bed, folder) = (self.shop.bed, tempfile::tempdir().unwrap());
+        let resolver = format!("nameserver 10.200.{}.1\nsearch cluster.local\noptions ndots:5\n", bed.number);
+        fs::write(folder.path().join("resolv.conf"), resolver).unwrap();
+        let mut script = String::from(
+            r#"mount --bind resolv.conf /etc/resolv.conf
+            etcd-warden() {
+              case $1 in
+              import) "$PROGRAM" "$@" --image "$IMAGE" --patch "$PATCH" ;;
+              takeover) "$PROGRAM" "$@" --image "$IMAGE" ;;
+              *) "$PROGRAM" "$@" ;;
+              esac
+            }
+            "#,
+        );
+        write!(script, "{}", commands.replace("shop", &self.shop.name).replace("=15m", "=5m")).unwrap();
+        let mut command = Command::new("unshare");
+        command
+            .args(["--mount", "bash", "-euo", "pipefail", "-c", &script])
+            .current_dir(folder.path())
+            .env_clear();
+        command
+            .env("PATH", format!("{}/{}:/usr/bin:/bin", super::FOLDER, bed.number))
+            .env("KUBECONFIG", bed.kubeconfig());
+        command
+            .env("HOME", folder.path())
+            .env("PROGRAM", env!("CARGO_BIN_EXE_etcd-warden"))
+            .env("IMAGE", self.image);
+        Output::of(
+            command.env("PATCH", json!({"spec": self.spec}).to_string()).envs(self.variables.clone()),
+            "",
+        )
+    }
+}
