@@ -38,6 +38,8 @@ const BETWEEN_LOOKS: Duration = Duration::from_secs(2);
 /// little more than this time. If the cluster is recorded before a pod sees its permit, a new member replaces that
 /// pod's.
 const BEFORE_THE_WORD: Duration = Duration::from_secs(1);
+/// The permit normally comes within this time. Until then, a member looks for it as often as it may.
+const PERMIT_EXPECTED: Duration = Duration::from_secs(15);
 /// Shortest time between two observations.
 const SOONEST: Duration = Duration::from_millis(250);
 
@@ -150,10 +152,10 @@ impl Agent {
                 Next::End => break,
                 Next::Wait(blocked) => {
                     let waited = self.log_wait(&blocked);
-                    let longest = if blocked.why == WaitReason::AwaitingBootstrap {
-                        BEFORE_THE_WORD
-                    } else {
-                        BETWEEN_LOOKS
+                    let longest = match blocked.why {
+                        WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED => SOONEST,
+                        WaitReason::AwaitingBootstrap => BEFORE_THE_WORD,
+                        _ => BETWEEN_LOOKS,
                     };
                     (Some(blocked), pace(waited, longest))
                 }

@@ -71,6 +71,13 @@ impl Agent {
         }
     }
 
+    /// Whether it has the key for tokens, and the cluster demands none yet.
+    pub(super) fn awaits_authentication(&mut self) -> bool {
+        self.reporter
+            .as_mut()
+            .is_some_and(|reporter| reporter.security().authentication == Some(Authentication::Disabled))
+    }
+
     pub(super) const fn report_authentication(&mut self, found: Option<Authentication>) {
         if let Some(reporter) = &mut self.reporter {
             reporter.security().authentication = found;

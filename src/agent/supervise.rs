@@ -31,6 +31,8 @@ use crate::pb::etcdserverpb::StatusResponse;
 const BUSY: Duration = Duration::from_secs(1);
 /// Time between two checks of a settled voter.
 const SETTLED: Duration = Duration::from_secs(10);
+/// A new cluster is open to all clients until its authentication is enabled, which normally happens this soon after its start.
+const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 /// An etcd that has run for this long has started successfully.
 const STARTED_WELL: Duration = Duration::from_mins(1);
 /// Time limit for handing over leadership before a stop.
@@ -249,7 +251,13 @@ impl Agent {
         }
         let outcome = self.supervise_voter(facts, &mut run.record, &status).await?;
         let is_busy = evicts || run.task.is_some() || self.volume_task.is_running();
-        Ok(if is_busy { Outcome::Again(BUSY) } else { outcome })
+        Ok(match outcome {
+            Outcome::Again(_) if self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN => {
+                Outcome::Again(BUSY / 4)
+            }
+            _ if is_busy => Outcome::Again(BUSY),
+            outcome => outcome,
+        })
     }
 
     /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.

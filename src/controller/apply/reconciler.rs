@@ -32,6 +32,9 @@ const SOON: Duration = Duration::from_secs(5);
 /// How soon an Etcd is reconciled again that waits, perhaps for members of another Etcd.
 const WAITING: Duration = Duration::from_secs(15);
 
+/// How soon a new Etcd is reconciled again that only waits for its pods, which are watched. Thousands may do so for long.
+const STARTING: Duration = Duration::from_mins(5);
+
 /// How soon an Etcd is reconciled again if nothing is to be done.
 const IDLE: Duration = Duration::from_mins(10);
 
@@ -283,11 +286,16 @@ fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
         || !decided.volumes.is_empty()
         || decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
     let secured = [TLS_READY, AUTHENTICATION_READY].map(|kind| decision.status.condition(kind));
+    let waits_for_pods = decision.status.phase.as_deref() == Some("Bootstrapping")
+        && decision.status.last_errors.is_empty()
+        && !decided.has_deadline
+        && secured.iter().all(Option::is_none);
     Action::requeue(match (has_steps, waits) {
         _ if joins => SOON,
         _ if secured.iter().flatten().any(|condition| condition.status == "False") => SOON,
         (false, false) if secured.iter().any(Option::is_some) => SECRETS,
         (true, _) => SOON,
+        (false, true) if waits_for_pods => STARTING,
         (false, true) => WAITING,
         (false, false) if decision.status.upgrade.is_some() => TURN,
         (false, false) => IDLE,
