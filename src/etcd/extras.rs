@@ -3,10 +3,13 @@
 
 use std::path::{Component, Path};
 
-use serde_json::Value;
+use k8s_openapi::api::core::v1::{EnvVar, Volume, VolumeMount};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
 
 use super::raw::{at, items_of};
-use crate::text::quoted;
+use crate::text::{VALUE_MAX, escaped, quoted, shortened};
 
 const VARIABLES: [&str; 7] =
     ["BASH_ENV", "ENV", "KUBECONFIG", "PATH", "POD_NAME", "POD_NAMESPACE", "POD_UID"];
@@ -40,12 +43,43 @@ const PATHS: [&str; 22] = [
 
 /// Says why a container doesn't get a variable.
 pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
-    let name = at(variable, "name").as_str()?;
+    let name = at(variable, "name").as_str().unwrap_or_default();
+    if name.is_empty() {
+        return Some("a variable has no name".to_owned());
+    }
     let is_reserved =
         VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
         if name.starts_with("ETCD_") { "; etcd's settings belong in spec.etcd.settings" } else { "" };
-    is_reserved.then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
+    is_reserved
+        .then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
+        .or_else(|| malformed::<EnvVar>(variable))
+}
+
+/// Says why a pod doesn't get a volume, whatever the administrator allows.
+pub(crate) fn malformed_volume(volume: &Value) -> Option<String> {
+    malformed::<Volume>(volume)
+}
+
+/// Says why the API server wouldn't accept an entry as its type `T`. That would block every change of the StatefulSet.
+fn malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
+    fn unknown<'v>(given: &'v Value, known: &Value) -> Option<&'v String> {
+        match given {
+            Value::Object(fields) => fields
+                .iter()
+                .filter(|(_, value)| !value.is_null())
+                .find_map(|(key, value)| known.get(key).map_or(Some(key), |known| unknown(value, known))),
+            Value::Array(items) => {
+                items.iter().zip(items_of(known)).find_map(|(item, known)| unknown(item, known))
+            }
+            _ => None,
+        }
+    }
+    let why = match T::deserialize(entry) {
+        Ok(known) => format!("it has the unknown field {}", quoted(unknown(entry, &json!(known))?)),
+        Err(error) => escaped(&shortened(&error.to_string(), VALUE_MAX)),
+    };
+    Some(format!("{} is left out: {why}", quoted(at(entry, "name").as_str().unwrap_or_default())))
 }
 
 /// Says why a container doesn't get a mount.
@@ -56,14 +90,17 @@ pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
         return Some(format!("the mountPath {} must begin with /, and have no ..", quoted(text)));
     }
     let reserved =
-        PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path))?;
-    Some(format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)))
+        PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
+    let reserved = reserved
+        .map(|reserved| format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)));
+    reserved.or_else(|| malformed::<VolumeMount>(mount))
 }
 
 /// Lists the fields of an Etcd with a reserved entry, each with the reason.
 pub(super) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, String)> {
     type Check = fn(&Value) -> Option<String>;
-    let fields: [(&str, Check); 4] = [
+    let fields: [(&str, Check); 5] = [
+        ("spec.volumes", malformed_volume),
         ("spec.etcd.env", reserved_variable),
         ("spec.backup.env", reserved_variable),
         ("spec.etcd.volumeMounts", reserved_mount),
@@ -76,9 +113,21 @@ pub(super) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, St
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
+
+    #[test]
+    fn slips_are_named_and_left_out() {
+        let spec = json!({
+            "volumes": [{"name": "a", "configmap": {}}, {"name": "b", "configMap": {"nmae": "b"}}, {"name": "c", "emptyDir": {"sizeLimit": 1000}}],
+            "etcd": {"env": [{"name": "D", "value": 50}, {"name": "E", "vaule": "50"}, {"name": "F", "value": null}]},
+        });
+        let named: Vec<String> = reserved(&json!({"spec": spec})).map(|(_, why)| why).collect();
+        let expected = ["\"configmap\"", "\"nmae\"", "expected a string", "\"vaule\""];
+        assert!(
+            named.len() == 4 && named.iter().zip(expected).all(|(why, end)| why.ends_with(end)),
+            "{named:?}"
+        );
+    }
 
     #[test]
     fn no_mount_hides_a_program_or_the_data() {

@@ -98,6 +98,16 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     }
     let mut import = Import { faults: faults(survey), notes: notes(survey, wish, &manifest), manifest };
     import.faults.extend(misfits(survey, &import.manifest));
+    let own = format!("://{0}-0.{0}-peer.{1}.svc", wish.name, wish.namespace.as_deref().unwrap_or("default"));
+    if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
+        import.faults = vec![format!(
+            "{0} is in this cluster already: see etcd-warden status {0}, or give another name to add a second Etcd",
+            wish.name
+        )];
+    }
+    if at(&import.manifest, "spec.replicas") == 0 {
+        import.notes.push("with 0 replicas, no member joins".to_owned());
+    }
     let text = import.manifest.to_string();
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
     // A member without a name breaks rules, too.

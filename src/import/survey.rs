@@ -32,12 +32,12 @@ pub(crate) struct Survey {
     pub(crate) has_authentication: bool,
 }
 
+/// Creates a client for a URL.
+type Dial<'a> = &'a dyn Fn(&str) -> Result<Endpoint, Fault>;
+
 impl Survey {
     /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to.
-    pub(crate) async fn take(
-        endpoints: &[Endpoint],
-        dial: Option<&dyn Fn(&str) -> Result<Endpoint, Fault>>,
-    ) -> Result<Self, String> {
+    pub(crate) async fn take(endpoints: &[Endpoint], dial: Option<Dial<'_>>) -> Result<Self, String> {
         let answers = join_all(endpoints.iter().map(async |endpoint| {
             let status = endpoint.status().await?;
             let list = endpoint.list(status.version.parse().ok()).await?;

@@ -64,7 +64,7 @@ fn serve(stream: impl Read + Write, seen: &Mutex<Vec<(String, bool)>>) -> io::Re
     let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     stream.by_ref().take(length.unwrap_or(0)).read_to_string(&mut request)?;
     let body = answer(&request);
-    seen.lock().unwrap().push((request, body.is_some()));
+    seen.lock().map_err(|_| io::ErrorKind::Other)?.push((request, body.is_some()));
     let (status, body) = body.map_or(("403 Forbidden", String::new()), |body| ("200 OK", body));
     write!(
         stream.get_mut(),
@@ -107,7 +107,7 @@ fn each_provider_s_identity_goes_with_the_settings_of_the_secret() {
         ("AZURE_FEDERATED_TOKEN_FILE", token),
         ("AZURE_AUTHORITY_HOST", &format!("{cloud}/")),
     ];
-    let key = "0".repeat(64);
+    let key = "A".repeat(43) + "=";
     for (store, setting, variables) in [
         ("s3://backups", ("region", "eu-west-3"), &irsa[..]),
         ("s3://backups", ("region", "eu-west-3"), &pod_identity),

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 use super::names::apart;
 use super::{Render, with};
 use crate::controller::etcd::Etcd;
-use crate::etcd::extras::{reserved_mount, reserved_variable};
+use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
 use crate::etcd::raw::at;
 use crate::text::{quoted, sha256};
 
@@ -66,12 +66,17 @@ impl Platform {
                 etcd.name, etcd.namespace
             )
         });
-        let volumes = etcd.spec.volumes.iter().filter_map(|volume| {
-            let (name, kind) = (quoted(name(volume)), quoted(self.forbidden_type(volume)?));
-            Some(format!(
-                "spec.volumes: {name} is left out, until the controller's --volume-types allows {kind}"
-            ))
-        });
+        let volumes = etcd
+            .spec
+            .volumes
+            .iter()
+            .filter(|volume| malformed_volume(volume).is_none())
+            .filter_map(|volume| {
+                let (name, kind) = (quoted(name(volume)), quoted(self.forbidden_type(volume)?));
+                Some(format!(
+                    "spec.volumes: {name} is left out, until the controller's --volume-types allows {kind}"
+                ))
+            });
         account.into_iter().chain(volumes).collect()
     }
 }
@@ -109,12 +114,9 @@ pub(super) fn variables<'a>(wanted: impl IntoIterator<Item = &'a Value>) -> Vec<
 }
 
 fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = &Value> {
-    render
-        .etcd
-        .spec
-        .volumes
-        .iter()
-        .filter(|volume| render.installation.platform.forbidden_type(volume).is_none())
+    render.etcd.spec.volumes.iter().filter(|volume| {
+        render.installation.platform.forbidden_type(volume).is_none() && malformed_volume(volume).is_none()
+    })
 }
 
 /// Returns the further volumes of a pod.

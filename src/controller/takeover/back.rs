@@ -26,7 +26,7 @@ impl Takeover<'_> {
         let claims = relabel(Patched::Claim, self.claims(), DRUID);
         let finalizer = self.etcd.has_finalizer().then_some(Write::Step(Step::RemoveFinalizer));
         stage("Services and budget serve old and new pods", own().filter_map(widen))
-            .or_else(|| self.own(Kind::StatefulSet, name).and_then(Self::orphan))
+            .or_else(|| self.own(Kind::StatefulSet, name).map(Self::orphan))
             .or_else(|| stage("the pods get etcd-druid's label", relabel(Patched::Pod, self.pods(), DRUID)))
             .or_else(|| {
                 stage("the objects get etcd-druid's label", claims.into_iter().chain(own().map(give_back)))
@@ -37,14 +37,14 @@ impl Takeover<'_> {
 
 /// Lets a selector match the pods of both managers.
 fn widen(live: &LiveObject) -> Option<Write> {
-    let (path, patch) = match live.kind {
+    let (field, patch) = match live.kind {
         Kind::Service => ("spec.selector", json!({MANAGED_BY: null})),
         Kind::PodDisruptionBudget => {
             ("spec.selector.matchLabels", json!({"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}))
         }
         _ => return None,
     };
-    let is_narrow = at(&live.object, path).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
+    let is_narrow = at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
     is_narrow.then(|| {
         Write::Patch(MergePatch::of(
             Patched::Object(live.kind),

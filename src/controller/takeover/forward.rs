@@ -55,7 +55,7 @@ impl Takeover<'_> {
             .or_else(|| {
                 stage("Services, budget and configuration serve old and new pods", self.apply(shared))
             })
-            .or_else(|| set.filter(|_| own_set.is_none()).and_then(Self::orphan))
+            .or_else(|| set.filter(|_| own_set.is_none()).map(Self::orphan))
             .or_else(|| stage("the pods get their new label", relabel(Patched::Pod, self.pods(), MANAGER)))
             .or_else(|| {
                 stage(

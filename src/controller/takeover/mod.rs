@@ -121,7 +121,8 @@ pub(crate) struct Takeover<'a> {
 pub(super) fn may_concern(etcd: &Etcd) -> bool {
     has_druid_finalizer(etcd)
         || wants_back(etcd)
-        || State::of(etcd).map_or(etcd.annotations.contains_key(TAKEOVER), |state| state != State::Complete)
+        || State::of(etcd)
+            .map_or_else(|| etcd.annotations.contains_key(TAKEOVER), |state| state != State::Complete)
 }
 
 fn has_druid_finalizer(etcd: &Etcd) -> bool {
@@ -292,8 +293,8 @@ impl<'a> Takeover<'a> {
     }
 
     /// Deletes a StatefulSet without its pods.
-    fn orphan(set: &LiveObject) -> Stage {
+    fn orphan(set: &LiveObject) -> (String, Vec<Write>) {
         let write = (!set.is_terminating).then(|| Write::Orphan(set.uid.clone()));
-        Some(("the StatefulSet is deleted, and its pods stay".to_owned(), write.into_iter().collect()))
+        ("the StatefulSet is deleted, and its pods stay".to_owned(), write.into_iter().collect())
     }
 }

@@ -6,7 +6,7 @@ use serde_json::{Map, Value, json};
 use super::{Cluster, place, quantity};
 use crate::etcd::backup_place::StoreType;
 use crate::etcd::checks::{Duration, Quantity};
-use crate::etcd::extras::{reserved_mount, reserved_variable};
+use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::settings::text;
 use crate::etcd::{CLIENT_PORT, OwnedHealthCheck, PEER_PORT, READINESS_PORT};
@@ -25,7 +25,7 @@ const OF_MEMBERS: &[Row] = &[
     ("spec.schedulingConstraints.affinity", Value::clone),
     ("spec.serviceAccountName", |name| or(name, "")),
     ("spec.imagePullSecrets", |list| or(list, json!([]))),
-    ("spec.volumes", |list| or(list, json!([]))),
+    ("spec.volumes", |list| without(list, malformed_volume)),
     ("spec.etcd.env", |list| without(list, reserved_variable)),
     ("spec.etcd.volumeMounts", |list| without(list, reserved_mount)),
     ("spec.schedulingConstraints.nodeSelector", |labels| or(labels, json!({}))),

@@ -50,6 +50,9 @@ fn clusters_of_each_bootstrap_are_imported_and_faults_are_named() {
         assert_eq!(source.members(), before);
         shell.run(&format!("{import}; kubectl apply -f etcd.yaml")).ok();
     }
+    Etcd::named(&shop, "listed-next").until_joined();
+    let again = shell.run(&format!("etcd-warden import listed-next -n shop {}", by_endpoint(&listed)));
+    assert!(again.stderr.contains("listed-next is in this cluster already"), "{again:?}");
     for name in ["listed-next", "found-next", "named-next"] {
         let joined = Etcd::named(&shop, name);
         joined.until_joined();

@@ -151,7 +151,7 @@ impl<'a> Druid<'a> {
             });
         }
         eventually(SOON, "etcd-druid's pods are ready", || {
-            let template = r#"--output=jsonpath={range .items[*]}{.spec.initContainers[0].name} {.status.containerStatuses[0].ready};{end}"#;
+            let template = r"--output=jsonpath={range .items[*]}{.spec.initContainers[0].name} {.status.containerStatuses[0].ready};{end}";
             let found = self
                 .shop
                 .kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main", template])

@@ -112,6 +112,9 @@ fn a_cluster_moves_to_another_bed_although_the_link_is_cut() {
 
     let writer = Writer::start(&shop, "http://main-client:2379", None);
     shell.follow("Move any cluster", 1);
+    eventually(SOON, "the old side knows that it has left", || {
+        old.object()["status"]["otherVoters"] == json!([])
+    });
     old.delete();
     old.until_gone();
     filter("--insert");
