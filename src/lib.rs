@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | [`text`] | escapes and shortens untrusted text for messages | |
 //! | [`telemetry`] | logging | |
+//! | `table` | aligns tables for a terminal | |
 //! | `memory` | finds how much memory a process may use | |
 //! | `time` | parses times as people type them | |
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
@@ -27,10 +28,11 @@
 //! | [`etcd_client`] | a client of etcd's API | `etcd`, `member`, `pb` |
 //! | `import` | asks a running cluster, and derives the Etcd that joins it | `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
+//! | `keys` | the keys of a moment, the difference between two, and how to undo it | `data_dir`, `etcd_client` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `memory`, `moment`, `pb`, `time` |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
 //! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `pki`, `renamed` |
-//! | [`overview`] | the state of an Etcd for a person: members, what they wait for, votes, operations, events | `controller`, `etcd`, `member` |
+//! | [`overview`] | the state of an Etcd for a person: members, what they wait for, votes, operations, events | `controller`, `etcd`, `member`, `table` |
 //! | [`cli`] | the command line, with one file per command | all |
 
 pub mod admission;
@@ -44,6 +46,7 @@ pub mod diagnostics;
 pub mod etcd;
 pub mod etcd_client;
 mod import;
+mod keys;
 pub mod kubernetes;
 pub mod lease;
 pub mod lint;
@@ -57,6 +60,7 @@ pub mod pki;
 mod renamed;
 pub mod rules;
 pub mod server;
+mod table;
 pub mod telemetry;
 pub mod text;
 mod time;

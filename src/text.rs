@@ -48,6 +48,19 @@ pub fn escaped(text: &str) -> String {
     out
 }
 
+/// Returns a key or a value as harmless text. Different bytes give different texts.
+pub(crate) fn printable(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(&escaped(&chunk.valid().replace('\\', "\\\\")));
+        for byte in chunk.invalid() {
+            // Writing to a string can't fail.
+            let _ = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
 /// Replaces each character that [`escaped`] escapes by a single one, so that columns stay the same. Keeps tabs and line
 /// breaks, and turns `\r\n` into `\n`.
 pub fn replaced(text: &str) -> String {

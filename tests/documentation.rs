@@ -177,7 +177,7 @@ mod tests {
     /// The page on operating explains every condition that the controller writes, and names only alerts that exist.
     #[test]
     fn operating_page_matches_conditions_and_alerts() {
-        let text = fs::read_to_string(path("docs/operate.md")).unwrap();
+        let text = fs::read_to_string(path("docs/status.md")).unwrap();
         for condition in controller::conditions() {
             assert!(text.contains(&format!("\n| `{condition}` |")), "{condition} isn't explained");
         }

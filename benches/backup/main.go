@@ -36,6 +36,8 @@ var (
 	changes   = flag.Int("changes", 1_000_000, "changes after the full snapshot")
 	writers   = flag.Int("writers", 32, "clients that write at the same time")
 	scaling   = flag.Bool("scaling", false, "measure how the cost grows instead")
+	others    = flag.Bool("others", true, "also recover as etcd-backup-restore does, which takes longest")
+	valueSize = flag.Int("value", large, "size of the database's values in bytes")
 	directory string
 )
 
@@ -65,8 +67,8 @@ func main() {
 	}
 
 	etcd, client := startEtcd("data", first)
-	keys := *megabytes * 1_000_000 / large
-	write(client, keys, func(number int) (string, string) { return key(number), value(number, large) })
+	keys := *megabytes * 1_000_000 / *valueSize
+	write(client, keys, func(number int) (string, string) { return key(number), value(number, *valueSize) })
 	alone := write(client, *changes/10, func(number int) (string, string) { return key(number % keys), value(number, small) })
 
 	saved := run("etcdctl", "--endpoints", first+":2379", "snapshot", "save", path("saved.db"))
@@ -79,7 +81,11 @@ func main() {
 
 	recovered := runAndExpect(fmt.Sprintf("Recovered revision %d.", revision),
 		"etcd-warden", "backup", "restore", path("store"), path("recovered"), "--keep-revisions")
-	replayed := replay(keys)
+	// Only the second half of the changes is compared, so that both moments need a replay.
+	half := fmt.Sprintf("revision:%d", revision-int64(*changes/2))
+	check(os.RemoveAll(path("recovered")))
+	compared, own := runAndWatch(fmt.Sprintf("0 deleted, %d changed and 0 created", min(keys, *changes/2)),
+		"etcd-warden", "backup", "diff", path("store"), "--from", half, "--scratch-dir", directory)
 
 	fmt.Printf("%d MB, then %d changes from %d clients\n\n%-54s%8s %10s %11s\n", *megabytes, *changes, *writers, "", "time", "CPU", "memory")
 	row := func(name string, cost cost) { fmt.Printf("%-52s%s\n", name, cost) }
@@ -87,7 +93,11 @@ func main() {
 	row("back up: etcd-warden, full snapshot", whole)
 	row("back up: etcd-warden, the rest after the last change", shipped)
 	row("recover: etcd-warden, full snapshot and changes", recovered)
-	row("recover: changes sent to a new etcd", replayed)
+	row("diff: etcd-warden, the second half of the changes", compared)
+	if *others {
+		row("recover: changes sent to a new etcd", replay(keys))
+	}
+	fmt.Printf("\nmemory of diff without its etcd: %d MB for %d keys\n", own>>20, keys)
 	fmt.Printf("\nwrites without a backup   %s\nwrites during the backup  %s\n", alone, meanwhile)
 }
 
@@ -214,13 +224,31 @@ func replay(keys int) cost {
 func run(name string, arguments ...string) cost { return runAndExpect("", name, arguments...) }
 
 func runAndExpect(text, name string, arguments ...string) cost {
+	used, _ := runAndWatch(text, name, arguments...)
+	return used
+}
+
+// Also returns the peak memory of the program alone.
+func runAndWatch(text, name string, arguments ...string) (cost, int64) {
 	command, began := exec.Command(name, arguments...), time.Now()
-	said, err := command.CombinedOutput()
-	must(err, string(said))
-	if !strings.Contains(string(said), text) {
-		fail(fmt.Sprintf("%q is missing in: %s", text, said))
+	var said strings.Builder
+	command.Stdout, command.Stderr = &said, &said
+	check(command.Start())
+	ended := make(chan error)
+	go func() { ended <- command.Wait() }()
+	var own int64
+	for {
+		select {
+		case err := <-ended:
+			must(err, said.String())
+			if !strings.Contains(said.String(), text) {
+				fail(fmt.Sprintf("%q is missing in: %s", text, said.String()))
+			}
+			return costOf(command, began), own
+		case <-time.After(10 * time.Millisecond):
+			own = max(own, memoryOf(command.Process.Pid))
+		}
 	}
-	return costOf(command, began)
 }
 
 func wait(command *exec.Cmd, began time.Time) cost {
@@ -248,12 +276,15 @@ func cpuOf(process int) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond
 }
 
+// Returns 0 for a process that has exited.
 func memoryOf(process int) int64 {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", process))
-	check(err)
-	_, rest, _ := strings.Cut(string(text), "VmHWM:")
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", process))
+	_, rest, found := strings.Cut(string(text), "VmHWM:")
+	if !found {
+		return 0
+	}
 	var kilobytes int64
-	_, err = fmt.Sscan(rest, &kilobytes)
+	_, err := fmt.Sscan(rest, &kilobytes)
 	check(err)
 	return kilobytes << 10
 }

@@ -253,21 +253,37 @@ impl<'r> Cursor<'r> {
         Ok(true)
     }
 
-    /// Ends the replay, and checks that it has led to the revision that the marks have.
+    /// Waits until the database contains every request, and checks it. Returns file and revision. etcd may still compact the file.
+    pub(super) async fn pause(&mut self) -> Result<(PathBuf, i64), RecoveryError> {
+        let (revision, _) = self.database.revisions().await?;
+        check_revision(&self.read, self.index, revision)?;
+        Ok((
+            self.database.replica.as_ref().map_or_else(|| self.database.file.clone(), Replica::database),
+            revision,
+        ))
+    }
+
+    /// Ends the replay, and checks it.
     pub(super) async fn finish(self) -> Result<Recovered, RecoveryError> {
         let Self { database, index, read, .. } = self;
-        let (database, found) = database.finish().await?;
-        let around = read.iter().rev().find_map(|(_, marks)| {
-            let at = marks.iter().rposition(|mark| mark.index <= index)?;
-            let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
-            Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
-        });
-        if let Some((earlier, later)) = around {
-            let (lowest, highest) = revisions_at(index, &earlier, &later);
-            if !(lowest..=highest).contains(&found) {
-                return Err(RecoveryError::Revision { found, expected: later.revision });
-            }
-        }
-        Ok(Recovered { database, index, revision: found })
+        let (database, revision) = database.finish().await?;
+        check_revision(&read, index, revision)?;
+        Ok(Recovered { database, index, revision })
     }
+}
+
+/// Checks that a replay has led to the revision that the marks have.
+fn check_revision(read: &[(Part, Vec<Mark>)], index: u64, found: i64) -> Result<(), RecoveryError> {
+    let around = read.iter().rev().find_map(|(_, marks)| {
+        let at = marks.iter().rposition(|mark| mark.index <= index)?;
+        let earlier = at.checked_sub(1).and_then(|before| marks.get(before));
+        Some((earlier.copied().unwrap_or_default(), *marks.get(at)?))
+    });
+    if let Some((earlier, later)) = around {
+        let (lowest, highest) = revisions_at(index, &earlier, &later);
+        if !(lowest..=highest).contains(&found) {
+            return Err(RecoveryError::Revision { found, expected: later.revision });
+        }
+    }
+    Ok(())
 }

@@ -27,6 +27,12 @@ pub(crate) enum RecoveryError {
          damaged. Choose an earlier moment"
     )]
     Revision { found: i64, expected: i64 },
+    /// Of two moments, the first is the later one.
+    #[error("--from is later than --to: swap them")]
+    Reversed,
+    /// The keys of a recovered database can't be read.
+    #[error("can't read the recovered keys: {0}")]
+    Keys(std::io::Error),
     /// The replay has led to other keys than the cluster had.
     #[error(
         "the backup differs from the cluster: at revision {revision}, the hash of all keys was {expected:08x}, and is \

@@ -23,12 +23,15 @@
 //! | `recover` | carries a plan out | |
 //! | `replay`, `base`, `cursor` | its steps: download a snapshot, and replay the WAL | |
 //! | `replica`, `tools` | the etcd that applies the WAL, and etcdutl | |
+//! | `interval` | reads the databases of two moments | |
+//! | `activity` | counts writes and deletions over time | |
 //! | `salvage` | recovers from a member's data directory instead of a store | |
 //! | `restore` | creates the data directory of the new cluster | |
 //! | `verify` | recovers everything, and compares it with the cluster's hashes | |
 //!
 //! `docs/backup-format.md` describes the objects.
 
+pub(crate) mod activity;
 mod base;
 pub(crate) mod catalog;
 pub mod cipher;
@@ -37,6 +40,7 @@ pub(crate) mod cursor;
 pub mod druid;
 pub(crate) mod error;
 pub(crate) mod history;
+pub(crate) mod interval;
 mod label;
 pub(crate) mod marks;
 pub mod moment;

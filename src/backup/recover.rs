@@ -223,7 +223,7 @@ impl Prepared {
     }
 
     /// Downloads the first snapshot that is whole, and not too new. Returns the damage of those before it, too.
-    async fn download_first(
+    pub(super) async fn download_first(
         &self,
         recovery: &Recovery<'_>,
         fulls: &[Full],
@@ -255,7 +255,13 @@ impl Prepared {
     }
 
     /// Returns when the cluster had the state after an entry.
-    fn time_of_state(target: Target, history: &History, full: &Full, marks: &[Mark], index: u64) -> Period {
+    pub(super) fn time_of_state(
+        target: Target,
+        history: &History,
+        full: &Full,
+        marks: &[Mark],
+        index: u64,
+    ) -> Period {
         let (last, end) = history.reach(full);
         let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
         // A part that begins after the entry has only marks of it or of later ones. Without any, it has the time of the
@@ -267,7 +273,7 @@ impl Prepared {
             after.iter().map(|part| part.until).find(|until| *until > known)
         };
         let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
-        let marked = marked.or((index <= full.at_least).then_some(full.taken));
+        let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
         let (from, until) = match (target, marked.or_else(later)) {
             (Target::Time(time), _) => (time, time),
             (_, None) => (from, Timestamp::MAX),

@@ -6,7 +6,7 @@ use prost::Message as _;
 
 use crate::pb::walpb::operation;
 use crate::pb::walpb::{Alarm, Authentication, DeleteRange, Entry, Operation, Request, RequestHeader};
-use crate::text::quoted;
+use crate::text::{printable, quoted};
 
 /// A member with this id never exists. Its alarm marks the end of a replay.
 const ABSENT_MEMBER: u64 = u64::MAX;
@@ -172,9 +172,9 @@ fn range_text(range: &DeleteRange) -> String {
 }
 
 fn key(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(bytes);
-    let is_plain = text.bytes().all(|byte| matches!(byte, b'!'..=b'~')) && text.len() <= 250;
-    if is_plain && !text.is_empty() { text.into_owned() } else { quoted(&text) }
+    let text = printable(bytes);
+    let is_plain = bytes.iter().all(|byte| matches!(byte, b'!'..=b'~')) && text.len() <= 250;
+    if is_plain && !text.is_empty() { text } else { quoted(&text) }
 }
 
 #[cfg(test)]

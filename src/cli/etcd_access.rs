@@ -70,6 +70,11 @@ impl Dialler {
 }
 
 impl EtcdAccess {
+    /// Whether a flag or a variable says where the cluster is.
+    pub(super) fn names_endpoints(&self) -> bool {
+        !self.endpoints.is_empty() || self.discovery_srv.is_some()
+    }
+
     /// Returns the URLs, each with its scheme.
     pub(super) async fn urls(&self) -> Result<Vec<String>, Failure> {
         let given =

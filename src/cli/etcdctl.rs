@@ -65,7 +65,7 @@ async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
 }
 
 /// Chooses a member. Without a quorum none is ready, and each can still show its status.
-fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
+pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
     if etcd.spec.replicas == 0 {
         return Err(Failure::Failed(format!("{} is hibernated: set its spec.replicas", etcd.name)));
     }

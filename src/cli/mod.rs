@@ -20,6 +20,7 @@ mod logs;
 mod man;
 mod operation;
 mod output;
+mod progress;
 mod readiness;
 mod recommendations;
 mod rules;
@@ -27,6 +28,7 @@ mod serve;
 mod signals;
 mod status;
 mod tunnel;
+mod ui;
 mod values;
 mod which;
 
@@ -79,6 +81,8 @@ enum Command {
     Agent(Box<agent::Args>),
     /// Show a cluster: its members, its quorum, and what it waits for
     Status(status::Args),
+    /// Show clusters, backups and rejected manifests in a browser
+    Ui(Box<ui::Args>),
     /// List what should be done about clusters, with the commands
     Recommendations(recommendations::Args),
     /// Run etcdctl against a cluster, with its certificates and its password
@@ -170,6 +174,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Agent(args) => agent::run(*args),
         Command::Status(args) => status::run(&args),
         Command::Recommendations(args) => recommendations::run(args),
+        Command::Ui(args) => ui::run(&args),
         Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Import(args) => import::run(*args),
         Command::Lint(args) => lint::run(&args),

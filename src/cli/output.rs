@@ -1,6 +1,6 @@
 //! Prints a command's output, with or without colours, and determines the terminal's width.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal as _, Write};
 
 use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
@@ -57,6 +57,18 @@ pub(super) fn print_as_is(bytes: &[u8]) -> Result<(), Failure> {
     ignore_closed_output(written(out.write_all(bytes).and_then(|()| out.flush())))
 }
 
+/// Asks the person to type a word.
+pub(super) fn confirm(name: &str) -> Result<(), Failure> {
+    if !io::stdin().is_terminal() {
+        return Err(Failure::Usage("there is no terminal to ask at: add --yes to go on".to_owned()));
+    }
+    print_as_is(format!("Type {name} to go on: ").as_bytes())?;
+    let mut answer = String::new();
+    let read = io::stdin().read_line(&mut answer);
+    read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;
+    if answer.trim() == name { Ok(()) } else { Err(Failure::Failed("nothing was changed".to_owned())) }
+}
+
 /// Converts the result of a write on standard output. A closed pipe becomes `Failure::ReaderGone`.
 pub(super) fn written<T>(result: io::Result<T>) -> Result<T, Failure> {
     result.map_err(|error| match error.kind() {
@@ -66,7 +78,7 @@ pub(super) fn written<T>(result: io::Result<T>) -> Result<T, Failure> {
 }
 
 /// Ignores a closed output: the reader (a pager, `head`) has read enough, and no work is left.
-fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Failure> {
+pub(super) fn ignore_closed_output(done: Result<(), Failure>) -> Result<(), Failure> {
     match done {
         Err(Failure::ReaderGone) => Ok(()),
         done => done,

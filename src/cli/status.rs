@@ -20,7 +20,7 @@ use super::which::{EtcdArgs, Named};
 use crate::controller::{Etcd, Pod, render};
 use crate::etcd::KIND;
 use crate::kubernetes::{CallError, Target};
-use crate::overview::{Ages, Line, Mark, Overview, Summary};
+use crate::overview::{Ages, Line, Mark, Summary};
 use crate::text::escaped;
 
 const WATCHING: &str = "Watching";
@@ -70,8 +70,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
         )));
     }
     let etcd = args.etcd.connect().await?;
-    let first = etcd.observe().await.map_err(|error| Failure::Failed(error.shown()))?;
-    let first = first.ok_or_else(|| etcd.missing())?;
+    let first = etcd.summary().await?;
     let mut screen = Screen::of(args);
     screen.show(&first)?;
     if args.watch { follow(args, &etcd, &first.overview.uid, &mut screen).await } else { Ok(()) }
@@ -93,6 +92,11 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Re
 }
 
 impl Named {
+    /// Reads all that `status` shows.
+    pub(super) async fn summary(&self) -> Result<Summary, Failure> {
+        self.observe().await.map_err(|error| Failure::Failed(error.shown()))?.ok_or_else(|| self.missing())
+    }
+
     /// Reads the Etcd, its pods and its events. Returns `None` if the Etcd doesn't exist.
     async fn observe(&self) -> Result<Option<Summary>, ObserveError> {
         let found = self.request("get").call(self.api().get_opt(&self.name)).await?;
@@ -104,13 +108,7 @@ impl Named {
             None => Vec::new(),
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
-        let overview = Overview::of(&etcd, &pods, events.as_deref());
-        let recommendations = crate::overview::recommendations(&etcd, &pods);
-        let former_clusters =
-            etcd.status.former_clusters.into_iter().filter(|former| !former.discarded).collect();
-        let (operations, autoscaling, upgrade) =
-            (etcd.status.operations, etcd.status.autoscaling, etcd.status.upgrade);
-        Ok(Some(Summary { overview, operations, former_clusters, recommendations, autoscaling, upgrade }))
+        Ok(Some(Summary::of(etcd, &pods, events.as_deref())))
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.

@@ -8,7 +8,7 @@ use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
 use super::Failure;
-use super::which::{EtcdArgs, Named};
+use super::which::Named;
 use crate::controller::Etcd;
 use crate::controller::render::client_secrets;
 use crate::etcd::CLIENT_PORT;
@@ -25,7 +25,7 @@ pub(super) struct Tunnel {
 impl Tunnel {
     /// Opens it, with the certificates that the Etcd's own pods use.
     pub(super) async fn open(
-        args: &EtcdArgs,
+        kubectl: std::process::Command,
         named: &Named,
         etcd: &Etcd,
         ordinal: u32,
@@ -36,7 +36,7 @@ impl Tunnel {
         let failed = |why: &str| {
             Failure::Failed(escaped(&format!("can't reach {pod} by kubectl port-forward: {}", why.trim())))
         };
-        let mut command = Command::from(args.kubectl());
+        let mut command = Command::from(kubectl);
         command.args([
             "port-forward",
             "--address=127.0.0.1",

@@ -58,17 +58,30 @@ impl EtcdArgs {
 
     /// Returns kubectl for the same cluster.
     pub(super) fn kubectl(&self) -> Command {
-        let mut command = Command::new("kubectl");
-        command.args(
-            self.cluster.kubeconfig.iter().flat_map(|file| ["--kubeconfig".as_ref(), file.as_os_str()]),
-        );
-        command.args(self.cluster.context.iter().flat_map(|context| ["--context", context]));
-        command
+        self.cluster.kubectl()
     }
 }
 
 impl ClusterAccess {
-    /// Does the same for the Etcd of this name.
+    /// Returns the flags that name the same cluster in another command.
+    pub(super) fn flags(&self) -> Vec<String> {
+        self.kubectl().get_args().map(|word| word.to_string_lossy().into_owned()).collect()
+    }
+
+    /// Returns the namespace, if a flag names one.
+    pub(super) fn namespace(&self) -> Option<&str> {
+        self.namespace.as_deref()
+    }
+
+    /// Returns kubectl for the same cluster.
+    pub(super) fn kubectl(&self) -> Command {
+        let mut command = Command::new("kubectl");
+        command.args(self.kubeconfig.iter().flat_map(|file| ["--kubeconfig".as_ref(), file.as_os_str()]));
+        command.args(self.context.iter().flat_map(|context| ["--context", context]));
+        command
+    }
+
+    /// Connects, as the person, for the Etcd of this name.
     pub(super) async fn connect(&self, name: &str) -> Result<Named, Failure> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
         let cluster = cluster.map_err(|error| Failure::Failed(error.to_string()))?;

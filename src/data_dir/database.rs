@@ -1,4 +1,4 @@
-//! Reads from a database of etcd's how far it goes. The file may be a snapshot, or in use by etcd.
+//! Reads from a database of etcd's how far it goes, and its keys. The file may be a snapshot, or in use by etcd.
 //!
 //! It is a file of bbolt's: a tree of pages, with two pages at the beginning that point to its root. bbolt never
 //! changes a page that the newest of the two leads to, so that the tree can be read while etcd writes. Only a read that
@@ -90,6 +90,28 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
+/// Visits every change of a key that a database has, the newest first: whether it is a deletion, and its `mvccpb.KeyValue`. Returns
+/// `false` if etcd has written meanwhile, so that the visits must be discarded.
+pub(crate) fn visit_changes(
+    path: &Path,
+    mut visit: impl FnMut(bool, &[u8]) -> io::Result<()>,
+) -> Result<bool, DatabaseError> {
+    /// Length of a revision as a key. A deletion has one more byte.
+    const REVISION: usize = 17;
+    read(path, |database| {
+        let visited = database.bucket(b"key").and_then(|bucket| {
+            database.visit(&bucket.first_page()?, DEPTH, &mut |entry| {
+                visit(entry.key.len() > REVISION, entry.value)
+            })
+        });
+        if Database::open(File::open(path)?)?.transaction == database.transaction {
+            visited.map(|()| true)
+        } else {
+            Ok(false)
+        }
+    })
+}
+
 fn read<T>(path: &Path, read: impl FnOnce(&Database) -> Result<T, Fault>) -> Result<T, DatabaseError> {
     let found = File::open(path).map_err(Fault::from).and_then(|file| read(&Database::open(file)?));
     found.map_err(|fault| DatabaseError { path: path.to_owned(), fault })
@@ -106,6 +128,7 @@ struct Database {
     file: File,
     page_size: u64,
     root: Tree,
+    transaction: u64,
 }
 
 /// Where a tree begins.
@@ -133,7 +156,12 @@ impl Database {
             [first, second].iter().filter_map(|page| root(page)).max_by_key(|root| root.transaction)
         });
         let newest = newest.ok_or(Fault::Damaged("it has no root"))?;
-        Ok(Self { file, page_size: newest.page_size, root: Tree::Page(newest.page) })
+        Ok(Self {
+            file,
+            page_size: newest.page_size,
+            root: Tree::Page(newest.page),
+            transaction: newest.transaction,
+        })
     }
 
     fn compacted(&self) -> Result<i64, Fault> {
@@ -157,6 +185,20 @@ impl Database {
         let mut page = vec![0; usize::try_from(length).unwrap_or_default()];
         self.file.read_exact_at(&mut page, at)?;
         Ok(page)
+    }
+
+    /// Visits the entries in the leaves below a page, the last first.
+    fn visit(
+        &self,
+        page: &[u8],
+        depth: usize,
+        visit: &mut impl FnMut(&Entry<'_>) -> io::Result<()>,
+    ) -> Result<(), Fault> {
+        let depth = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
+        entries(page)?.iter().rev().try_for_each(|entry| match entry.child {
+            Some(child) => self.visit(&self.page(child)?, depth, visit),
+            None => Ok(visit(entry)?),
+        })
     }
 
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
@@ -189,12 +231,16 @@ impl Bucket<'_> {
         Ok(entries(&page)?.last().map(|entry| entry.key.to_vec()))
     }
 
+    fn first_page(&self) -> Result<Vec<u8>, Fault> {
+        match &self.tree {
+            Tree::Page(number) => self.database.page(*number),
+            Tree::Inline(page) => Ok(page.clone()),
+        }
+    }
+
     /// Goes down the tree, to the child with the number that `choose` returns.
     fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, Fault> {
-        let mut page = match &self.tree {
-            Tree::Page(number) => self.database.page(*number)?,
-            Tree::Inline(page) => page.clone(),
-        };
+        let mut page = self.first_page()?;
         for _ in 0..DEPTH {
             if u16_at(&page, 8).unwrap_or_default() & BRANCH == 0 {
                 return Ok(page);

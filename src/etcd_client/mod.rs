@@ -12,6 +12,7 @@
 mod clients;
 pub mod endpoint;
 pub mod fault;
+pub(crate) mod kv;
 mod login;
 pub mod tls;
 mod users;

@@ -4,9 +4,11 @@
 //! | file | contents |
 //! |---|---|
 //! | `members` | the members of the cluster, of this Etcd and others, and their votes |
+//! | `row` | an Etcd in one row of a list |
 //! | `text` | formats the overview as lines for a person |
 
 mod members;
+pub(crate) mod row;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -64,6 +66,11 @@ pub struct Overview {
 pub(crate) struct Summary {
     #[serde(flatten)]
     pub(crate) overview: Overview,
+    /// How many more voters the cluster can lose, if all that aren't seen are healthy. `None` unless it has a quorum.
+    #[serde(rename = "mayFail")]
+    pub(crate) may_fail: Option<usize>,
+    /// The conditions that aren't as they should be.
+    pub(crate) problems: Vec<OwnedCondition>,
     /// The operations in its status.
     pub(crate) operations: Vec<Operation>,
     /// The former clusters whose data is kept.
@@ -94,6 +101,27 @@ pub struct Event {
     pub message: String,
     /// How often it was seen.
     pub count: u32,
+}
+
+impl Summary {
+    /// Summarizes an Etcd, its pods and its events.
+    pub(crate) fn of(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
+        let (overview, recommendations) = (Overview::of(&etcd, pods, events), recommendations(&etcd, pods));
+        let status = etcd.status;
+        Self {
+            may_fail: overview
+                .votes
+                .filter(Votes::prove_quorum)
+                .map(|votes| votes.ready + votes.unseen - votes.needed),
+            problems: text::problems(&overview).collect(),
+            overview,
+            operations: status.operations,
+            former_clusters: status.former_clusters.into_iter().filter(|former| !former.discarded).collect(),
+            recommendations,
+            autoscaling: status.autoscaling,
+            upgrade: status.upgrade,
+        }
+    }
 }
 
 impl Overview {

@@ -1,7 +1,5 @@
 //! Formats an overview as lines for a person.
 
-use std::fmt::Write as _;
-
 use jiff::Timestamp;
 
 use super::{Event, Member, Of, Overview, Summary, Votes};
@@ -9,6 +7,7 @@ use crate::controller::SEE_STATUS;
 use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition, Recommendation};
 use crate::member::{Progress, Role};
+use crate::table::aligned;
 use crate::text::{escaped, shortened, size};
 
 /// Maximum length of untrusted text in a line, in characters.
@@ -141,33 +140,19 @@ fn members(overview: &Overview, ages: Ages) -> Vec<Line> {
     if overview.members.is_empty() {
         return Vec::new();
     }
-    let rows: Vec<[String; 6]> = overview.members.iter().map(row).collect();
-    let headings = HEADINGS.map(str::to_owned);
-    let mut widths = [0; 6];
-    for row in rows.iter().chain([&headings]) {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = cell.chars().count().max(*width);
-        }
-    }
-    let heading = line(Mark::Title, aligned(&headings, &widths));
-    let member_lines = |(member, row): (&Member, &[String; 6])| {
+    let rows = [HEADINGS.map(str::to_owned)].into_iter().chain(overview.members.iter().map(row));
+    let mut rows = aligned(&rows.map(Vec::from).collect::<Vec<_>>(), &[]).into_iter();
+    let heading = line(Mark::Title, rows.next().unwrap_or_default());
+    let member_lines = |(member, row): (&Member, String)| {
         let mark = match member.ready {
             Some(true) => Mark::Good,
             Some(false) => Mark::Bad,
             None => Mark::Plain,
         };
-        let first = line(mark, aligned(row, &widths));
+        let first = line(mark, row);
         [first].into_iter().chain(details(member, ages)).collect::<Vec<_>>()
     };
-    [heading].into_iter().chain(overview.members.iter().zip(&rows).flat_map(member_lines)).collect()
-}
-
-fn aligned(cells: &[String; 6], widths: &[usize; 6]) -> String {
-    let mut text = String::new();
-    for (cell, width) in cells.iter().zip(widths) {
-        let _ = write!(text, "{cell:width$}  ");
-    }
-    text.trim_end().to_owned()
+    [heading].into_iter().chain(overview.members.iter().zip(rows).flat_map(member_lines)).collect()
 }
 
 fn row(member: &Member) -> [String; 6] {
@@ -252,11 +237,18 @@ fn operation(operation: &Operation, ages: Ages) -> Line {
 }
 
 /// Lists the conditions with a problem. What members wait for is shown with the members.
-fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
+pub(super) fn problems(overview: &Overview) -> impl Iterator<Item = OwnedCondition> {
     let bad =
         overview.conditions.iter().filter(|condition| condition.is_bad() && condition.kind != OF_MEMBERS);
-    let bad = bad.map(|condition| {
-        let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = condition;
+    bad.map(|condition| OwnedCondition {
+        message: without_hint(&condition.message).to_owned(),
+        ..condition.clone()
+    })
+}
+
+fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
+    let bad = problems(overview).map(|condition| {
+        let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
         line(
             Mark::Bad,
@@ -265,7 +257,7 @@ fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
                 clean(kind),
                 clean(status),
                 clean(reason),
-                clean(without_hint(message))
+                clean(message)
             ),
         )
     });
@@ -273,7 +265,7 @@ fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
 }
 
 /// Removes the hint that leads people here.
-fn without_hint(message: &str) -> &str {
+pub(super) fn without_hint(message: &str) -> &str {
     message.split(SEE_STATUS).next().unwrap_or(message).trim_end_matches([';', ' '])
 }
 

@@ -278,7 +278,7 @@ tests:
       exp_annotations:
         summary: The API server can't get an answer from etcd-warden, and rejects writes of Etcds.
         description: >-
-          The cause is caBundle, the Service, the network or the server. docs/troubleshooting.md shows how to find it,
+          The cause is caBundle, the Service, the network or the server. docs/errors.md shows how to find it,
           and how to switch the checks off meanwhile.
 - name: two Etcds lose their quorum, whichever replica leads
   interval: 1m
@@ -295,7 +295,7 @@ tests:
         summary: "etcd clusters without a quorum: 2"
         description: >-
           Run kubectl get etcds -A, and look for False under QUORATE. Then etcd-warden status NAME -n NAMESPACE says
-          what each member waits for. docs/etcd-down.md says what to do.
+          what each member waits for. docs/troubleshooting.md says what to do.
 - name: a database is full
   interval: 1m
   input_series:

@@ -56,3 +56,5 @@ mod seed;
 mod stores;
 #[cfg(test)]
 mod timelines;
+#[cfg(test)]
+mod undo;

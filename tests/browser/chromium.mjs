@@ -1,4 +1,5 @@
 // Starts the browser, and says where screenshots go.
+import { execSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { chromium } from 'playwright-core';
@@ -8,5 +9,6 @@ export const screenshots = resolve(process.env.SCREENSHOTS);
 export function launch() {
   mkdirSync(screenshots, { recursive: true });
   // As root, Chromium has no sandbox of its own. It only opens pages that are made here.
-  return chromium.launch({ executablePath: process.env.CHROMIUM, chromiumSandbox: false });
+  const executablePath = execSync('command -v chromium-headless-shell').toString().trim();
+  return chromium.launch({ executablePath, chromiumSandbox: false });
 }

@@ -6,7 +6,7 @@
 tier_table="\
 basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
-scripts    |          |                       |                     | shellcheck, actionlint
+scripts    |          | npm                   |                     | shellcheck, actionlint, eslint
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
@@ -17,7 +17,7 @@ rollouts   | release  | Linux root go         | cluster             | upgrades, 
 kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
 rustdoc    | extras   |                       |                     | documentation of the source
 alerts     | extras   |                       |                     | Prometheus alerts
-browser    | extras   | npm                   |                     | audit report and manual in Chromium
+browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
 install    | release  | git curl              |                     | cargo install from the package and from Git
 macos      | extras   | rustup                |                     | that program and tests compile for macOS
 fuzz       | extras   | nightly               |                     | a minute of fuzzing"
@@ -73,8 +73,10 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,fuzz} tests/lib/* tests/{alerts,browser}/run \
-    tests/cluster/earlier-images manifests/{release,image/build,chart/package}
+    tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
   actionlint .github/workflows/*.yml
+  tests/browser/packages
+  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/cli/ui tests/browser/{eslint.config,joining,ui,ui.test}.mjs
 }
 
 # Scenarios use the optimised image if this run needs it anyway.
@@ -114,6 +116,9 @@ tier_rollouts() { run_tests 1 prepare_rollouts; }
 tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
 tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
 tier_alerts() { tests/alerts/run; }
-tier_browser() { tests/browser/run; }
+tier_browser() {
+  ((${#words[@]})) || tests/browser/run
+  run_tests 1 prepare_beds
+}
 tier_macos() { tests/macos; }
 tier_fuzz() { tests/fuzz; }

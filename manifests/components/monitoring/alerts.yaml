@@ -141,7 +141,7 @@ spec:
       annotations:
         summary: The API server can't get an answer from etcd-warden, and rejects writes of Etcds.
         description: >-
-          The cause is caBundle, the Service, the network or the server. docs/troubleshooting.md shows how to find it,
+          The cause is caBundle, the Service, the network or the server. docs/errors.md shows how to find it,
           and how to switch the checks off meanwhile.
     # The next three are about Etcds of this controller.
     - alert: EtcdWardenQuorumLost
@@ -153,7 +153,7 @@ spec:
         summary: "etcd clusters without a quorum: {{ $value }}"
         description: >-
           Run kubectl get etcds -A, and look for False under QUORATE. Then etcd-warden status NAME -n NAMESPACE says
-          what each member waits for. docs/etcd-down.md says what to do.
+          what each member waits for. docs/troubleshooting.md says what to do.
     # Reads still work, so only clients that write notice it.
     - alert: EtcdWardenWritesRejected
       expr: max(etcd_warden_etcds_not_writable{job="etcd-warden"}) > 0

@@ -17,4 +17,5 @@ mod page;
 mod records;
 mod tables;
 
+pub(crate) use page::STYLE;
 pub use page::{Report, page};

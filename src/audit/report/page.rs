@@ -13,7 +13,7 @@ use super::html::Html;
 use super::records::record;
 use super::tables::{Table, sentence, table};
 
-const STYLE: &str = include_str!("page.css");
+pub(crate) const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
 
 /// The content of a page.

@@ -12,6 +12,7 @@ mod table;
 
 use clap::Subcommand;
 
+pub(super) use self::reader::in_shell;
 use super::Failure;
 use crate::text::is_unsafe;
 

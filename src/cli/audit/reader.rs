@@ -58,7 +58,7 @@ impl Logs {
 }
 
 /// Quotes text for a shell, if necessary.
-pub(super) fn in_shell(text: &str) -> String {
+pub(in crate::cli) fn in_shell(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@%+,".contains(c);
     if !text.is_empty() && text.chars().all(plain) {
         text.to_owned()

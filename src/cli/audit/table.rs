@@ -1,8 +1,8 @@
 //! Prints tables. Columns are as wide as their cells, and the last column gets the remaining width.
 
-use std::fmt::Write as _;
 use std::io::{self, Write};
 
+use crate::table::aligned;
 use crate::text::{escaped, shortened};
 
 /// Number of rows from which the widths of the columns are computed.
@@ -144,11 +144,7 @@ impl<W: Write> Table<W> {
     }
 
     fn print_cells(&mut self, cells: &[String]) -> io::Result<()> {
-        let mut line = String::new();
-        for (cell, width) in cells.iter().zip(&self.widths) {
-            let _ = write!(line, "{cell:width$}  ");
-        }
-        writeln!(self.out, "{}", line.trim_end())
+        writeln!(self.out, "{}", aligned(&[cells.to_vec()], &self.widths).concat())
     }
 }
 

@@ -122,7 +122,7 @@ fn describe(history: &History) -> String {
 }
 
 /// Returns what a timeline has lost.
-pub(super) fn describe_losses(history: &History) -> Vec<String> {
+pub(in crate::cli) fn describe_losses(history: &History) -> Vec<String> {
     let snapshots = history.unusable.iter().map(|full| {
         let why =
             if history.is_behind(full) { "has fewer entries than an earlier snapshot" } else { "is missing" };

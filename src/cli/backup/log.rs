@@ -1,7 +1,9 @@
 //! `backup log`: shows the requests around a time.
 
 use std::collections::BTreeMap;
+use std::ffi::OsString;
 use std::fmt::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
@@ -21,6 +23,7 @@ use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
 use crate::pb::backuppb::record::Content;
+use crate::text::{printable, quoted};
 
 const REQUESTS: &str = "Which requests";
 
@@ -45,8 +48,8 @@ pub(super) struct Args {
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration, help_heading = REQUESTS)]
     within: Duration,
     /// Only requests that write or delete keys with this beginning, and leases that end
-    #[arg(long, value_name = "KEY", default_value = "", hide_default_value = true, help_heading = REQUESTS)]
-    key: String,
+    #[arg(long, visible_alias = "prefix", value_name = "KEY", default_value = "", hide_default_value = true, help_heading = REQUESTS)]
+    key: OsString,
 }
 
 pub(super) async fn log(args: Args) -> Result<(), Failure> {
@@ -63,11 +66,18 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let mut sections = Vec::new();
     for history in &histories {
         let parts = parts_of(history, window);
-        let found = find_requests(&store, history, &parts, (window, &args.key)).await.map_err(failed)?;
+        let found =
+            find_requests(&store, history, &parts, (window, args.key.as_bytes())).await.map_err(failed)?;
         for (before, after) in
             parts.iter().zip(parts.iter().skip(1)).filter(|(before, after)| after.first > before.last + 1)
         {
             warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
+        }
+        if !args.key.is_empty()
+            && !found.is_empty()
+            && found.values().all(|(_, text)| text.starts_with("end lease"))
+        {
+            warn("no request of that time names such a key. These leases may have had any keys");
         }
         if !found.is_empty() {
             let id = if histories.len() > 1 { history.id.to_string() } else { shown_timeline(history.id) };
@@ -83,7 +93,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         let key = if args.key.is_empty() {
             String::new()
         } else {
-            format!(" for keys that begin with {:?}", args.key)
+            format!(" for keys that begin with {}", quoted(&printable(args.key.as_bytes())))
         };
         let start = histories
             .iter()
@@ -120,7 +130,7 @@ async fn find_requests(
     store: &Store,
     history: &History,
     parts: &[Part],
-    (window, key): (Period, &str),
+    (window, key): (Period, &[u8]),
 ) -> Result<BTreeMap<u64, (Period, String)>, ReplayError> {
     // Two members may have uploaded the same entries.
     let (mut found, mut waiting) = (BTreeMap::new(), Vec::new());
@@ -142,8 +152,7 @@ async fn find_requests(
         for record in parsed.map(|content| content.records).unwrap_or_default() {
             match record.content {
                 Some(Content::Entry(entry)) => {
-                    let is_wanted =
-                        |request: &Description| request.concerns(key.as_bytes()) || revokes_lease(&entry);
+                    let is_wanted = |request: &Description| request.concerns(key) || revokes_lease(&entry);
                     waiting.extend(
                         Description::of(&entry).filter(is_wanted).map(|request| (entry.index, request.text)),
                     );

@@ -1,6 +1,7 @@
 //! `backup`: backs an etcd up to an object store, and recovers it. It needs no Kubernetes.
 
 mod child;
+mod keys;
 mod list;
 mod log;
 mod monitor;
@@ -10,7 +11,6 @@ mod run;
 mod scratch;
 mod verify;
 
-use std::io::{IsTerminal as _, Write as _};
 use std::path::PathBuf;
 use std::str::FromStr;
 
@@ -18,14 +18,15 @@ use clap::Subcommand;
 use jiff::Timestamp;
 
 pub(super) use self::child::intercept;
+pub(super) use self::list::describe_losses;
 pub(super) use self::recover::describe_plan;
-use self::scratch::until_signal;
+use self::scratch::{until_signal, until_signal_with};
+use super::progress::{end_progress, show_progress};
 use super::which::ClusterAccess;
 use super::{Failure, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
 use crate::backup::moment::Moment;
-use crate::backup::replay::Progress;
 use crate::backup::store::{Credentials, Location, NoLocation, Store, StoreError};
 use crate::backup::timeline::Target;
 use crate::controller::Etcd;
@@ -46,6 +47,7 @@ Examples:
   etcd-warden backup run s3://backups/main --data-dir /var/lib/etcd
   etcd-warden backup list main -n shop
   etcd-warden backup log main -n shop --around 14:05 --key /registry/secrets/
+  etcd-warden backup undo main -n shop --from 14:05 --prefix /orders/
   etcd-warden backup restore s3://backups/main /var/lib/etcd-new --at 14:05
 
 docs/recover.md has the whole procedure.")]
@@ -64,6 +66,12 @@ enum Command {
     List(list::Args),
     /// Show the requests around a time, to find the one before which to recover
     Log(log::Args),
+    /// List the keys of a moment
+    Get(keys::get::Args),
+    /// List what was deleted, changed and created between two moments
+    Diff(keys::diff::Args),
+    /// Bring deleted keys back into the running cluster, and keep all later writes
+    Undo(Box<keys::undo::Args>),
     /// Recover etcd as it was at any moment, in a new data directory
     Restore(recover::RestoreArgs),
     /// Recover a moment in a file that etcdutl and etcd-backup-restore can read
@@ -81,6 +89,11 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Now(args) => run_until_done(now::now(args)),
         Command::List(args) => run_until_done(list::list(args)),
         Command::Log(args) => run_until_done(log::log(args)),
+        Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
+        Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(args))),
+        Command::Undo(args) => {
+            run_until_done(until_signal_with("run the same command again to go on", keys::undo::undo(*args)))
+        }
         Command::Restore(args) => run_until_done(until_signal(recover::restore(args))),
         Command::Export(args) => run_until_done(until_signal(recover::export(args))),
         Command::Verify(args) => run_until_done(until_signal(verify::verify(args))),
@@ -103,7 +116,7 @@ struct StoreArgs {
 
 /// What names a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum StoreName {
+pub(super) enum StoreName {
     /// The Etcd whose backups it has.
     Of(String),
     /// Its URL or path.
@@ -124,7 +137,7 @@ impl FromStr for StoreName {
 
 /// The flags for access to a store.
 #[derive(Debug, clap::Args)]
-struct StoreAccess {
+pub(super) struct StoreAccess {
     /// Directory with the files of a Secret for etcd-druid [default: the usual variables, such as `AWS_ACCESS_KEY_ID`]
     #[arg(long, value_name = "DIRECTORY", help_heading = STORE)]
     credentials: Option<PathBuf>,
@@ -142,8 +155,14 @@ impl StoreArgs {
             StoreName::At(location) => return self.access.open(location).map_err(failed),
             StoreName::Of(name) => name,
         };
-        let named = self.cluster.connect(name).await?;
-        let etcd = Etcd::read(&named.read().await?).map_err(failed)?;
+        let with_hint = |failure: Failure| match failure {
+            Failure::Failed(why) if std::path::Path::new(name).is_dir() => {
+                Failure::Failed(format!("{why}. For the directory, write ./{name}"))
+            }
+            other => other,
+        };
+        let named = self.cluster.connect(name).await.map_err(with_hint)?;
+        let etcd = Etcd::read(&named.read().await.map_err(with_hint)?).map_err(failed)?;
         named.store(&etcd).await?.ok_or_else(|| {
             let message =
                 format!("{name} is backed up to a directory of its nodes, which this machine can't see: run the command on a node, with that directory as the store");
@@ -153,7 +172,18 @@ impl StoreArgs {
 }
 
 impl StoreAccess {
-    fn open(&self, location: &Location) -> Result<Store, StoreError> {
+    /// Returns the flags for the same access in another command.
+    pub(super) fn flags(&self) -> Vec<String> {
+        let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+        let flags = [
+            ("--credentials", text(&self.credentials)),
+            ("--endpoint-url", self.endpoint_url.clone()),
+            ("--encryption-key", text(&self.encryption_key)),
+        ];
+        flags.into_iter().filter_map(|(flag, value)| Some([flag.to_owned(), value?])).flatten().collect()
+    }
+
+    pub(super) fn open(&self, location: &Location) -> Result<Store, StoreError> {
         let credentials = self.credentials.as_deref().map(Credentials::read).transpose()?;
         let location = Location { endpoint: self.endpoint_url.clone(), ..location.clone() };
         let mut credentials = credentials.unwrap_or_default();
@@ -248,24 +278,6 @@ fn shown_origin(chain: &druid::Chain) -> &'static str {
 
 fn warn(message: &str) {
     crate::telemetry::write(format!("warning: {message}\n").as_bytes());
-}
-
-/// Shows the progress of a recovery in one line of the terminal.
-fn show_progress(progress: Progress) {
-    let mut terminal = std::io::stderr();
-    if !terminal.is_terminal() {
-        return;
-    }
-    // If the terminal is gone, the recovery goes on.
-    let _ = write!(terminal, "\r\x1b[K{progress}");
-}
-
-/// Removes the line with the progress.
-fn end_progress() {
-    let mut terminal = std::io::stderr();
-    if terminal.is_terminal() {
-        let _ = write!(terminal, "\r\x1b[K");
-    }
 }
 
 #[cfg(test)]

@@ -198,16 +198,20 @@ fn describe_timeline(prepared: &Prepared, history: &History) -> String {
     }
 }
 
-fn describe(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
-    let Period { from, until } = *time;
+/// Says when a cluster had a state.
+pub(super) fn describe_time(Period { from, until }: Period) -> String {
     // Marks are a second apart.
-    let time = if until == Timestamp::MAX {
+    if until == Timestamp::MAX {
         format!("after {}", shown(from))
     } else if until.duration_since(from).as_secs() < 2 {
         shown(until).to_string()
     } else {
         format!("between {} and {}", shown(from), shown(until))
-    };
+    }
+}
+
+fn describe(prepared: &Prepared, Outcome { recovered, time, .. }: &Outcome) -> String {
+    let time = describe_time(*time);
     let origin = match &prepared.source {
         Source::Wal { history, .. } => {
             format!("  cluster  {}\n  index    {}\n", describe_timeline(prepared, history), recovered.index)

@@ -79,12 +79,20 @@ pub(super) fn parent(path: &Path) -> &Path {
 
 /// Runs a recovery. A signal drops it, which kills its children and deletes its files.
 pub(super) async fn until_signal(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    until_signal_with("nothing was created", work).await
+}
+
+/// Does the same, with other words for what an interruption leaves.
+pub(super) async fn until_signal_with(
+    left: &str,
+    work: impl Future<Output = Result<(), Failure>>,
+) -> Result<(), Failure> {
     let mut signals = Signals::listen().map_err(failed)?;
     let number = tokio::select! {
         done = Box::pin(work) => return done,
         number = signals.next() => number,
     };
     end_progress();
-    telemetry::write(b"error: interrupted; nothing was created\n");
+    telemetry::write(format!("error: interrupted; {left}\n").as_bytes());
     Err(Failure::Reported(128 + number))
 }

@@ -1,7 +1,5 @@
 //! `recover`, `revert` and `discard`, and what they share with `restore`: they say what is given up, and ask.
 
-use std::io::{self, IsTerminal as _};
-
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::{Value, json};
@@ -12,7 +10,7 @@ use crate::backup::moment::Moment;
 use crate::backup::recover::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::cli::output::print_as_is;
+use crate::cli::output::{confirm, print_as_is};
 use crate::cli::which::{Named, failed};
 use crate::controller::Etcd;
 use crate::controller::operation::Request;
@@ -197,16 +195,4 @@ fn former(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Fai
             all.join(", ")
         )))
     })
-}
-
-/// Asks the person for the name of the Etcd.
-fn confirm(name: &str) -> Result<(), Failure> {
-    if !io::stdin().is_terminal() {
-        return Err(Failure::Usage("there is no terminal to ask at: add --yes to go on".to_owned()));
-    }
-    print_as_is(format!("Type {name} to go on: ").as_bytes())?;
-    let mut answer = String::new();
-    let read = io::stdin().read_line(&mut answer);
-    read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;
-    if answer.trim() == name { Ok(()) } else { Err(Failure::Failed("nothing was changed".to_owned())) }
 }

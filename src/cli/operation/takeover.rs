@@ -147,7 +147,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
 async fn survey(common: &Common, named: &Named, etcd: &Etcd) -> Result<Survey, Failure> {
     let (mut tunnels, clients) = (Vec::new(), Clients::default());
     for ordinal in 0..etcd.spec.replicas {
-        tunnels.push(Tunnel::open(&common.etcd, named, etcd, ordinal, &clients).await?);
+        tunnels.push(Tunnel::open(common.etcd.kubectl(), named, etcd, ordinal, &clients).await?);
     }
     let endpoints: Vec<_> = tunnels.iter().map(|tunnel| tunnel.endpoint.clone()).collect();
     let survey = Survey::take(&endpoints, None).await.map_err(Failure::Failed)?;
@@ -289,10 +289,10 @@ async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Failure> {
             find(value, names);
         }
     }
-    let (spec, mut names) = (json!(etcd.spec), BTreeSet::new());
-    find(&spec, &mut names);
+    let (spec, mut secrets) = (json!(etcd.spec), BTreeSet::new());
+    find(&spec, &mut secrets);
     let api: Api<Secret> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
-    for name in names {
+    for name in secrets {
         let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
         let Some(secret) = target("get").call(api.get_metadata_opt(name)).await.map_err(failed)? else {
             continue;

@@ -4,17 +4,8 @@ use super::{Checked, invalid};
 use crate::etcd::field::Field;
 use crate::etcd::scalar::Text;
 
-/// Units with their length in nanoseconds. Longer names come before their prefixes, such as `ms` before `m`. Go accepts
-/// both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
-const UNITS: [(&str, u128); 7] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-];
+/// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
+const UNITS: [&str; 7] = ["ns", "us", "µs", "ms", "s", "m", "h"];
 
 /// A duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,23 +51,23 @@ fn part(text: &str) -> Option<(u128, &str)> {
         Some(rest) => digits(rest)?,
         None => ("", rest),
     };
-    let (unit, nanoseconds) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
-    let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(*nanoseconds);
-    Some((whole.saturating_add(share(fraction, *nanoseconds)), rest.get(unit.len()..)?))
+    let unit = UNITS.iter().find(|unit| rest.starts_with(*unit))?;
+    // kube panics at an overflow, and rounds. So it gets the whole units and the fraction separately.
+    let length = |number: &str| {
+        Some(
+            std::time::Duration::from(format!("{number}{unit}").parse::<kube::core::Duration>().ok()?)
+                .as_nanos(),
+        )
+    };
+    let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(length("1")?);
+    let share =
+        length(&format!("0.{fraction}"))?.max(u128::from(fraction.bytes().any(|digit| digit != b'0')));
+    Some((whole.saturating_add(share), rest.get(unit.len()..)?))
 }
 
 fn digits(text: &str) -> Option<(&str, &str)> {
     let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     (end > 0).then(|| text.split_at(end))
-}
-
-/// Returns a decimal fraction of a unit in nanoseconds, rounded down. A fraction above 0 counts as at least 1.
-fn share(fraction: &str, nanoseconds: u128) -> u128 {
-    const PLACES: usize = 18;
-    let kept = fraction.get(..PLACES.min(fraction.len())).unwrap_or_default();
-    let scale = 10_u128.pow(u32::try_from(kept.len()).unwrap_or(0));
-    let share = kept.parse::<u128>().unwrap_or(0) * nanoseconds / scale;
-    share.max(u128::from(fraction.bytes().any(|digit| digit != b'0')))
 }
 
 /// Checks that a field is a duration above 0.

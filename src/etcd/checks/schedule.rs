@@ -4,9 +4,11 @@ use super::{Checked, invalid};
 use crate::etcd::field::Field;
 use crate::etcd::names::ordinal;
 use crate::etcd::scalar::Text;
+use croner::parser::CronParser;
+use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::Timestamp;
-use jiff::civil::Date;
-use jiff::tz::TimeZone;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
 
 /// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
 /// digit by digit: a range may run backwards within one group of numbers, but never into an earlier group.
@@ -171,18 +173,23 @@ impl Schedule {
     /// Returns the first time after another one, in UTC. Returns `None` if there is none within five years, as for the
     /// 31st of February.
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
-        const DAYS: usize = 5 * 366;
-        let [minutes, hours, ..] = self.numbers;
-        let contained =
-            |numbers: u64, limit: i8| (0..limit).filter(move |number| numbers & (1 << number) != 0);
-        let start = after.to_zoned(TimeZone::UTC).date();
-        std::iter::successors(Some(start), |date| date.tomorrow().ok())
-            .take(DAYS)
-            .filter(|date| self.contains_day(*date))
-            .flat_map(|date| contained(hours, 24).map(move |hour| (date, hour)))
-            .flat_map(|(date, hour)| contained(minutes, 60).map(move |minute| date.at(hour, minute, 0, 0)))
-            .filter_map(|time| Some(time.to_zoned(TimeZone::UTC).ok()?.timestamp()))
-            .find(|time| *time > after)
+        const FIVE_YEARS: i64 = 5 * 366 * 86_400;
+        // croner would search thousands of years for a date that doesn't exist.
+        let [_, _, days, months, _] = self.numbers;
+        let has_date = |month: u32| {
+            months & (1 << month) != 0 && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
+        };
+        if !self.is_either_day && !(1..=12).any(has_date) {
+            return None;
+        }
+        let cron = CronParser::builder()
+            .dom_and_dow(!self.is_either_day)
+            .build()
+            .parse(&self.for_kubernetes())
+            .ok()?;
+        let Utc(next) =
+            cron.find_next_occurrence(&Utc(Timestamp::from_second(after.as_second()).ok()?), false).ok()?;
+        (next.as_second() - after.as_second() <= FIVE_YEARS).then_some(next)
     }
 
     /// Writes it for a `CronJob`, which knows neither weekday 7 nor all of these ranges.
@@ -198,6 +205,12 @@ impl Schedule {
         };
         let weekdays = weekdays & 0x7e | weekdays >> 7 & 1;
         let is_and = !self.is_either_day;
+        // With either kind of day, one without numbers adds nothing.
+        let (days, weekdays, is_and) = match (is_and, days, weekdays) {
+            (false, 0, _) => (u64::MAX, weekdays, true),
+            (false, _, 0) => (days, u64::MAX, true),
+            _ => (days, weekdays, is_and),
+        };
         [
             field(minutes, 0..=59, true),
             field(hours, 0..=23, true),
@@ -208,17 +221,59 @@ impl Schedule {
         .join(" ")
     }
 
-    fn contains_day(&self, date: Date) -> bool {
-        let [_, _, days, months, weekdays] = self.numbers;
-        let day = days & (1 << date.day()) != 0;
-        let weekday = weekdays & (1 << date.weekday().to_monday_one_offset()) != 0;
-        let is_day = if self.is_either_day { day || weekday } else { day && weekday };
-        is_day && months & (1 << date.month()) != 0
-    }
-
     /// Parses a schedule. Returns `None` if it is invalid.
     pub fn read(text: &str) -> Option<Self> {
         Self::parse(text).ok()
+    }
+}
+
+/// A time for croner, whose own adapter needs a later jiff than kube has.
+#[derive(Clone)]
+struct Utc(Timestamp);
+
+impl CronDateTime for Utc {
+    fn to_civil(&self) -> CivilDateTime {
+        let (time, part) = (Offset::UTC.to_datetime(self.0), |part: i8| u32::from(part.unsigned_abs()));
+        CivilDateTime::new(
+            croner::CivilDate::from_parts_unchecked(time.year().into(), part(time.month()), part(time.day())),
+            croner::CivilTime::from_parts_unchecked(
+                part(time.hour()),
+                part(time.minute()),
+                part(time.second()),
+            ),
+        )
+    }
+
+    fn civil_weekday(&self) -> Weekday {
+        Weekday::from_days_from_sunday(
+            Offset::UTC.to_datetime(self.0).weekday().to_sunday_zero_offset().unsigned_abs().into(),
+        )
+    }
+
+    fn resolve_civil(&self, civil: CivilDateTime) -> Result<Resolution<Self>, CronError> {
+        let [month, day, hour, minute, second] =
+            [civil.month(), civil.day(), civil.hour(), civil.minute(), civil.second()]
+                .map(|part| i8::try_from(part).unwrap_or(-1));
+        let time = DateTime::new(
+            i16::try_from(civil.year()).unwrap_or(i16::MAX),
+            month,
+            day,
+            hour,
+            minute,
+            second,
+            0,
+        );
+        let time =
+            time.and_then(|time| Offset::UTC.to_timestamp(time)).map_err(|_| CronError::InvalidTime)?;
+        Ok(Resolution::Single(Self(time)))
+    }
+
+    fn cmp_instant(&self, other: &Self) -> std::cmp::Ordering {
+        self.0.cmp(&other.0)
+    }
+
+    fn checked_add_seconds(&self, seconds: i64) -> Option<Self> {
+        Timestamp::from_second(self.0.as_second().checked_add(seconds)?).ok().map(Self)
     }
 }
 
@@ -313,6 +368,8 @@ mod tests {
             ("0 0 29 2 *", "2026-12-20T01:00:00Z", Some("2028-02-29T00:00:00Z")),
             ("0 0 31 2 *", "2026-12-20T01:00:00Z", None),
             ("59-1 * * * *", "2026-12-20T01:00:00Z", None),
+            ("0 1 19-12 * 2", "2026-12-20T01:00:00Z", Some("2026-12-22T01:00:00Z")),
+            ("0 1 */2 * 2", "2026-12-20T01:00:00Z", Some("2026-12-29T01:00:00Z")),
         ] {
             let after: Timestamp = after.parse().unwrap();
             let found = Schedule::read(text).unwrap().next(after).map(|time| time.to_string());

@@ -1,4 +1,4 @@
-//! How clients and new clusters find members: DNS SRV records, and an Etcd as discovery service. As `docs/clients.md` describes.
+//! How clients and new clusters find members: DNS SRV records, and an Etcd as discovery service. As the manual describes.
 
 use std::time::Duration;
 

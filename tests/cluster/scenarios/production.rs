@@ -45,7 +45,7 @@ fn mount(shop: &Namespace<'_>, folder: &Path) {
 
 /// A kube-apiserver on loopback.
 pub(super) struct ApiServer {
-    url: String,
+    pub(super) url: String,
     _running: Follow,
 }
 
@@ -84,6 +84,24 @@ impl ApiServer {
     }
 }
 
+/// Prepares an Etcd `main` for an API server that runs in a folder. Returns that server's flags.
+pub(super) fn as_store(main: &Etcd<'_>, folder: &Path) -> String {
+    let shop = main.shop;
+    let address =
+        shop.kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
+    let before = value(shop, "main-server-tls", "tls.crt");
+    main.change(&json!({"security": {"tls": {"extraNames": [address]}}}));
+    eventually(SOON, "the certificate has the address", || {
+        value(shop, "main-server-tls", "tls.crt") != before
+    });
+    etcdctl(main, &["user", "grant-role", "etcd-warden-app", "root"]).ok();
+    shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "secret=new"]).ok();
+    mount(shop, folder);
+    format!(
+        "--etcd-servers=https://{address}:2379 --etcd-cafile=etcd/ca.crt --etcd-certfile=etcd/tls.crt --etcd-keyfile=etcd/tls.key"
+    )
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
@@ -95,20 +113,8 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
     main.until("BackupReady", "True", "every second from ");
     main.until("Supported", "True", "");
 
-    let address =
-        shop.kubectl(&["get", "service", "main-client", "--output=jsonpath={.spec.clusterIP}"]).ok();
-    let before = value(&shop, "main-server-tls", "tls.crt");
-    main.change(&json!({"security": {"tls": {"extraNames": [address]}}}));
-    eventually(SOON, "the certificate has the address", || {
-        value(&shop, "main-server-tls", "tls.crt") != before
-    });
-    etcdctl(&main, &["user", "grant-role", "etcd-warden-app", "root"]).ok();
-    shop.kubectl(&["annotate", "pods", "--selector=app.kubernetes.io/part-of=main", "secret=new"]).ok();
     let folder = tempfile::tempdir().unwrap();
-    mount(&shop, folder.path());
-    let store = format!(
-        "--etcd-servers=https://{address}:2379 --etcd-cafile=etcd/ca.crt --etcd-certfile=etcd/tls.crt --etcd-keyfile=etcd/tls.key"
-    );
+    let store = as_store(&main, folder.path());
     let server = ApiServer::start(folder.path(), &store);
 
     let authority = value(&shop, "main-binding", "ca.crt");

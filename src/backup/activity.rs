@@ -1,0 +1,183 @@
+//! Counts the writes and the deletions in the WAL over time, so that a mistake stands out. They are requests: one that etcd denied
+//! counts too.
+
+use std::collections::{BTreeMap, HashMap};
+
+use prost::Message as _;
+
+use super::cursor::prefetch;
+use super::history::{History, TimelineId};
+use super::object::Part;
+use super::part::PartContent;
+use super::replay::{ReplayError, parse_part};
+use super::store::Store;
+use crate::pb::backuppb::record::Content;
+use crate::pb::walpb::operation::Request as Operation;
+use crate::pb::walpb::{Entry, Request};
+
+/// How much of the WAL one call reads, in bytes as it is stored.
+const READ_MAX: u64 = 16 * 1024 * 1024;
+/// Number of counts that are remembered. A busy cluster has one for each second.
+const KEPT_MAX: usize = 1_000_000;
+
+/// The requests of a time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Count {
+    pub(crate) writes: u64,
+    /// Deletions of one key.
+    pub(crate) deletions: u64,
+    /// Deletions of a range, with any number of keys.
+    pub(crate) ranges: u64,
+    /// Index of the first of them.
+    pub(crate) first: Option<u64>,
+}
+
+impl Count {
+    fn add(&mut self, other: Self) {
+        self.writes += other.writes;
+        self.deletions += other.deletions;
+        self.ranges += other.ranges;
+        self.first = self.first.into_iter().chain(other.first).min();
+    }
+
+    fn add_entry(&mut self, entry: &Entry) {
+        let Ok(request) = Request::decode(entry.data.as_slice()) else { return };
+        let all = [
+            request.put.map(Operation::Put),
+            request.delete_range.map(Operation::DeleteRange),
+            request.txn.map(Operation::Txn),
+        ];
+        for operation in all.iter().flatten().filter(|_| entry.r#type == 0 && request.header.is_some()) {
+            self.add_operation(operation, entry.index);
+        }
+    }
+
+    fn add_operation(&mut self, operation: &Operation, index: u64) {
+        match operation {
+            Operation::Put(_) => self.writes += 1,
+            // The agents' write check.
+            Operation::DeleteRange(range) if range.key.starts_with(b"\0etcd-warden/") => return,
+            Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
+            Operation::DeleteRange(_) => self.ranges += 1,
+            Operation::Txn(txn) => {
+                let all =
+                    txn.success.iter().chain(&txn.failure).filter_map(|operation| operation.request.as_ref());
+                return all.for_each(|operation| self.add_operation(operation, index));
+            }
+        }
+        self.first.get_or_insert(index);
+    }
+}
+
+/// Counts by the time of the mark that follows them, in milliseconds.
+type Counts = Vec<(i64, Count)>;
+
+/// Counts the entries after `skipped`.
+fn count(part: &Part, content: &PartContent, skipped: u64) -> Counts {
+    let (mut counts, mut open) = (Vec::new(), Count::default());
+    for record in &content.records {
+        match &record.content {
+            Some(Content::Entry(entry)) if entry.index > skipped => open.add_entry(entry),
+            Some(Content::Mark(mark)) => counts.push((mark.time, std::mem::take(&mut open))),
+            _ => {}
+        }
+    }
+    counts.push((part.until.as_millisecond(), open));
+    counts.retain(|(_, count)| count.first.is_some());
+    counts
+}
+
+/// Equal steps of time, in milliseconds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Steps {
+    pub(crate) from: i64,
+    pub(crate) length: i64,
+    pub(crate) count: i64,
+}
+
+/// The requests in each step.
+#[derive(Debug, Default)]
+pub(crate) struct Activity {
+    /// By the number of the step. Of two timelines in one step, the first request is of the earlier one.
+    pub(crate) steps: BTreeMap<i64, (Count, TimelineId)>,
+    /// Number of parts that a later call will count.
+    pub(crate) uncounted: usize,
+    /// The errors of damaged parts.
+    pub(crate) damaged: Vec<String>,
+}
+
+/// Remembers the counts of parts, which never change.
+#[derive(Debug, Default)]
+pub(crate) struct Counter {
+    parts: HashMap<(String, u64), Result<Counts, String>>,
+    kept: usize,
+}
+
+impl Counter {
+    /// Counts requests. It reads a limited number of new parts, the newest first.
+    pub(crate) async fn count(
+        &mut self,
+        store: &Store,
+        histories: &[&History],
+        steps: Steps,
+    ) -> Result<Activity, ReplayError> {
+        let (mut activity, mut budget) = (Activity::default(), READ_MAX);
+        let until = steps.from + steps.length * steps.count;
+        for history in histories {
+            // Two members may have uploaded the same entries.
+            let (mut last, mut began, mut parts) = (0, i64::MIN, Vec::new());
+            for part in &history.timeline.parts {
+                if part.last > last
+                    && part.first <= part.last
+                    && part.until.as_millisecond() >= steps.from
+                    && began < until
+                {
+                    parts.push((
+                        part,
+                        (format!("{}/{}", store.location(), part.name(history.directory())), last),
+                    ));
+                }
+                (last, began) = (last.max(part.last), began.max(part.until.as_millisecond()));
+            }
+            let mut missing: Vec<_> =
+                parts.iter().rev().filter(|(_, name)| !self.parts.contains_key(name)).collect();
+            missing.retain(|(part, _)| {
+                let is_read = budget > 0;
+                budget = budget
+                    .saturating_sub(history.sizes.get(part).copied().unwrap_or(READ_MAX).max(READ_MAX / 500));
+                is_read
+            });
+            let mut fetched = prefetch(store, history, missing.iter().map(|(part, _)| *part));
+            for (part, name) in missing {
+                let content = parse_part(history.directory(), part, &fetched.next().await?);
+                let counts =
+                    content.map(|content| count(part, &content, name.1)).map_err(|error| error.to_string());
+                self.kept += 1 + counts.as_ref().map_or(0, Vec::len);
+                self.parts.insert(name.clone(), counts);
+            }
+            for (_, name) in &parts {
+                match self.parts.get(name) {
+                    None => activity.uncounted += 1,
+                    Some(Err(damage)) => activity.damaged.push(damage.clone()),
+                    Some(Ok(counts)) => activity.add(history.id, counts, steps),
+                }
+            }
+        }
+        if self.kept > KEPT_MAX && activity.uncounted == 0 {
+            *self = Self::default();
+        }
+        Ok(activity)
+    }
+}
+
+impl Activity {
+    fn add(&mut self, timeline: TimelineId, counts: &[(i64, Count)], steps: Steps) {
+        for (time, count) in counts {
+            let step = (time - steps.from).div_euclid(steps.length);
+            if (0..steps.count).contains(&step) {
+                let (sum, of) = self.steps.entry(step).or_insert_with(|| (Count::default(), timeline));
+                sum.add(Count { first: count.first.filter(|_| *of == timeline), ..*count });
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Reads the databases of two moments, by one replay if the later one follows from the same snapshot.
+
+use std::io;
+use std::path::Path;
+
+use super::cursor::{Cursor, Wal};
+use super::error::RecoveryError;
+use super::plan::Refusal;
+use super::recover::{Prepared, Source};
+use super::replay::{Progress, Recovery, ReplayError};
+use super::store::Store;
+use super::timeline::{Period, Target};
+use super::tools::Tools;
+use crate::pb::backuppb::Mark;
+
+/// What was read from the database of a moment.
+#[derive(Debug)]
+pub(crate) struct Visited<T> {
+    pub(crate) content: T,
+    pub(crate) revision: i64,
+    pub(crate) time: Period,
+    /// Why newer snapshots weren't used.
+    pub(crate) skipped: Vec<ReplayError>,
+}
+
+/// Recovers moments, one after the other, in a directory that is empty at the beginning.
+pub(crate) struct Visitor<'a> {
+    pub(crate) store: &'a Store,
+    pub(crate) tools: &'a Tools,
+    pub(crate) scratch: &'a Path,
+    pub(crate) progress: &'a (dyn Fn(Progress) + Sync),
+}
+
+impl Visitor<'_> {
+    pub(crate) async fn one<T>(
+        &self,
+        moment: &Prepared,
+        read: &mut impl FnMut(&Path) -> io::Result<T>,
+    ) -> Result<Visited<T>, RecoveryError> {
+        let outcome = moment.recover(self.store, self.tools, self.scratch, self.progress).await?;
+        let content = read(&outcome.recovered.database).map_err(RecoveryError::Keys)?;
+        Ok(Visited {
+            content,
+            revision: outcome.recovered.revision,
+            time: outcome.time,
+            skipped: outcome.skipped,
+        })
+    }
+
+    pub(crate) async fn two<T>(
+        &self,
+        from: &Prepared,
+        to: &Prepared,
+        read: &mut impl FnMut(&Path) -> io::Result<T>,
+    ) -> Result<[Visited<T>; 2], RecoveryError> {
+        let (history, fulls, first, last) = match (&from.source, &to.source) {
+            (
+                Source::Wal { history, fulls, last: first },
+                Source::Wal { history: other, fulls: later, last },
+            ) if history.id == other.id && fulls.first() == later.first() => (history, fulls, *first, *last),
+            _ => {
+                let [earlier, later] = [self.one(from, read).await?, self.one(to, read).await?];
+                let is_one_history = from.history().map(|it| it.id) == to.history().map(|it| it.id);
+                let is_reversed = if is_one_history {
+                    earlier.revision > later.revision
+                } else {
+                    earlier.time.from > later.time.until
+                };
+                return if is_reversed { Err(RecoveryError::Reversed) } else { Ok([earlier, later]) };
+            }
+        };
+        if first.zip(last).is_some_and(|(first, last)| first > last) {
+            return Err(RecoveryError::Reversed);
+        }
+        let Self { store, tools, scratch, progress } = *self;
+        let recovery = Recovery { store, cluster: history.directory(), tools, scratch, progress };
+        let (full, base, mut skipped) = from.download_first(&recovery, fulls).await?;
+        let mut cursor = Cursor::new(&recovery, base, Wal::fetch(store, history, &full, last));
+        let mut visit = async |moment: &Prepared, index: Option<u64>| {
+            let advanced = match index {
+                Some(index) if index < cursor.index && moment.target != from.target => {
+                    Err(RecoveryError::Reversed)
+                }
+                Some(index) => cursor.advance_to(index).await.map_err(Into::into),
+                None => cursor.advance_to_target(moment.target).await,
+            };
+            advanced.map_err(|error| match error {
+                RecoveryError::Refused(Refusal::LateRevision { .. })
+                    if last.is_some() && to.target != Target::Latest =>
+                {
+                    RecoveryError::Reversed
+                }
+                other => other.after(cursor.index),
+            })?;
+            let (database, revision) = cursor.pause().await?;
+            match moment.target {
+                Target::Revision(expected) if revision > expected && moment.target != from.target => {
+                    Err(RecoveryError::Reversed)
+                }
+                Target::Revision(expected) if revision != expected => {
+                    Err(RecoveryError::Revision { found: revision, expected })
+                }
+                _ => {
+                    let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                    let time = Prepared::time_of_state(moment.target, history, &full, &marks, cursor.index);
+                    let content = read(&database).map_err(RecoveryError::Keys)?;
+                    Ok(Visited { content, revision, time, skipped: std::mem::take(&mut skipped) })
+                }
+            }
+        };
+        Ok([visit(from, first).await?, visit(to, last).await?])
+    }
+}

@@ -1,0 +1,91 @@
+//! Watches all Etcds, and keeps one row for each.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use kube::api::ListParams;
+use kube::core::DynamicObject;
+use kube::runtime::watcher::{self, Event};
+use kube::{Api, Client, ResourceExt as _};
+use serde_json::{Value, json};
+
+use crate::cli::Failure;
+use crate::cli::which::failed;
+use crate::controller::{Etcd, etcds};
+use crate::etcd::DEFINITION;
+use crate::kubernetes::Target;
+use crate::overview::row::Row;
+
+type Rows = BTreeMap<(String, String), Row>;
+
+pub(super) struct Fleet {
+    api: Api<DynamicObject>,
+    namespace: Option<String>,
+    /// `None` until the first list is complete. An error stays until the next one is.
+    rows: Mutex<Result<Option<Rows>, String>>,
+}
+
+impl Fleet {
+    pub(super) fn new(client: Client, namespace: Option<&str>) -> Self {
+        let api = match namespace {
+            Some(namespace) => Api::namespaced_with(client, namespace, &etcds()),
+            None => Api::all_with(client, &etcds()),
+        };
+        Self { api, namespace: namespace.map(str::to_owned), rows: Mutex::new(Ok(None)) }
+    }
+
+    fn rows(&self) -> MutexGuard<'_, Result<Option<Rows>, String>> {
+        self.rows.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Never returns. After an error it lists again, since only that shows that the rows are current.
+    pub(super) async fn watch(&self) {
+        loop {
+            let (mut events, mut listed) =
+                (pin!(watcher::watcher(self.api.clone(), watcher::Config::default())), Rows::new());
+            while let Some(event) = events.next().await {
+                let mut rows = self.rows();
+                match (event, &mut *rows) {
+                    (Ok(Event::InitApply(object)), _) => drop(listed.insert(name(&object), row(&object))),
+                    (Ok(Event::InitDone), rows) => *rows = Ok(Some(std::mem::take(&mut listed))),
+                    (Ok(Event::Apply(object)), Ok(Some(rows))) => {
+                        rows.insert(name(&object), row(&object));
+                    }
+                    (Ok(Event::Delete(object)), Ok(Some(rows))) => drop(rows.remove(&name(&object))),
+                    (Ok(_), _) => {}
+                    (Err(error), rows) => {
+                        *rows = Err(error.to_string());
+                        break;
+                    }
+                }
+            }
+            tokio::time::sleep(Duration::from_secs(2)).await;
+        }
+    }
+
+    /// Returns the rows, the troubled ones first, or `null` while they are being listed.
+    pub(super) async fn to_json(&self) -> Result<Value, Failure> {
+        // A watch notices a dead connection only after minutes.
+        let target = Target { namespace: self.namespace.clone(), ..Target::all("list", DEFINITION) };
+        target.call(self.api.list_metadata(&ListParams::default().limit(1))).await.map_err(failed)?;
+        let rows = self.rows();
+        let rows = rows.as_ref().map_err(|error| Failure::Failed(error.clone()))?;
+        let mut rows: Option<Vec<&Row>> = rows.as_ref().map(|rows| rows.values().collect());
+        if let Some(rows) = &mut rows {
+            rows.sort_by_key(|row| row.level);
+        }
+        Ok(json!(rows))
+    }
+}
+
+fn name(object: &DynamicObject) -> (String, String) {
+    (object.namespace().unwrap_or_default(), object.name_any())
+}
+
+fn row(object: &DynamicObject) -> Row {
+    Etcd::read(object)
+        .map_or_else(|error| Row::unreadable(name(object), error.to_string()), |etcd| Row::of(&etcd))
+}

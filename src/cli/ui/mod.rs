@@ -1,0 +1,159 @@
+//! `ui`: a live, read-only page about Etcds, backups and rejected manifests.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `routes` | who gets an answer, and which |
+//! | `fleet` | watches all Etcds, and keeps one row for each |
+//! | `recoverable` | the periods, snapshots and requests in a store |
+//! | `rejected` | follows audit logs |
+//! | `page/` | the page, which the program contains |
+
+mod fleet;
+mod recoverable;
+mod rejected;
+mod routes;
+
+use std::net::Ipv4Addr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use tokio::net::TcpListener;
+
+use self::fleet::Fleet;
+use self::recoverable::Backups;
+use self::rejected::Rejected;
+use super::backup::{StoreAccess, StoreName};
+use super::output::print_as_is;
+use super::signals::Signals;
+use super::which::{ClusterAccess, Named};
+use super::{Failure, run_until_done};
+use crate::backup::store::Store;
+use crate::text::hexadecimal;
+
+const SHOWN: &str = "What to show";
+
+/// The flags of `ui`.
+#[derive(Debug, clap::Args)]
+#[command(
+    mut_arg("namespace", |flag| flag.help("Only the Etcds of this namespace [default: all]")),
+    after_help = "\
+Examples:
+  etcd-warden ui
+  etcd-warden ui --no-cluster --store s3://backups/main --audit-log audit.log
+  kubectl -n etcd-warden logs -f -l app.kubernetes.io/name=etcd-warden --tail=-1 |
+    etcd-warden ui --audit-log -"
+)]
+pub(super) struct Args {
+    /// Audit log whose rejected manifests it shows. - means standard input
+    #[arg(long, value_name = "LOG", help_heading = SHOWN)]
+    audit_log: Vec<PathBuf>,
+    /// URL or path of a store whose backups it shows, next to those of the Etcds
+    #[arg(long, value_name = "STORE", help_heading = SHOWN)]
+    store: Option<StoreName>,
+    /// Shows no Etcds, even if there is a kubeconfig
+    #[arg(long, help_heading = SHOWN, conflicts_with_all = ["namespace", "kubeconfig", "context"])]
+    no_cluster: bool,
+    /// Port at 127.0.0.1 [default: a free one]
+    #[arg(long, value_name = "PORT", default_value = "0", hide_default_value = true, help_heading = SHOWN)]
+    port: u16,
+    #[command(flatten)]
+    cluster: ClusterAccess,
+    #[command(flatten)]
+    access: StoreAccess,
+}
+
+/// What the page shows.
+struct Sources {
+    /// The first segment of every path.
+    token: String,
+    cluster: Option<(Named, Arc<Fleet>)>,
+    /// The flags that name that cluster in a command.
+    cluster_flags: Vec<String>,
+    /// A store, and the words that name it in a command.
+    store: Option<(Store, Vec<String>)>,
+    backups: Backups,
+    rejected: Option<Rejected>,
+}
+
+pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    run_until_done(async {
+        let failed = |error: std::io::Error| Failure::Failed(error.to_string());
+        let (sources, mut signals) = (args.open().await?, Signals::listen().map_err(failed)?);
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
+        let listener = listener.map_err(|error| {
+            Failure::Failed(format!(
+                "can't listen on port {}: {error}; give another --port, or none",
+                args.port
+            ))
+        })?;
+        let url = format!("http://{}/{}/", listener.local_addr().map_err(failed)?, sources.token);
+        print_as_is(format!("Open {url}\nThe URL is the password. Ctrl-C stops the page.\n").as_bytes())?;
+        let fleet = sources.cluster.as_ref().map(|(_, fleet)| Arc::clone(fleet));
+        let watch = async {
+            match fleet {
+                Some(fleet) => fleet.watch().await,
+                None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            served = axum::serve(listener, routes::router(sources)) => served.map_err(failed),
+            () = watch => Ok(()),
+            _ = signals.next() => Ok(()),
+        }
+    })
+}
+
+impl Args {
+    async fn open(&self) -> Result<Sources, Failure> {
+        let store = match &self.store {
+            Some(StoreName::At(location)) => {
+                let store = self.access.open(location).map_err(|error| Failure::Failed(error.to_string()))?;
+                Some((store, [vec![location.to_string()], self.access.flags()].concat()))
+            }
+            Some(StoreName::Of(name)) => {
+                return Err(Failure::Usage(format!(
+                    "--store {name}: give a URL, or a path with a slash. An Etcd's backups are on its own page"
+                )));
+            }
+            None => None,
+        };
+        let rejected = (!self.audit_log.is_empty()).then(|| Rejected::follow(&self.audit_log)).transpose()?;
+        let has_others = store.is_some() || rejected.is_some();
+        let cluster = match (self.no_cluster, has_others) {
+            (true, false) => {
+                return Err(Failure::Usage(
+                    "--no-cluster leaves nothing to show: add --store or --audit-log".to_owned(),
+                ));
+            }
+            (true, true) => None,
+            _ => match self.cluster.connect("").await {
+                Err(error)
+                    if has_others
+                        && self.cluster.flags().is_empty()
+                        && self.cluster.namespace().is_none() =>
+                {
+                    crate::telemetry::write(
+                        format!("warning: the page shows no Etcds: {error}\n").as_bytes(),
+                    );
+                    None
+                }
+                connected => Some(connected?),
+            },
+        };
+        let cluster = cluster.map(|named| {
+            let fleet = Arc::new(Fleet::new(named.cluster.client.clone(), self.cluster.namespace()));
+            (named, fleet)
+        });
+        let mut token = [0; 16];
+        aws_lc_rs::rand::fill(&mut token)
+            .map_err(|_| Failure::Failed("the system has no random bytes for a token".to_owned()))?;
+        Ok(Sources {
+            token: hexadecimal(&token),
+            cluster,
+            cluster_flags: self.cluster.flags(),
+            store,
+            backups: Backups::default(),
+            rejected,
+        })
+    }
+}

@@ -1,0 +1,167 @@
+//! Decides who gets an answer, and which. Nothing here writes.
+
+use std::sync::Arc;
+
+use aws_lc_rs::constant_time::verify_slices_are_equal;
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{HeaderValue, Method, StatusCode, header};
+use axum::response::{IntoResponse as _, Response};
+use serde_json::{Value, json};
+
+use super::Sources;
+use super::recoverable::{Commands, Window};
+use crate::cli::Failure;
+use crate::cli::which::Named;
+
+const SCRIPT: &str = "text/javascript; charset=utf-8";
+const STYLE: &str = "text/css; charset=utf-8";
+const FILES: [(&str, &str, &str); 7] = [
+    ("", "text/html; charset=utf-8", include_str!("page/index.html")),
+    ("report.css", STYLE, crate::audit::report::STYLE),
+    ("ui.css", STYLE, include_str!("page/ui.css")),
+    ("main.js", SCRIPT, include_str!("page/main.js")),
+    ("dom.js", SCRIPT, include_str!("page/dom.js")),
+    ("views.js", SCRIPT, include_str!("page/views.js")),
+    ("backups.js", SCRIPT, include_str!("page/backups.js")),
+];
+
+const HEADERS: [(&str, &str); 5] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
+         form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+    ),
+    ("referrer-policy", "no-referrer"),
+    ("x-content-type-options", "nosniff"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("cache-control", "no-store"),
+];
+
+pub(super) fn router(sources: Sources) -> Router {
+    Router::new().fallback(handle).with_state(Arc::new(sources))
+}
+
+async fn handle(State(sources): State<Arc<Sources>>, request: Request) -> Response {
+    let (head, _) = request.into_parts();
+    let host = head.headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
+    let mut response = match admit(&head.method, host, head.uri.path(), &sources.token) {
+        Err(refusal) => refusal.into_response(),
+        Ok(path) => match FILES.iter().find(|(name, ..)| *name == path) {
+            Some((_, kind, content)) => ([(header::CONTENT_TYPE, *kind)], *content).into_response(),
+            None => match Box::pin(sources.answer(path)).await {
+                Ok(Some(json)) => {
+                    ([(header::CONTENT_TYPE, "application/json")], json.to_string()).into_response()
+                }
+                Ok(None) => (StatusCode::NOT_FOUND, "there is no such page").into_response(),
+                Err(failure) => (StatusCode::BAD_GATEWAY, failure.to_string()).into_response(),
+            },
+        },
+    };
+    for (name, value) in HEADERS {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
+    response
+}
+
+/// Returns the path after the token.
+fn admit<'p>(
+    method: &Method,
+    host: &str,
+    path: &'p str,
+    token: &str,
+) -> Result<&'p str, (StatusCode, &'static str)> {
+    // Another site can let its own name resolve to this address. The port differs behind a tunnel.
+    let name =
+        host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    if !["127.0.0.1", "localhost", "[::1]"].contains(&name) {
+        return Err((StatusCode::MISDIRECTED_REQUEST, "open this page at 127.0.0.1 or localhost\n"));
+    }
+    let parts = path.strip_prefix('/').and_then(|path| path.split_once('/'));
+    match parts.filter(|(given, _)| verify_slices_are_equal(given.as_bytes(), token.as_bytes()).is_ok()) {
+        None => Err((
+            StatusCode::FORBIDDEN,
+            "open the whole URL that etcd-warden ui has printed, with its last slash; each start has a new one\n",
+        )),
+        Some(_) if method != Method::GET => Err((StatusCode::METHOD_NOT_ALLOWED, "this page only reads\n")),
+        Some((_, rest)) => Ok(rest),
+    }
+}
+
+impl Sources {
+    async fn answer(&self, path: &str) -> Result<Option<Value>, Failure> {
+        let segments: Vec<&str> = path.split('/').collect();
+        Ok(Some(match (segments.as_slice(), &self.cluster, &self.store, &self.rejected) {
+            (["api", "sources"], ..) => {
+                json!({"etcds": self.cluster.is_some(), "store": self.store.is_some(), "rejected": self.rejected.is_some()})
+            }
+            (["api", "rejected"], .., Some(rejected)) => rejected.to_json(),
+            (["api", "etcds"], Some((_, fleet)), ..) => fleet.to_json().await?,
+            (["api", "store", until, length], _, Some((store, words)), _) => {
+                let Some(window) = Window::parse(until, length) else { return Ok(None) };
+                self.backups.describe(store, window, Commands { store: words, is_etcd: false }).await?
+            }
+            (["api", "etcds", namespace, name, rest @ ..], Some((any, _)), ..)
+                if is_name(namespace) && is_name(name) =>
+            {
+                let named = Named {
+                    cluster: any.cluster.clone(),
+                    namespace: (*namespace).to_owned(),
+                    name: (*name).to_owned(),
+                };
+                match rest {
+                    [] => json!(named.summary().await?),
+                    ["store", until, length] if let Some(window) = Window::parse(until, length) => {
+                        self.backups_of(&named, window).await?
+                    }
+                    _ => return Ok(None),
+                }
+            }
+            _ => return Ok(None),
+        }))
+    }
+
+    async fn backups_of(&self, named: &Named, window: Window) -> Result<Value, Failure> {
+        let etcd = named.etcd().await?;
+        if etcd.spec.backup.store.is_none() {
+            return Ok(json!({"none": "This Etcd has no backups. Set spec.backup.store."}));
+        }
+        let Some(store) = named.store(&etcd).await? else {
+            return Ok(
+                json!({"none": "Its backups are in a directory of the nodes. Run etcd-warden ui --store there."}),
+            );
+        };
+        let words =
+            [&[named.name.clone(), "-n".to_owned(), named.namespace.clone()], self.cluster_flags.as_slice()]
+                .concat();
+        self.backups.describe(&store, window, Commands { store: &words, is_etcd: true }).await
+    }
+}
+
+/// Whether a text can go into a path of the API server as it is.
+fn is_name(text: &str) -> bool {
+    text.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_local_reader_with_the_token_is_admitted() {
+        let status = |method: &Method, host, path| {
+            admit(method, host, path, "t0ken").map_err(|(status, _)| status.as_u16())
+        };
+        for host in ["127.0.0.1:8080", "localhost", "[::1]:1"] {
+            assert_eq!(status(&Method::GET, host, "/t0ken/api/etcds"), Ok("api/etcds"));
+        }
+        for host in ["", "evil.example:80", "localhost.evil.example", "127.0.0.1:80@evil.example"] {
+            assert_eq!(status(&Method::GET, host, "/t0ken/"), Err(421));
+        }
+        for path in ["/", "//", "/t0ke/", "/t0ken", "/main.js", "/api/t0ken/"] {
+            assert_eq!(status(&Method::GET, "localhost", path), Err(403));
+        }
+        assert_eq!(status(&Method::POST, "localhost", "/t0ken/"), Err(405));
+    }
+}

@@ -1,0 +1,165 @@
+//! Reads keys, and writes them on conditions. The generated messages are public, and so can't get the fields that this needs.
+
+use std::time::Duration;
+
+use hyper::http::uri::PathAndQuery;
+use prost::Message;
+use tonic::Status;
+use tonic::client::Grpc;
+use tonic_prost::ProstCodec;
+
+use super::endpoint::bounded;
+use super::{Endpoint, Fault};
+use crate::member::ClusterId;
+use crate::pb::etcdserverpb::ResponseHeader;
+use crate::pb::walpb::{DeleteRange, Put};
+
+/// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
+const PAGE: i64 = 128;
+/// A page may come through a slow tunnel.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// `mvccpb.KeyValue`, as the API and the database have it.
+#[derive(Clone, Message)]
+pub(crate) struct KeyValue {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(crate) key: Vec<u8>,
+    #[prost(int64, tag = "2")]
+    pub(crate) create_revision: i64,
+    #[prost(int64, tag = "3")]
+    pub(crate) mod_revision: i64,
+    #[prost(bytes = "vec", tag = "5")]
+    pub(crate) value: Vec<u8>,
+    #[prost(int64, tag = "6")]
+    pub(crate) lease: i64,
+}
+
+#[derive(Clone, Message)]
+struct RangeRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    range_end: Vec<u8>,
+    #[prost(int64, tag = "3")]
+    limit: i64,
+}
+
+/// `RangeResponse`.
+#[derive(Message)]
+pub(crate) struct Page {
+    #[prost(message, repeated, tag = "2")]
+    pub(crate) pairs: Vec<KeyValue>,
+    #[prost(bool, tag = "3")]
+    pub(crate) more: bool,
+    /// Number of keys in this page and the later ones.
+    #[prost(int64, tag = "4")]
+    pub(crate) count: i64,
+}
+
+/// `Compare`, for equality. A missing key has the revisions 0.
+#[derive(Clone, Message)]
+pub(crate) struct Condition {
+    #[prost(int32, tag = "2")]
+    target: i32,
+    #[prost(bytes = "vec", tag = "3")]
+    key: Vec<u8>,
+    #[prost(int64, optional, tag = "5")]
+    create_revision: Option<i64>,
+    #[prost(int64, optional, tag = "6")]
+    mod_revision: Option<i64>,
+}
+
+impl Condition {
+    pub(crate) fn created_at(key: &[u8], revision: i64) -> Self {
+        Self { target: 1, key: key.to_vec(), create_revision: Some(revision), mod_revision: None }
+    }
+
+    pub(crate) fn modified_at(key: &[u8], revision: i64) -> Self {
+        Self { target: 2, key: key.to_vec(), create_revision: None, mod_revision: Some(revision) }
+    }
+}
+
+/// `RequestOp`.
+#[derive(Clone, Message)]
+pub(crate) struct Write {
+    #[prost(message, optional, tag = "2")]
+    put: Option<Put>,
+    #[prost(message, optional, tag = "3")]
+    delete: Option<DeleteRange>,
+}
+
+impl Write {
+    pub(crate) fn put(key: &[u8], value: Vec<u8>) -> Self {
+        Self { put: Some(Put { key: key.to_vec(), value, lease: 0 }), delete: None }
+    }
+
+    pub(crate) fn delete(key: &[u8]) -> Self {
+        Self { put: None, delete: Some(DeleteRange { key: key.to_vec(), range_end: Vec::new() }) }
+    }
+}
+
+#[derive(Clone, Message)]
+struct TxnRequest {
+    #[prost(message, repeated, tag = "1")]
+    compare: Vec<Condition>,
+    #[prost(message, repeated, tag = "2")]
+    success: Vec<Write>,
+}
+
+#[derive(Message)]
+struct TxnResponse {
+    #[prost(message, required, tag = "1")]
+    header: ResponseHeader,
+    #[prost(bool, tag = "2")]
+    succeeded: bool,
+}
+
+impl Endpoint {
+    /// Returns the id of the member's cluster, if that has a quorum. It needs no permission for a key.
+    pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
+        let answer: TxnResponse = self.unary("/etcdserverpb.KV/Txn", TxnRequest::default()).await?;
+        Ok(ClusterId(answer.header.cluster_id))
+    }
+
+    /// Reads one key.
+    pub(crate) async fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, Fault> {
+        Ok(self.range(RangeRequest { key: key.to_vec(), ..RangeRequest::default() }).await?.pairs.pop())
+    }
+
+    /// Reads the first keys with a prefix, from a key on.
+    pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
+        let mut range_end = prefix.to_vec();
+        while range_end.pop_if(|last| *last == u8::MAX).is_some() {}
+        match range_end.last_mut() {
+            Some(last) => *last += 1,
+            None => range_end.push(0),
+        }
+        let key = if from.is_empty() { vec![0] } else { from.to_vec() };
+        self.range(RangeRequest { key, range_end, limit: PAGE }).await
+    }
+
+    /// Returns the revision of the write, or `None` if a condition isn't met.
+    pub(crate) async fn write_if(&self, compare: Vec<Condition>, write: Write) -> Result<Option<i64>, Fault> {
+        let answer: TxnResponse =
+            self.unary("/etcdserverpb.KV/Txn", TxnRequest { compare, success: vec![write] }).await?;
+        Ok(answer.succeeded.then_some(answer.header.revision))
+    }
+
+    async fn range(&self, request: RangeRequest) -> Result<Page, Fault> {
+        self.unary("/etcdserverpb.KV/Range", request).await
+    }
+
+    async fn unary<M: Message + Clone + 'static, A: Message + Default + 'static>(
+        &self,
+        path: &'static str,
+        message: M,
+    ) -> Result<A, Fault> {
+        let time = self.patience.max(TIMEOUT);
+        let send = |channel, request| async move {
+            let mut client = Grpc::new(channel).max_decoding_message_size(usize::MAX);
+            client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
+            client.unary(request, PathAndQuery::from_static(path), ProstCodec::default()).await
+        };
+        self.call(time, || bounded(message.clone(), time), send).await
+    }
+}

@@ -1,0 +1,203 @@
+use serde_json::{Value, json};
+
+use super::filter::Filter;
+use super::object::Object;
+use super::plan::{Options, States, Verdict, plan};
+use super::state::{Keys, Version};
+use crate::etcd_client::kv::KeyValue;
+use crate::text::printable;
+
+fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
+    let (key, value) = (format!("/registry/{key}").into_bytes(), value.to_vec());
+    let version = Version::of(&KeyValue {
+        key: key.clone(),
+        create_revision: revision,
+        mod_revision: revision,
+        value,
+        lease: 0,
+    });
+    (key, version)
+}
+
+/// An object whose UID is its key, unless `more` has another.
+#[allow(clippy::needless_pass_by_value, reason = "objects are written where they are used")]
+fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
+    let namespace =
+        key.split('/').find(|segment| ["shop", "other"].contains(segment) && !key.starts_with("namespaces"));
+    let mut value = json!({"kind": "Thing", "metadata": {"name": key.rsplit('/').next(), "namespace": namespace.unwrap_or_default(), "uid": key}});
+    json_patch::merge(&mut value, &more);
+    let revision = if more["metadata"]["uid"].is_string() { 9 } else { 2 };
+    pair(key, value.to_string().as_bytes(), revision)
+}
+
+fn plain(key: &str) -> (Vec<u8>, Version) {
+    object(key, json!({}))
+}
+
+fn owned(key: &str, owner: &str) -> (Vec<u8>, Version) {
+    object(key, json!({"metadata": {"ownerReferences": [{"uid": owner, "controller": true}]}}))
+}
+
+fn service(key: &str, address: &str, port: i32) -> (Vec<u8>, Version) {
+    object(key, json!({"spec": {"clusterIPs": [address], "ports": [{"nodePort": port}]}}))
+}
+
+fn terminating(key: &str) -> (Vec<u8>, Version) {
+    object(key, json!({"metadata": {"deletionTimestamp": "2026-12-20T10:00:00Z"}}))
+}
+
+fn shop() -> Filter {
+    Filter { namespaces: vec!["shop".to_owned()], ..Filter::default() }
+}
+
+/// Returns `KEY` for each write, and `KEY: REASON` for the others.
+fn planned(
+    from: &[(Vec<u8>, Version)],
+    live: &[(Vec<u8>, Version)],
+    filter: &Filter,
+    options: &Options,
+) -> Vec<String> {
+    let (from, live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
+    let plan = plan(States { from: &from, to: &live, live: &live }, filter, options).unwrap();
+    let lines = plan.steps.iter().map(|step| {
+        let key = printable(step.change.key).replace("/registry/", "");
+        match &step.verdict {
+            Verdict::Write => key,
+            Verdict::Done => format!("{key}: done"),
+            Verdict::LeftOut(why) => format!("{key}: {why}"),
+            Verdict::Conflict(why) | Verdict::Refused(why) => format!("{key}: {why}"),
+        }
+    });
+    lines.collect()
+}
+
+#[track_caller]
+fn refuses(from: &[(Vec<u8>, Version)], live: &[(Vec<u8>, Version)], words: &str) {
+    let namespace = [plain("namespaces/shop")];
+    let lines =
+        planned(&[&namespace, from].concat(), &[&namespace, live].concat(), &shop(), &Options::default());
+    assert!(
+        lines.iter().all(|line| line.contains(": ")) && lines.iter().any(|line| line.contains(words)),
+        "{lines:#?}"
+    );
+}
+
+#[test]
+fn owners_come_first_and_the_namespace_last() {
+    let from = [
+        plain("namespaces/shop"),
+        owned("a.example/children/shop/child", "deployments/shop/web"),
+        plain("deployments/shop/web"),
+        plain("serviceaccounts/shop/default"),
+        service("services/specs/shop/web", "10.0.0.7", 0),
+        plain("ipaddresses/10.0.0.7"),
+        plain("ipaddresses/10.0.0.8"),
+        plain("deployments/other/web"),
+    ];
+    let expected = [
+        "serviceaccounts/shop/default",
+        "deployments/shop/web",
+        "ipaddresses/10.0.0.7",
+        "a.example/children/shop/child",
+        "services/specs/shop/web",
+        "namespaces/shop",
+    ];
+    assert_eq!(planned(&from, &[], &shop(), &Options::default()), expected);
+}
+
+#[test]
+fn what_would_do_harm_or_not_last_is_refused() {
+    let web = [service("services/specs/shop/web", "10.0.0.7", 30007), plain("ipaddresses/10.0.0.7")];
+    refuses(&web, &[service("services/specs/other/db", "10.0.0.7", 0)], "other/db has its address 10.0.0.7");
+    refuses(&web, &[service("services/specs/other/db", "10.0.0.8", 30007)], "node port 30007");
+    refuses(&web, &[object("ipaddresses/10.0.0.7", json!({"metadata": {"uid": "new"}}))], "was given away");
+    refuses(&web, &[terminating("namespaces/shop")], "is being deleted");
+    refuses(&[terminating("things/shop/a")], &[], "choose an earlier --from");
+    let family = [
+        plain("things/shop/a"),
+        owned("things/shop/b", "things/shop/a"),
+        owned("things/shop/c", "things/shop/b"),
+    ];
+    refuses(&family, &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))], "has a new UID");
+    let definition = plain("apiextensions.k8s.io/customresourcedefinitions/widgets.a.example");
+    refuses(&[definition, plain("a.example/widgets/shop/a")], &[], "widgets.a.example, which is missing");
+    refuses(
+        &[pair("services/specs/shop/web", b"k8s:enc:aesgcm:v1:a:", 2)],
+        &[pair("services/specs/other/web", b"k8s:enc:aesgcm:v1:a:", 2)],
+        "can't be checked",
+    );
+}
+
+#[test]
+fn encrypted_object_needs_a_key_that_is_in_use() {
+    let sealed = |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
+    let from = [sealed("secrets/shop/a", "old")];
+    refuses(
+        &from,
+        &[sealed("secrets/other/b", "new"), sealed("configmaps/other/b", "old")],
+        "--api-server-key old",
+    );
+    assert_eq!(
+        planned(&from, &[sealed("secrets/other/b", "old")], &shop(), &Options::default()),
+        ["secrets/shop/a"]
+    );
+    let trusting = Options { encryption_keys: vec!["old".to_owned()], ..Options::default() };
+    assert_eq!(planned(&from, &[], &shop(), &trusting), ["secrets/shop/a"]);
+}
+
+#[test]
+fn transient_keys_are_written_only_on_request() {
+    let mut leased = pair("lock", b"mine", 2);
+    leased.1.lease = 7;
+    let from = [
+        leased,
+        plain("events/shop/a"),
+        plain("leases/shop/a"),
+        owned("pods/shop/a", "gone"),
+        plain("pods/shop/b"),
+    ];
+    let writes = |transient| {
+        let lines = planned(&from, &[], &Filter::default(), &Options { transient, ..Options::default() });
+        lines.into_iter().filter(|line| !line.contains(": ")).collect::<Vec<_>>()
+    };
+    assert_eq!((writes(false), writes(true).len()), (vec!["pods/shop/b".to_owned()], 5));
+}
+
+#[test]
+fn moment_within_the_deletion_of_a_namespace_is_refused() {
+    let (key, mut namespace) = terminating("namespaces/shop");
+    namespace.intact = Some(Box::new((plain("namespaces/shop").1, 41)));
+    let (from, none) = (Keys::from([(key, namespace), plain("things/shop/a")]), Keys::new());
+    let states = States { from: &from, to: &none, live: &none };
+    let error = plan(states, &shop(), &Options::default()).unwrap_err().to_string();
+    assert!(error.ends_with("use --from revision:40"), "{error}");
+    let unfiltered = plan(states, &Filter::default(), &Options::default()).unwrap();
+    assert!(
+        unfiltered.steps.iter().all(|step| step.verdict == Verdict::Refused(error.clone())),
+        "{unfiltered:?}"
+    );
+}
+
+#[test]
+fn kind_and_namespace_of_an_encrypted_value_come_from_its_key() {
+    for (key, word, namespace) in [
+        ("/registry/secrets/shop/a", "Secret", "shop"),
+        ("/kubernetes.io/configmaps/shop/a", "configmaps", "shop"),
+        ("/clusters/one/registry/a.example/widgets/shop/a", "widget", "shop"),
+        ("/registry/a.example/widgets/a", "Widgets", ""),
+        ("/registry/services/specs/shop/a", "services", "shop"),
+    ] {
+        let object = Object::read(key.as_bytes(), b"k8s:enc:kms:v2:vault:\xff").unwrap();
+        assert!(object.is_called(word) && !object.is_called("pod"), "{object:?}");
+        assert_eq!(
+            (&*object.namespace, &*object.name, object.encryption.as_deref()),
+            (namespace, "a", Some("kms:v2:vault"))
+        );
+    }
+    assert_eq!(Object::read(b"/orders/a/b", br#"{"kind": "x"}"#), None);
+}
+
+#[test]
+fn binary_keys_stay_harmless_and_different() {
+    assert_eq!(printable(b"a\x1b[2J\xff\n\\xff \xe2\x80\xae\xc3\xa4"), r"a\u{1b}[2J\xff\n\\xff \u{202e}ä");
+}

@@ -1,0 +1,113 @@
+// `etcd-warden ui` with an audit log, a released store, and a stand-in for the API server, which can have markup in names.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { launch } from './chromium.mjs';
+import { HOSTILE, log } from './log.mjs';
+import { look, open, tabTo } from './ui.mjs';
+
+let browser;
+let folder;
+
+before(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'ui-'));
+  browser = await launch();
+});
+
+after(async () => {
+  await browser?.close();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+async function start(t, ...flags) {
+  const program = spawn(process.env.ETCD_WARDEN, ['ui', ...flags], { env: { HOME: folder } });
+  t.after(() => program.kill());
+  const [said] = await once(program.stdout, 'data');
+  return { program, ...(await open(browser, String(said).split(/\s/)[1])) };
+}
+
+function etcd(number) {
+  const at = '2026-12-20T10:00:00Z';
+  const isDown = number % 500 === 499;
+  const text = isDown ? HOSTILE : 'fine';
+  const conditions = [{ type: 'Ready', status: isDown ? 'False' : 'True', reason: text, message: text, lastTransitionTime: at, lastUpdateTime: at }];
+  return {
+    apiVersion: 'druid.gardener.cloud/v1alpha1',
+    kind: 'Etcd',
+    metadata: { name: number === 999 ? HOSTILE : `etcd-${number}`, namespace: `team-${number % 40}`, uid: `${number}`, generation: 1, resourceVersion: '1' },
+    spec: { replicas: 3, etcd: { bootstrapWithExistingCluster: { members: [{ name: text, peerUrls: [] }], clientEndpoints: [] } } },
+    status: {
+      phase: 'Running', observedGeneration: 1, conditions, join: text,
+      members: [0, 1, 2].map((ordinal) => ({ name: `etcd-${number}-${ordinal}`, status: isDown ? 'NotReady' : 'Ready', reason: text, lastTransitionTime: at })),
+      lastErrors: isDown ? [{ code: text, description: text, observedAt: at }] : [],
+      operations: [{ id: '1', type: text, state: text, message: text, requestedAt: at }],
+      recommendations: [{ type: text, action: text, evidence: text, command: text }],
+    },
+  };
+}
+
+test('2,000 Etcds: the troubled ones first, live, and old without the API server', async (t) => {
+  const watches = [];
+  const api = createServer((request, response) => {
+    const { pathname, searchParams } = new URL(request.url, 'http://x');
+    if (searchParams.has('watch')) return watches.push(response.writeHead(200));
+    const [from, limit] = [Number(searchParams.get('continue')), Number(searchParams.get('limit'))];
+    const list = (items, more) => ({ kind: 'List', apiVersion: 'v1', metadata: { resourceVersion: '1', continue: more }, items });
+    const found = (pathname.endsWith('/etcds') && list(Array.from({ length: limit }, (_, at) => etcd(from + at)), from + limit < 2000 ? `${from + limit}` : ''))
+      || (pathname.endsWith('/etcds/etcd-499') && etcd(499)) || (pathname.endsWith('/events') && list([]));
+    return response.writeHead(found ? 200 : 404).end(JSON.stringify(found || { kind: 'Status', status: 'Failure', reason: 'NotFound', code: 404 }));
+  }).listen(0, '127.0.0.1');
+  const stop = () => api.close().closeAllConnections();
+  t.after(stop);
+  await once(api, 'listening');
+  const cluster = { server: `http://127.0.0.1:${api.address().port}` };
+  const config = { 'current-context': 'it', clusters: [{ name: 'it', cluster }], contexts: [{ name: 'it', context: { cluster: 'it' } }] };
+  writeFileSync(join(folder, 'kubeconfig'), JSON.stringify(config));
+  const { page, close } = await start(t, '--kubeconfig', join(folder, 'kubeconfig'));
+
+  await page.getByText('2,000 Etcds, 4 troubled').waitFor();
+  assert.deepEqual((await page.locator('tbody .decision').allTextContents()).slice(3, 5), ['down', 'healthy']);
+  await look(page, 'fleet');
+  watches.at(-1).write(`${JSON.stringify({ type: 'DELETED', object: etcd(1999) })}\n`);
+  await page.getByText('1,999 Etcds, 3 troubled').waitFor();
+  await tabTo(page, page.getByLabel('Filter'));
+  await page.keyboard.type('etcd-499');
+  await tabTo(page, page.getByRole('link', { name: 'team-19/etcd-499' }));
+  await page.keyboard.press('Enter');
+  await page.getByText('This Etcd has no backups').waitFor();
+  await page.getByText('not proven').waitFor();
+  assert.match(await page.locator('.command pre').textContent(), /^<script>.*\\u\{202e\}/);
+  await look(page, 'markup');
+  await page.goBack();
+  await page.getByText('1,999 Etcds').waitFor();
+  stop();
+  await page.getByRole('alert').getByText('This picture is old').waitFor();
+  await look(page, 'old');
+  await close();
+});
+
+test('an audit log and a store, without a cluster', async (t) => {
+  execFileSync('tar', ['-xf', '../backup/stores/0.1.0.tar.gz', '-C', folder]);
+  const store = join(folder, 'plain');
+  writeFileSync(join(folder, 'audit.log'), log(300));
+  const { program, page, close } = await start(t, '--store', store, '--audit-log', join(folder, 'audit.log'));
+
+  await tabTo(page, page.getByRole('slider'));
+  await page.keyboard.press('Home');
+  assert.match(await page.locator('.command pre').first().textContent(), /^etcd-warden backup diff \S+ --from before:\d+ --cluster \w+$/);
+  await look(page, 'store');
+  await page.getByRole('link', { name: 'Rejected manifests' }).click();
+  await page.getByText('300 requests, the newest 200 here').waitFor();
+  appendFileSync(join(folder, 'audit.log'), `${log(2).split('\n')[1].replace('2026-11', '2026-12')}\n`);
+  await page.locator('.rejection').first().getByText('<script>').first().waitFor();
+  assert.match(await page.locator('.rejection').first().textContent(), /spec\.replicas: .*write 0 or more.*bootstrap-peer-url-scheme/);
+  await look(page, 'rejected');
+  program.kill();
+  await page.getByRole('alert').getByText('etcd-warden ui doesn\'t answer').waitFor();
+  await close();
+});
