@@ -28,7 +28,7 @@ mod support;
 use harness::api::Api;
 use harness::{Etcd, IMAGE_3_6, Installed, Namespace, eventually, secure, spec};
 
-const RUNS: usize = 5;
+const RUNS: usize = 9;
 const SOON: Duration = Duration::from_mins(2);
 /// How much longer an Etcd may take: the agent comes first, and then the word is waited for.
 const RATIO_MAX: f64 = 1.3;
@@ -44,13 +44,14 @@ struct Times {
 fn main() {
     let installed = Installed::start_with_controller();
     // The images' first start is nobody's.
-    plain(&installed);
-    by_etcd(&installed, spec);
+    plain(&installed.namespace());
+    by_etcd(&installed.namespace(), spec);
     let mut protected = Vec::new();
     let mut runs: Vec<(f64, f64)> = (1..=RUNS)
         .map(|run| {
-            let (plain, etcd) = (plain(&installed), by_etcd(&installed, spec));
-            let secure = by_etcd(&installed, secure);
+            let plain = undisturbed(&installed, plain);
+            let etcd = undisturbed(&installed, |shop| by_etcd(shop, spec));
+            let secure = undisturbed(&installed, |shop| by_etcd(shop, secure));
             println!("run {run}: StatefulSet {}; Etcd {}", shown(plain), shown(etcd.0));
             println!("  from the manifest until Ready: plain {:.1} s, secure {:.1} s", etcd.1, secure.1);
             protected.push(secure.1 / etcd.1);
@@ -67,15 +68,30 @@ fn main() {
     assert!(beyond <= WORD_MAX, "that is more than the {WORD_MAX} s that the word may take");
 }
 
+/// Repeats a measurement in which the kubelet got a pod before its claim was bound. The kubelet then waits up to
+/// 15 s, whoever made the pod.
+fn undisturbed<T>(installed: &Installed, measure: impl Fn(&Namespace<'_>) -> T) -> T {
+    for _ in 0..5 {
+        let shop = installed.namespace();
+        let measured = measure(&shop);
+        let events = shop.kubectl(&["get", "events", "--field-selector=reason=FailedMount"]).ok();
+        if !events.contains("PVC is not bound") {
+            return measured;
+        }
+        println!("  repeated: the kubelet waited for a claim");
+    }
+    panic!("the kubelet waited for a claim five times in a row");
+}
+
 fn shown(times: Times) -> String {
     format!("runs after {:.1} s, is healthy after {:.1} s", times.running, times.healthy)
 }
 
 /// Also returns the seconds from the manifest until the Etcd is ready.
-fn by_etcd(installed: &Installed, spec: fn(u32, &str) -> Value) -> (Times, f64) {
-    let (shop, began) = (installed.namespace(), Instant::now());
-    let etcd = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
-    let times = measured(&shop);
+fn by_etcd(shop: &Namespace<'_>, spec: fn(u32, &str) -> Value) -> (Times, f64) {
+    let began = Instant::now();
+    let etcd = Etcd::create(shop, "main", &spec(3, IMAGE_3_6));
+    let times = measured(shop);
     etcd.until_ready();
     let ready = began.elapsed().as_secs_f64();
     etcd.delete();
@@ -83,15 +99,14 @@ fn by_etcd(installed: &Installed, spec: fn(u32, &str) -> Value) -> (Times, f64) 
     (times, ready)
 }
 
-fn plain(installed: &Installed) -> Times {
-    let shop = installed.namespace();
+fn plain(shop: &Namespace<'_>) -> Times {
     let service = json!({
         "apiVersion": "v1", "kind": "Service", "metadata": {"name": "main"},
         "spec": {"clusterIP": "None", "publishNotReadyAddresses": true, "selector": {"app": "plain"}},
     });
     shop.apply(&service.to_string());
     shop.apply(&stateful_set().to_string());
-    let times = measured(&shop);
+    let times = measured(shop);
     shop.kubectl(&["delete", "statefulset", "main", "--cascade=foreground"]).ok();
     times
 }
