@@ -50,7 +50,9 @@ case $ENDPOINTS in
 https:*) export ETCDCTL_CACERT=ca.crt ETCDCTL_CERT=tls.crt ETCDCTL_KEY=tls.key ;;
 *) [ ! -e password ] || export ETCDCTL_USER=$(cat username) ETCDCTL_PASSWORD=$(cat password) ;;
 esac
-ETCDCTL_ENDPOINTS=$ENDPOINTS exec /usr/local/bin/etcdctl "$@"
+# txn ignores --command-timeout, and would try a former CA for ever.
+case $* in *txn) limit='busybox timeout 30' ;; esac
+ETCDCTL_ENDPOINTS=$ENDPOINTS exec $limit /usr/local/bin/etcdctl "$@"
 "#;
 
 /// How coarse the times are.
