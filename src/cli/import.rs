@@ -91,9 +91,10 @@ async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
 fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
     let release = survey.release().map(|release| format!(", etcd {release}")).unwrap_or_default();
     let found = format!(
-        "cluster {}: {} members{release}, {}",
+        "cluster {}: {} member{}{release}, {}",
         survey.cluster,
         survey.members.len(),
+        if survey.members.len() == 1 { "" } else { "s" },
         size(survey.size())
     );
     let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };

@@ -82,7 +82,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: RESTORE,
         values: "\"latest\", a time, or a revision or an index with its cluster",
-        effect: "A new cluster is [restored from this moment of its backup](recover.md#recover-the-cluster).",
+        effect: "A new cluster is [restored from this moment of its backup](recover.md#create-an-etcd-from-a-backup).",
         needs_controller: true,
         // The rule `restore` checks it.
         accepts: |_| true,

@@ -63,3 +63,18 @@ fn names_of_fields_stay_text() {
     let message = log["runs"][0]["results"][0]["message"]["text"].as_str().unwrap();
     assert!(message.contains(r"\[click\](https"), "{message}");
 }
+
+/// The API server drops a key without a value, so it passes on the second form.
+#[test]
+fn security_that_switches_nothing_on_is_a_warning() {
+    for (security, is_weak) in [
+        ("\n    tls:\n    authentication:", true),
+        (" {}", true),
+        ("\n    tls: {}\n    authentication: {}", false),
+        ("\n    tls: {}", false),
+    ] {
+        let manifest = format!("{}  security:{security}\n", etcd("main", "3"));
+        let run = lint(folder().path(), &["--with-controller", "-"], &manifest);
+        assert_eq!(run.out.contains("switches nothing on"), is_weak, "{security}: {}", run.out);
+    }
+}

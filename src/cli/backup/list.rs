@@ -108,6 +108,7 @@ fn describe(history: &History) -> String {
     }
     if let Some(verified) = history.timeline.verified().filter(|_| !periods.is_empty()) {
         let _ = writeln!(text, "\nProved to be recoverable: {}", shown(verified));
+        text.push_str("  Damage since then shows only in `backup verify`.\n");
     }
     let wal = size(history.sizes.values().sum());
     let _ = write!(text, "\nFull snapshots, and {wal} of log:\n  TAKEN                REVISION\n");
@@ -182,6 +183,7 @@ Every second can be recovered:
   2025-12-20 12:16:40 to 2025-12-20 12:16:40
 
 Proved to be recoverable: 2025-12-20 10:53:20
+  Damage since then shows only in `backup verify`.
 
 Full snapshots, and 512 B of log:
   TAKEN                REVISION

@@ -15,6 +15,13 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
         );
     }
     let Some(all) = view.security() else { return };
+    let switches = [&all.plain_clients, &all.peer_auto_tls, &all.client_auto_tls];
+    if all.tls.is_absent() && all.authentication.is_absent() && switches.iter().all(|one| one.is_absent()) {
+        warnings.at(
+            SECURITY,
+            "spec.security switches nothing on: write tls: {} and authentication: {}, since a key without a value is dropped",
+        );
+    }
     if view.has_both_schemes() {
         let field = "spec.security.plainClients";
         warnings.at(

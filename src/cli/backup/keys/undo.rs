@@ -42,8 +42,9 @@ Examples:
   etcd-warden backup undo s3://backups/main --from before:812345 --in-namespace shop \\
     --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert client.crt --key client.key
 
-It never overwrites a newer write, and can run again. It exits with status 1 if a key
-is in conflict or refused.")]
+It never overwrites a write made after --to, and can run again. It exits with status 1
+if a key is in conflict or refused. With --to now, --changed and --created revert every
+selected write since --from.")]
 #[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
