@@ -5,7 +5,7 @@ body:
 - type: markdown
   attributes:
     value: |
-      If an etcd cluster is down, begin with `docs/etcd-down.md`. Report vulnerabilities in private: see `SECURITY.md`.
+      If an etcd cluster is down, begin with `docs/troubleshooting.md`. Report vulnerabilities in private: see `SECURITY.md`.
 - type: textarea
   id: what
   attributes:

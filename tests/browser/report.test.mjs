@@ -100,7 +100,7 @@ test('fifty thousand records open at once', async () => {
   const path = report(50000);
   const began = performance.now();
   const { page, close } = await open(path);
-  assert.equal(await page.locator('output').textContent(), '1000 of 1000 shown');
+  assert.equal(await page.locator('output').textContent(), '1000 of 1000 entries shown');
   const opened = performance.now() - began;
   const size = statSync(path).size;
   const typing = await page.evaluate(() => {

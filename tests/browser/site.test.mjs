@@ -62,7 +62,7 @@ test('a search finds the page that explains a message', async () => {
 
 // Nothing is wider than a phone's screen, but for tables and code, which scroll on their own.
 test('pages fit on a phone, and look as they should', async () => {
-  for (const [file, name] of [['index.html', 'first'], ['etcd-down.html', 'runbook'], ['fields.html', 'fields']]) {
+  for (const [file, name] of [['index.html', 'first'], ['troubleshooting.html', 'runbook'], ['fields.html', 'fields']]) {
     for (const colorScheme of ['light', 'dark']) {
       for (const width of [390, 1280]) {
         const context = await browser.newContext({ viewport: { width, height: 900 }, colorScheme });
