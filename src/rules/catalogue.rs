@@ -430,7 +430,7 @@ pub const RULES: &[Rule] = &[
             &[Object(tuning::etcd_settings)],
             "Each further setting must be one that the image's etcd has, within its range. So must those of the health check.",
         ),
-        "it doesn't know the settings",
+        "it checks only that the settings are an object",
     ),
     beyond_crd(
         rule!(

@@ -105,8 +105,10 @@ impl Enforcement {
     pub fn of(rule: &str) -> Self {
         let validations = cel::validations();
         let mut of_rule = validations.iter().filter(|validation| validation.rule == rule).peekable();
+        // These rules report a wrong type, which the schema also rejects.
+        let checks_types = [TYPE_RULE, "etcd-settings"].contains(&rule);
         Self {
-            schema: rule == TYPE_RULE || BOUNDS.iter().any(|bound| bound.rule == Some(rule)),
+            schema: checks_types || BOUNDS.iter().any(|bound| bound.rule == Some(rule)),
             cel: of_rule.peek().is_some(),
             structural: of_rule.any(|validation| validation.stands == In::Both),
         }
