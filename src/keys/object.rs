@@ -32,7 +32,7 @@ pub(crate) struct Object {
 }
 
 pub(super) const NAMESPACES: &str = "namespaces";
-pub(super) const SERVICES: &str = "services/specs";
+pub(crate) const SERVICES: &str = "services/specs";
 pub(super) const ADDRESSES: &str = "ipaddresses";
 pub(super) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 

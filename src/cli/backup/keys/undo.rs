@@ -26,9 +26,10 @@ use crate::cli::{Failure, etcdctl};
 use crate::controller::render::root_password;
 use crate::etcd_client::{Clients, Endpoint, User};
 use crate::keys::live::{self, Undo};
+use crate::keys::object::SERVICES;
 use crate::keys::plan::{Options, Plan, States, Step, Verdict, plan};
 use crate::member::ClusterId;
-use crate::member::security::ROOT;
+use crate::member::security::{self, ROOT};
 use crate::text::{escaped, printable};
 
 const WHAT: &str = "What to undo (default: deletions)";
@@ -201,7 +202,7 @@ impl Args {
         if let Some(place) = root_password(&etcd) {
             let secret = Zeroizing::new(named.secret(&place).await?);
             let password =
-                Zeroizing::new(String::from_utf8_lossy(&secret).trim_end_matches(['\r', '\n']).to_owned());
+                Zeroizing::new(security::without_line_end(&String::from_utf8_lossy(&secret)).to_owned());
             user = Some(User {
                 name: ROOT.to_owned(),
                 password: Box::new(move || std::future::ready(Ok(password.clone())).boxed()),
@@ -333,10 +334,7 @@ fn limits(plan: &Plan<'_>) -> Vec<&'static str> {
             has(&["persistentvolumes", "persistentvolumeclaims"]),
             "A deleted disk stays lost, although its PVC returns.",
         ),
-        (
-            has(&["services/specs"]),
-            "A Service's load balancer is created anew, perhaps with another address.",
-        ),
+        (has(&[SERVICES]), "A Service's load balancer is created anew, perhaps with another address."),
         (
             objects().any(|object| object.uid.is_none()),
             "An encrypted object doesn't show its owners or a pending deletion: check that it stays.",
