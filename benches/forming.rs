@@ -69,7 +69,7 @@ fn main() {
 }
 
 /// Repeats a measurement in which the kubelet got a pod before its claim was bound. The kubelet then waits up to
-/// 15 s, whoever made the pod.
+/// 15 s, for any StatefulSet.
 fn undisturbed<T>(installed: &Installed, measure: impl Fn(&Namespace<'_>) -> T) -> T {
     for _ in 0..5 {
         let shop = installed.namespace();

@@ -24,7 +24,7 @@ pub(crate) enum Verdict {
     Write,
     /// It is undone already.
     Done,
-    /// Nobody wants it back.
+    /// It is skipped, since it expires or Kubernetes maintains it.
     LeftOut(&'static str),
     /// The key has a newer write.
     Conflict(String),

@@ -223,7 +223,7 @@ fn print_json(head: &Value, items: impl Iterator<Item = Result<Value, Failure>>)
     print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
 }
 
-/// Prints texts while somebody reads them. An undo goes on without a reader.
+/// Prints texts until standard output is closed, which does not stop an undo.
 fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
     let mut out = BufWriter::new(stdout().lock());
     let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
