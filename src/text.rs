@@ -119,6 +119,17 @@ pub fn shortened(text: &str, max: usize) -> String {
     format!("{start}…{end}")
 }
 
+/// Returns the known name that was probably meant by a mistyped one.
+pub(crate) fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+    /// Similarity, from 0 to 1, at which a name counts as another one mistyped.
+    const ALIKE: f64 = 0.8;
+    let folded = shortened(name, VALUE_MAX).to_lowercase();
+    let likeness = |known: &str| strsim::jaro_winkler(&folded, &known.to_lowercase());
+    let alike =
+        known.into_iter().map(|known| (likeness(known), known)).filter(|(likeness, _)| *likeness >= ALIKE);
+    alike.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, known)| known)
+}
+
 /// Units of sizes, from 1024 bytes on.
 const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
 

@@ -79,13 +79,15 @@ spec:
               annotations:
                 additionalProperties:
                   type: string
-                description: Annotations of the pods.
+                description: Annotations of the pods. Changing it can restart members.
                 type: object
               autoscaling:
                 description: "Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values in force. Default: off."
                 properties:
                   compute:
-                    description: Lets the requests of etcd's container follow what it uses.
+                    description: >-
+                      Lets the requests of etcd's container follow what it uses. Changing it can let
+                      autoscaling resize or restart members.
                     properties:
                       maxAllowed:
                         description: Highest requests. Only what is named here is scaled.
@@ -121,13 +123,17 @@ spec:
                         type: object
                     type: object
                   storage:
-                    description: Raises the quota before the database is full, and grows the volumes for it.
+                    description: >-
+                      Raises the quota before the database is full, and grows the volumes for it.
+                      Changing it can delete PVCs.
                     properties:
                       maxQuota:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi more.
+                        description: >-
+                          Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi
+                          more. Changing it can let autoscaling resize or restart members.
                         x-kubernetes-int-or-string: true
                     type: object
                 type: object
@@ -155,18 +161,24 @@ spec:
                     description: "Largest amount of changes in memory. When it is reached, they are saved. Default: \"100Mi\"."
                     x-kubernetes-int-or-string: true
                   deltaSnapshotPeriod:
-                    description: How often to save changes in a delta snapshot, such as "5m". "0s" means never.
+                    description: >-
+                      How often the controller's members upload their WAL, or etcd-druid takes a
+                      delta snapshot, such as "5m". "0s" means never. The controller's default is "20s".
+                      Changing it can restart members.
                     type: string
                   deltaSnapshotRetentionPeriod:
                     description: >-
-                      How long to keep delta snapshots, such as "24h". "0s" means not longer than
-                      necessary.
+                      How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s"
+                      means not longer than necessary. The controller's default is "48h". Changing it
+                      can restart members or delete backups.
                     type: string
                   enableProfiling:
                     description: Lets the backup process offer profiles of itself.
                     type: boolean
                   env:
-                    description: More environment variables of the backup process, as in a pod's spec.
+                    description: >-
+                      More environment variables of the backup process, as in a pod's spec. Changing
+                      it can restart members.
                     items:
                       properties:
                         name:
@@ -182,16 +194,16 @@ spec:
                     description: "Longest time for one snapshot. Default: \"15m\"."
                     type: string
                   fullSnapshotSchedule:
-                    description: "When to take full snapshots: a cron expression with five fields, such as \"0 */24 * * *\"."
+                    description: "When to take full snapshots: a cron expression with five fields, such as \"0 */24 * * *\". Changing it can restart members."
                     type: string
                   garbageCollectionPeriod:
                     description: >-
                       How often to delete old snapshots, such as "12h". "0s" means never. Must be
-                      longer than deltaSnapshotPeriod.
+                      longer than deltaSnapshotPeriod. Changing it can restart members or delete backups.
                     type: string
                   garbageCollectionPolicy:
                     default: LimitBased
-                    description: "Which snapshots to keep: \"LimitBased\" keeps the newest ones (maxBackupsLimitBasedGC), \"Exponential\" keeps fewer of the older ones. Default: \"LimitBased\"."
+                    description: "Which snapshots to keep: \"LimitBased\" keeps the newest ones (maxBackupsLimitBasedGC), \"Exponential\" keeps fewer of the older ones. Changing it can restart members or delete backups. Default: \"LimitBased\"."
                     type: string
                   image:
                     description: Image of the backup process. Without it, the default image of the controller.
@@ -210,7 +222,7 @@ spec:
                     type: object
                   maxBackupsLimitBasedGC:
                     default: 7
-                    description: "Number of full snapshots that the policy LimitBased keeps. Default: 7."
+                    description: "Number of full snapshots that the policy LimitBased keeps. Changing it can restart members or delete backups. Default: 7."
                     format: int32
                     type: integer
                   port:
@@ -218,7 +230,9 @@ spec:
                     format: int32
                     type: integer
                   resources:
-                    description: CPU and memory of the backup process. Without it, requests of 50m and 128Mi.
+                    description: >-
+                      CPU and memory of the backup process. Without it, requests of 50m and 128Mi.
+                      Changing it can restart members.
                     properties:
                       claims:
                         description: |-
@@ -334,26 +348,31 @@ spec:
                         type: integer
                     type: object
                   store:
-                    description: Where to write backups. Without it, there are none.
+                    description: >-
+                      Where to write backups. Without it, there are none. Changing it can restart
+                      members or stop or move backups.
                     properties:
                       container:
-                        description: "Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ -"
+                        description: "Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ - Changing it can restart members or stop or move backups."
                         type: string
                       endpointOverride:
                         description: >-
                           Address of the object store if it isn't the usual one of the provider, such as
-                          "https://minio.example:9000".
+                          "https://minio.example:9000". Changing it can restart members or stop or move
+                          backups.
                         type: string
                       prefix:
-                        description: Path of this cluster's backups in the container. Required, can be "".
+                        description: >-
+                          Path of this cluster's backups in the container. Required, can be "". Changing
+                          it can restart members or stop or move backups.
                         type: string
                       provider:
-                        description: "Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local."
+                        description: "Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local. Changing it can restart members or stop or move backups."
                         type: string
                       secretRef:
                         description: >-
                           Secret with the credentials. Without it, those of the node or of the service
-                          account.
+                          account. Changing it can restart members.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -415,12 +434,12 @@ spec:
                         x-kubernetes-map-type: atomic
                     type: object
                   verificationSchedule:
-                    description: "When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields, in UTC, such as \"0 3 * * *\". Only etcd-warden knows this field."
+                    description: "When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields, in UTC, such as \"0 3 * * *\". Only etcd-warden knows this field. Changing it can lower the protection."
                     type: string
                   volumeMounts:
                     description: >-
                       Mounts of spec.volumes in the container of the backup process, as in a pod's
-                      spec.
+                      spec. Changing it can restart members.
                     items:
                       properties:
                         name:
@@ -439,7 +458,8 @@ spec:
                   additionalAdvertisePeerURLs:
                     description: >-
                       More peer URLs of this Etcd's members, for example of load balancers. At most
-                      10 entries, one for each member.
+                      10 entries, one for each member. Changing it can have no effect on existing
+                      members.
                     items:
                       properties:
                         memberName:
@@ -519,7 +539,7 @@ spec:
                   authSecretRef:
                     description: >-
                       Secret with the password of root. It enables authentication, and the controller
-                      never writes it.
+                      never writes it. Changing it can restart members or lock clients out.
                     properties:
                       name:
                         description: Name of the Secret.
@@ -533,13 +553,14 @@ spec:
                     x-kubernetes-map-type: atomic
                   backendBboltFreelistType:
                     default: array
-                    description: "How the database stores its list of free pages: \"array\", or \"map\", which is faster for large databases. Default: \"array\"."
+                    description: "How the database stores its list of free pages: \"array\", or \"map\", which is faster for large databases. Changing it can restart members. Default: \"array\"."
                     type: string
                   bootstrapWithExistingCluster:
                     description: >-
                       An existing cluster that this Etcd joins, instead of creating a new one. You
                       can only set it when you create the Etcd, and can't change it until the join is
-                      complete (condition BootstrappedWithExistingCluster).
+                      complete (condition BootstrappedWithExistingCluster). Changing it can remove members
+                      or restart members.
                     properties:
                       clientEndpoints:
                         description: "URLs at which the existing cluster answers clients, such as \"https://main-client.source.svc:2379\": 1 to 10. With https if clients use TLS, otherwise with http."
@@ -575,7 +596,9 @@ spec:
                         x-kubernetes-list-type: atomic
                     type: object
                   clientPort:
-                    description: Port for clients. Without it, 2379.
+                    description: >-
+                      Port for clients. Without it, 2379. Changing it can restart members or lock
+                      clients out.
                     format: int32
                     type: integer
                   clientService:
@@ -598,7 +621,7 @@ spec:
                   clientUrlTls:
                     description: >-
                       TLS for clients, with your own certificates. spec.security.tls issues them
-                      instead.
+                      instead. Changing it can restart members, lock clients out or lower the protection.
                     properties:
                       clientTLSSecretRef:
                         description: >-
@@ -646,14 +669,16 @@ spec:
                         x-kubernetes-map-type: atomic
                     type: object
                   defragmentationSchedule:
-                    description: "When to defragment the database: a cron expression with five fields, such as \"0 */24 * * *\". Days of the week are 1 to 7."
+                    description: "When to defragment the database: a cron expression in UTC, such as \"0 */24 * * *\"."
                     type: string
                   enableGRPCGateway:
                     default: false
-                    description: "Lets etcd also offer its API as JSON. Default: false."
+                    description: "Lets etcd also offer its API as JSON. Changing it can restart members or lock clients out. Default: false."
                     type: boolean
                   env:
-                    description: More environment variables of the container with etcd, as in a pod's spec.
+                    description: >-
+                      More environment variables of the container with etcd, as in a pod's spec.
+                      Changing it can restart members.
                     items:
                       properties:
                         name:
@@ -676,16 +701,18 @@ spec:
                     description: >-
                       Image with etcd. Without it, the default image of the controller. The minor
                       version of etcd can rise by one at a time, and go back only with allowDowngrade.
+                      Changing it can restart members or downgrade etcd.
                     maxLength: 1024
                     type: string
                   metrics:
                     default: basic
-                    description: "Which metrics etcd has: \"basic\", or \"extensive\", which adds histograms. Default: \"basic\"."
+                    description: "Which metrics etcd has: \"basic\", or \"extensive\", which adds histograms. Changing it can restart members. Default: \"basic\"."
                     type: string
                   peerUrlTls:
                     description: >-
                       TLS between members, with your own certificates. spec.security.tls issues them
-                      instead.
+                      instead. Changing it can restart members, change the peers' CA or lower the
+                      protection.
                     properties:
                       clientTLSSecretRef:
                         description: >-
@@ -742,12 +769,12 @@ spec:
                     - type: integer
                     - type: string
                     default: 8Gi
-                    description: "Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm NOSPACE). Default: \"8Gi\"."
+                    description: "Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm NOSPACE). Changing it can restart members. Default: \"8Gi\"."
                     x-kubernetes-int-or-string: true
                   resources:
                     description: >-
                       CPU and memory of the container with etcd. Without it, requests of 50m and
-                      128Mi.
+                      128Mi. Changing it can restart members.
                     properties:
                       claims:
                         description: |-
@@ -799,20 +826,24 @@ spec:
                         type: object
                     type: object
                   serverPort:
-                    description: Port for the other members. Without it, 2380.
+                    description: >-
+                      Port for the other members. Without it, 2380. Changing it can have no effect on
+                      existing members.
                     format: int32
                     type: integer
                   settings:
-                    description: "More settings of etcd, by the names of its flags, such as election-timeout: 2500."
+                    description: "More settings of etcd, by the names of its flags, such as election-timeout: 2500. Changing it can restart members, lock clients out or lower the protection."
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   snapshotCount:
                     default: 10000
-                    description: "Number of transactions between two snapshots of etcd's log. Default: 10000."
+                    description: "Number of transactions between two snapshots of etcd's log. Changing it can restart members. Default: 10000."
                     format: int64
                     type: integer
                   volumeMounts:
-                    description: Mounts of spec.volumes in the container with etcd, as in a pod's spec.
+                    description: >-
+                      Mounts of spec.volumes in the container with etcd, as in a pod's spec. Changing
+                      it can restart members.
                     items:
                       properties:
                         name:
@@ -824,7 +855,7 @@ spec:
                       x-kubernetes-preserve-unknown-fields: true
                     type: array
                   wrapperPort:
-                    description: Port for readiness probes. Without it, 9095.
+                    description: Port for readiness probes. Without it, 9095. Changing it can restart members.
                     format: int32
                     type: integer
                 type: object
@@ -846,25 +877,27 @@ spec:
                 properties:
                   failureThreshold:
                     default: 2
-                    description: "Number of failed checks in a row after which a member isn't ready: 1 to 10. Default: 2."
+                    description: "Number of failed checks in a row after which a member isn't ready: 1 to 10. Changing it can restart members. Default: 2."
                     format: int32
                     type: integer
                   periodSeconds:
                     default: 5
-                    description: "Time between two checks: 1 to 60. Default: 5."
+                    description: "Time between two checks: 1 to 60. Changing it can restart members. Default: 5."
                     format: int32
                     type: integer
                   timeoutSeconds:
                     default: 5
-                    description: "Time limit of a check: 1 to 60. Default: 5."
+                    description: "Time limit of a check: 1 to 60. Changing it can restart members. Default: 5."
                     format: int32
                     type: integer
                   writeCheck:
-                    description: Also checks that a write is committed. That changes no key.
+                    description: >-
+                      Also checks that a write is committed. That changes no key. Changing it can
+                      restart members.
                     type: boolean
                 type: object
               imagePullSecrets:
-                description: Secrets with which the nodes pull the images.
+                description: Secrets with which the nodes pull the images. Changing it can restart members.
                 items:
                   properties:
                     name:
@@ -876,43 +909,51 @@ spec:
                 additionalProperties:
                   type: string
                 default: {}
-                description: Labels of the pods. The controller adds its own.
+                description: >-
+                  Labels of the pods. The controller adds its own. Changing it can restart
+                  members.
                 type: object
               maintenanceWindow:
                 description: "When disruptions may begin that nobody has requested and that can wait. Default: at any time."
                 properties:
                   duration:
                     default: 4h
-                    description: "How long it stays open: 30m or more. Default: \"4h\"."
+                    description: "How long it stays open: 30m to 31d. Default: \"4h\"."
                     type: string
                   schedule:
-                    description: "When it opens, in UTC: a cron expression with five fields, such as \"0 2 * * 6\"."
+                    description: "When it opens: a cron expression as in a CronJob, such as \"0 2 * * SUN\"."
+                    type: string
+                  timeZone:
+                    description: Time zone of the schedule, such as "Europe/Berlin". The default is UTC.
                     type: string
                 type: object
               memberNamePrefix:
                 description: "Prefix of the members' names: with the prefix \"p\", the members of the Etcd \"main\" are p-main-0, p-main-1 and so on. An RFC 1123 label. Immutable."
                 type: string
               priorityClassName:
-                description: Priority class of the pods, such as system-cluster-critical.
+                description: >-
+                  Priority class of the pods, such as system-cluster-critical. Changing it can
+                  restart members.
                 type: string
               replaceVolumes:
                 description: >-
                   Lets the controller move members to new volumes when storageClass changes or
-                  storageCapacity is lowered. It deletes the former claims.
+                  storageCapacity is lowered. It deletes the former claims. Changing it can delete
+                  PVCs.
                 type: boolean
               replicas:
-                description: "Number of members: 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data."
+                description: "Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data. Changing it can remove members."
                 format: int32
                 type: integer
               runAsRoot:
                 default: false
-                description: "Runs the containers as root. Otherwise they run as user and group 65532. Default: false."
+                description: "Runs the containers as root. Otherwise they run as user and group 65532. Changing it can restart members or lower the protection. Default: false."
                 type: boolean
               schedulingConstraints:
                 description: "Where the pods can run. Default: a new cluster prefers different nodes and zones."
                 properties:
                   affinity:
-                    description: Nodes and pods that the pods prefer or avoid.
+                    description: Nodes and pods that the pods prefer or avoid. Changing it can restart members.
                     properties:
                       nodeAffinity:
                         description: Describes node affinity scheduling rules for the pod.
@@ -1762,10 +1803,10 @@ spec:
                   nodeSelector:
                     additionalProperties:
                       type: string
-                    description: Labels that a node must have.
+                    description: Labels that a node must have. Changing it can restart members.
                     type: object
                   tolerations:
-                    description: Taints of nodes that the pods tolerate.
+                    description: Taints of nodes that the pods tolerate. Changing it can restart members.
                     items:
                       description: >-
                         The pod this Toleration is attached to tolerates any taint that matches the
@@ -1806,7 +1847,7 @@ spec:
                   topologySpreadConstraints:
                     description: >-
                       How the pods spread over zones and nodes. With a constraint on
-                      kubernetes.io/hostname, you don't lose two members with one node.
+                      kubernetes.io/hostname, you don't lose two members with one node. Changing it can restart members.
                     items:
                       description: >-
                         TopologySpreadConstraint specifies how to spread matching pods among the given
@@ -1917,57 +1958,63 @@ spec:
                 type: object
               security:
                 description: "TLS and authentication. Default: neither, so every client that reaches the port can read and write all data."
+                nullable: true
                 properties:
                   authentication:
                     description: >-
                       Enables etcd's authentication. {} generates the password of root, unless
-                      spec.etcd.authSecretRef names one.
+                      spec.etcd.authSecretRef names one. Changing it can restart members or lock clients out.
+                    nullable: true
                     properties:
                       passwordKey:
                         default: password
-                        description: "Key of root's password in its Secret. Default: \"password\"."
+                        description: "Key of root's password in its Secret. Changing it can restart members or lock clients out. Default: \"password\"."
                         type: string
                     type: object
                   clientAutoTLS:
                     description: >-
                       Lets etcd create its own certificates for clients. They encrypt, and
-                      authenticate no one.
+                      authenticate no one. Changing it can restart members, lock clients out or lower the
+                      protection.
                     type: boolean
                   peerAutoTLS:
                     description: >-
                       Lets etcd create its own certificates for peers. They encrypt, and authenticate
-                      no one.
+                      no one. Changing it can restart members, change the peers' CA or lower the
+                      protection.
                     type: boolean
                   plainClients:
                     description: >-
                       Lets clients also connect without TLS, while they move from one scheme to the
-                      other.
+                      other. Changing it can restart members, lock clients out or lower the protection.
                     type: boolean
                   tls:
                     description: >-
                       TLS for peers and clients, with certificates that the controller issues and
-                      renews. {} means the defaults. peerUrlTls and clientUrlTls take precedence.
+                      renews. {} means the defaults. peerUrlTls and clientUrlTls take precedence. Changing
+                      it can restart members, lock clients out or lower the protection.
+                    nullable: true
                     properties:
                       caLifetime:
                         default: 87600h
                         description: "How long a CA is valid: 30m or more. It is rotated after two thirds of that. Default: \"87600h\"."
                         type: string
                       caSecretName:
-                        description: "Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca."
+                        description: "Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca. Changing it can restart members, lock clients out or change the peers' CA."
                         type: string
                       certificateLifetime:
                         default: 2160h
-                        description: "How long a certificate is valid: 10m or more, and 1h or more with cert-manager. Default: \"2160h\"."
+                        description: "How long a certificate is valid, such as 90d: 10m or more, and 1h or more with cert-manager. Default: \"2160h\"."
                         type: string
                       extraNames:
                         description: >-
                           More host names and IP addresses by which clients reach the members, such as
-                          that of a load balancer.
+                          that of a load balancer. Changing it can lock clients out.
                         items:
                           type: string
                         type: array
                       issuerRef:
-                        description: "Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA."
+                        description: "Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA. Changing it can restart members or lock clients out."
                         properties:
                           group:
                             default: cert-manager.io
@@ -1982,7 +2029,7 @@ spec:
                             type: string
                         type: object
                       peerIssuerRef:
-                        description: "Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the controller's own CA."
+                        description: "Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the controller's own CA. Changing it can restart members or change the peers' CA."
                         properties:
                           group:
                             default: cert-manager.io
@@ -2043,19 +2090,19 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               serviceAccountName:
-                description: "ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name."
+                description: "ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name. Changing it can restart members."
                 type: string
               sharedConfig:
                 description: Settings that etcd and the backup process share.
                 properties:
                   autoCompactionMode:
-                    description: "\"periodic\" (the default) keeps old revisions for some time, \"revision\" keeps a number of them."
+                    description: "\"periodic\" (the default) keeps old revisions for some time, \"revision\" keeps a number of them. Changing it can restart members."
                     type: string
                   autoCompactionRetention:
                     description: >-
                       How much to keep. In mode periodic, a duration such as "30m" (the default) or a
                       number of hours such as "1". In mode revision, a number of revisions such as
-                      "1000". "0" switches compaction off.
+                      "1000". "0" switches compaction off. Changing it can restart members.
                     type: string
                 type: object
               storageCapacity:
@@ -2063,12 +2110,13 @@ spec:
                 - type: integer
                 - type: string
                 default: 16Gi
-                description: "Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room for a defragmentation. Default: \"16Gi\"."
+                description: "Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room for a defragmentation. Changing it can delete PVCs or have no effect on existing members. Default: \"16Gi\"."
                 x-kubernetes-int-or-string: true
               storageClass:
                 description: >-
                   Storage class of the members' volumes. Without it, the default class. It can
-                  only change with replaceVolumes.
+                  only change with replaceVolumes. Changing it can delete PVCs or have no effect on
+                  existing members.
                 type: string
               volumeClaimTemplate:
                 description: >-
@@ -2078,7 +2126,7 @@ spec:
               volumes:
                 description: >-
                   More volumes of the pods, as in a pod's spec. The administrator allows their
-                  types (--volume-types).
+                  types (--volume-types). Changing it can restart members.
                 items:
                   properties:
                     name:

@@ -7,10 +7,8 @@ use serde::de::{DeserializeSeed, Error, IgnoredAny, IntoDeserializer as _, MapAc
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
+use crate::etcd::annotations::LAST_APPLIED;
 use crate::text::sha256;
-
-/// Annotation in which kubectl stores a second copy of the manifest.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// Both objects of a body.
 #[derive(Default)]

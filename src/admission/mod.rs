@@ -4,6 +4,7 @@
 //! clocks and files.
 
 mod answer;
+mod bare;
 mod case;
 mod hibernation;
 mod hint;
@@ -17,6 +18,7 @@ mod shape;
 mod stored;
 
 pub use mutate::{Mutation, mutate};
+pub(crate) use outcome::review_within;
 pub use outcome::{Facts, Outcome, review, timed_out};
 pub use policy::{Audited, Enforcement, Policy};
 pub use replay::{Missing, Replayed, decided, replay};

@@ -1,6 +1,7 @@
 //! Creates the response to a webhook call, and its audit record.
 
 use super::answer::{Answer, distinct, rule_ids};
+use super::bare::bare_keys;
 use super::case::{Case, Change, Target};
 use super::hint::hint;
 use super::manifest::{self, Manifests};
@@ -9,9 +10,11 @@ use super::policy::{Audited, Enforcement, Policy};
 use super::review::{NoReview, Request};
 use super::stored::{find_other_backups, validate_scale};
 use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, Stage, User};
+use crate::etcd::allowances::Allowances;
 use crate::rules::{self, NOT_VALIDATED, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
 use serde_json::Value;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 /// Maximum number of violations in a record. People read records, and the size of files is limited.
@@ -70,9 +73,20 @@ pub struct Facts {
 
 /// Answers a webhook call.
 pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome, NoReview> {
+    static DEFAULT: LazyLock<Allowances> = LazyLock::new(Allowances::default);
+    review_within(&DEFAULT, stage, body, policy)
+}
+
+/// Answers a webhook call for a controller with these limits.
+pub(crate) fn review_within(
+    allowances: &Allowances,
+    stage: Stage,
+    body: &[u8],
+    policy: &Policy<'_>,
+) -> Result<Outcome, NoReview> {
     let request = Request::read(body)?;
     let about = About::of(stage, &request);
-    let validated = validate(stage, body, request, policy, &about);
+    let validated = validate(stage, body, request, policy, allowances, &about);
     Ok(validated.outcome(about, body, policy))
 }
 
@@ -197,6 +211,7 @@ fn validate(
     body: &[u8],
     request: Request<'_>,
     policy: &Policy<'_>,
+    allowances: &Allowances,
     about: &About,
 ) -> Validated {
     let mut case = match Case::of(request) {
@@ -204,7 +219,7 @@ fn validate(
         Err(message) => return Validated::rejected_at(stage, Rejection::new(400, "BadRequest", message)),
     };
     let mutation = if stage == Stage::Mutate { mutation(&mut case) } else { Mutation::default() };
-    match verdict(&case, body, policy, about) {
+    match verdict(&case, body, policy, allowances, about) {
         Ok(mut verdict) => {
             if policy.enforcement == Enforcement::Deny {
                 verdict.enforce();
@@ -227,24 +242,30 @@ fn mutation(case: &mut Case<'_>) -> Mutation {
 }
 
 /// Validates the request. Returns an error if it can't be validated yet.
-fn verdict(case: &Case<'_>, body: &[u8], policy: &Policy<'_>, about: &About) -> Result<Verdict, String> {
+fn verdict(
+    case: &Case<'_>,
+    body: &[u8],
+    policy: &Policy<'_>,
+    allowances: &Allowances,
+    about: &About,
+) -> Result<Verdict, String> {
     let (settings, user) = (policy.settings, about.user.name.as_str());
     let view = |etcd| View::new(etcd, &about.namespace);
     let validate = |request: &rules::Request<'_>| rules::validate(request, settings, user);
+    let write = |new, old: Option<&View<'_>>| {
+        let mut new = view(new);
+        let overlap = find_other_backups(&mut new, old, policy);
+        let mut verdict = validate(
+            &old.map_or(rules::Request::Create(&new), |old| rules::Request::Update { old, new: &new }),
+        );
+        verdict.warnings.extend(overlap);
+        verdict.warnings.extend(rules::not_allowed(&new, old, settings, allowances));
+        verdict.warnings.extend(bare_keys(body));
+        with_ratcheted(verdict, body)
+    };
     Ok(match case {
-        Case::Create(new) => {
-            let mut new = view(new);
-            let overlap = find_other_backups(&mut new, None, policy);
-            with_warning(validate(&rules::Request::Create(&new)), overlap)
-        }
-        Case::Update(Change { old, new }) => {
-            let (old, mut new) = (view(old), view(new));
-            let overlap = find_other_backups(&mut new, Some(&old), policy);
-            with_ratcheted(
-                with_warning(validate(&rules::Request::Update { old: &old, new: &new }), overlap),
-                body,
-            )
-        }
+        Case::Create(new) => write(new, None),
+        Case::Update(Change { old, new }) => write(new, Some(&view(old))),
         Case::UpdateStatus(Change { old, new }) => {
             validate(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
@@ -254,11 +275,6 @@ fn verdict(case: &Case<'_>, body: &[u8], policy: &Policy<'_>, about: &About) -> 
         }
         Case::Delete(old) => validate(&rules::Request::Delete(&view(old))),
     })
-}
-
-fn with_warning(mut verdict: Verdict, warning: Option<Warning>) -> Verdict {
-    verdict.warnings.extend(warning);
-    verdict
 }
 
 /// Adds warnings about the violations that ratcheting tolerates, if the request changes `spec`.

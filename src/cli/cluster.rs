@@ -11,6 +11,7 @@ use zeroize::Zeroizing;
 
 use crate::admission::Stored;
 use crate::controller::{self, Controller, render};
+use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::kubernetes::{self, Cluster, ConnectError, Etcds};
 use crate::lease::{self, Elector, KubernetesLease, Timing};
 use crate::pki::managed::{self, Access, Keeper, Leaf, Leaves, Status};
@@ -77,16 +78,8 @@ pub(super) struct ControllerArgs {
     /// Architecture of --agent-image, if it has only one. Members then run only on such nodes [default: any node]
     #[arg(long, env = "ETCD_WARDEN_AGENT_ARCHITECTURE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, value_parser = ["amd64", "arm64"])]
     agent_architecture: Option<String>,
-    /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
-    #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
-    local_stores: render::LocalStores,
-    /// Types of volumes that spec.volumes may have, separated by commas
-    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = render::VOLUME_TYPES, value_parser = word)]
-    volume_types: Vec<String>,
-    /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME, with * for any [default: none]
-    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
-    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
-    service_accounts: Vec<String>,
+    #[command(flatten)]
+    pub(super) allowed: AllowanceArgs,
     /// Secrets in each Etcd's namespace with which its pods pull images, separated by commas
     #[arg(long, env = "ETCD_WARDEN_IMAGE_PULL_SECRETS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
     image_pull_secrets: Vec<String>,
@@ -97,6 +90,31 @@ pub(super) struct ControllerArgs {
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
     #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
     concurrent_upgrades: std::num::NonZeroUsize,
+}
+
+/// The flags about what the controller allows pods. The admission server and `lint` take them too, to warn of the rest.
+#[derive(Debug, clap::Args)]
+pub(super) struct AllowanceArgs {
+    /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
+    #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
+    local_stores: LocalStores,
+    /// Types of volumes that spec.volumes may have, separated by commas
+    #[arg(long, env = "ETCD_WARDEN_VOLUME_TYPES", hide_env = true, value_name = "TYPES", help_heading = CONTROLLER, value_delimiter = ',', default_values = VOLUME_TYPES, value_parser = word)]
+    volume_types: Vec<String>,
+    /// Accounts that spec.serviceAccountName may name, separated by commas: NAME or NAMESPACE/NAME, with * for any [default: none]
+    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+    #[arg(long, env = "ETCD_WARDEN_SERVICE_ACCOUNTS", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = word)]
+    service_accounts: Vec<String>,
+}
+
+impl AllowanceArgs {
+    pub(super) fn allowances(&self) -> Allowances {
+        Allowances {
+            volume_types: self.volume_types.clone(),
+            service_accounts: self.service_accounts.clone(),
+            local_stores: self.local_stores,
+        }
+    }
 }
 
 #[allow(clippy::unnecessary_wraps, reason = "clap expects a result")]
@@ -286,10 +304,8 @@ impl BackgroundTasks {
         let controller = Controller::new(cluster.client.clone(), settings, identity, Arc::clone(&health))
             .with_installation(render::Installation {
                 architecture: args.agent_architecture.clone(),
-                local_stores: args.local_stores,
                 platform: render::Platform {
-                    volume_types: args.volume_types.clone(),
-                    service_accounts: args.service_accounts.clone(),
+                    allowances: args.allowed.allowances(),
                     pull_secrets: args.image_pull_secrets.clone(),
                     assigns_users: args.member_user == "assigned",
                 },

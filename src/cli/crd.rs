@@ -8,7 +8,7 @@ use clap::ValueEnum;
 /// The flags of `crd`.
 #[derive(Debug, clap::Args)]
 #[command(
-    after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -"
+    after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -\n  etcd-warden crd --json-schema > etcd_v1alpha1.json"
 )]
 pub(super) struct Args {
     /// Which rules the resource definition contains
@@ -17,6 +17,9 @@ pub(super) struct Args {
     /// Leaves out the CEL rules. API servers before 1.31 need this
     #[arg(long)]
     without_cel: bool,
+    /// Prints a JSON Schema of an Etcd instead, for editors and kubeconform
+    #[arg(long, conflicts_with_all = ["validation", "without_cel"])]
+    json_schema: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -27,8 +30,12 @@ enum Validation {
     Structural,
 }
 
-/// Prints the definition on standard output, as YAML.
+/// Prints the definition on standard output, as YAML, or the JSON Schema.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
+    if args.json_schema {
+        let schema = crd::json_schema().map_err(|error| Failure::Failed(error.to_string()))?;
+        return print_as_is(format!("{schema:#}\n").as_bytes());
+    }
     print_as_is(yaml(args).map_err(Failure::Failed)?.as_bytes())
 }
 
@@ -51,7 +58,7 @@ mod tests {
         for (validation, strength) in
             [(Validation::Full, Strength::Full), (Validation::Structural, Strength::Structural)]
         {
-            let text = yaml(&Args { validation, without_cel: false }).unwrap();
+            let text = yaml(&Args { validation, without_cel: false, json_schema: false }).unwrap();
             let read: serde_json::Value = serde_saphyr::from_str(&text).unwrap();
             assert_eq!(read, crd::definition(strength, true).unwrap());
         }
@@ -59,7 +66,8 @@ mod tests {
 
     #[test]
     fn without_cel_no_cel_rule_is_printed() {
-        let text = yaml(&Args { validation: Validation::Full, without_cel: true }).unwrap();
+        let text =
+            yaml(&Args { validation: Validation::Full, without_cel: true, json_schema: false }).unwrap();
         assert!(text.contains("maxItems") && !text.contains("x-kubernetes-validations"));
     }
 }

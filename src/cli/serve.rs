@@ -12,7 +12,7 @@ use clap::builder::BoolishValueParser;
 use crate::admission::{Audited, Enforcement};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
-use crate::server::{self, Clients, Config, Limits, Rules, Server, Source, Tls, TlsVersion};
+use crate::server::{self, Clients, Config, Limits, Rules, RulesWithin, Server, Source, Tls, TlsVersion};
 
 use super::cluster::{self, BackgroundTasks, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs};
 use super::logs::LogArgs;
@@ -310,7 +310,7 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         cluster: _,
         managed: _,
         controller: _,
-        controlling: _,
+        controlling,
         certs_dir,
         tls_min_version,
         client_ca,
@@ -362,12 +362,15 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         limits: Limits { max_concurrent, max_connections, ..Limits::default() },
         drain_time: drain_time.unwrap_or(default_drain_time),
         shutdown_grace,
-        validate: Arc::new(Rules {
-            enforcement,
-            stored: background.stored.clone(),
-            docs_url,
-            ..Rules::new(settings, audited)
-        }),
+        validate: Arc::new(RulesWithin(
+            controlling.allowed.allowances(),
+            Rules {
+                enforcement,
+                stored: background.stored.clone(),
+                docs_url,
+                ..Rules::new(settings, audited)
+            },
+        )),
         attached: background.attached.clone(),
     };
     Ok(Plan { config, certs, output })

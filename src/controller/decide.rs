@@ -53,7 +53,7 @@ pub struct Reconciliation {
     /// The Certificates of cert-manager that are applied.
     pub(super) certificates: Vec<Value>,
     /// Whether the pods get other TLS settings or credentials.
-    changes_security: bool,
+    pub(super) changes_security: bool,
     pub(super) verification: Option<JobWrite>,
     /// The write by which a source's member is stopped.
     pub(super) stop: Option<MergePatch>,

@@ -8,8 +8,10 @@ resource! {
     /// `spec.etcd.additionalAdvertisedURLs`.
     pub struct AdditionalUrls<'a>, OwnedAdditionalUrls = "an object" {
         /// More URLs for clients. With https if clientUrlTls is set, otherwise with http.
+        #[effect(OfParent)]
         "clientURLs" => client_urls: UrlsOfMembers<'a>?,
         /// More URLs for peers. With https if peerUrlTls is set, otherwise with http.
+        #[effect(OfParent)]
         "peerURLs" => peer_urls: UrlsOfMembers<'a>?,
     }
     unread {}
@@ -20,8 +22,10 @@ resource! {
     /// The URLs of one kind.
     pub struct UrlsOfMembers<'a>, OwnedUrlsOfMembers = "an object" {
         /// Whether the listed members advertise only these URLs, and not their name in the cluster's DNS.
+        #[effect(OfParent)]
         "overrideDefaultURL" => override_default_url: bool?,
         /// The members with more URLs: 1 to 10.
+        #[effect(OfParent)]
         "members" => members: [MemberUrls<'a>],
     }
     unread {}
@@ -32,8 +36,10 @@ resource! {
     /// The URLs of one member.
     pub struct MemberUrls<'a>, OwnedMemberUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
+        #[effect(OfParent)]
         "name" => name: Text<'a>,
         /// Its URLs, such as "https://10.0.0.7:2380": 1 to 5.
+        #[effect(OfParent)]
         "urls" => urls: [Text<'a>],
     }
     unread {}

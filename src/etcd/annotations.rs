@@ -18,6 +18,9 @@ pub(crate) const HAND_BACK: &str = "etcd-warden.dev/hand-back";
 /// Annotation with the `spec.etcd.image` from before a takeover.
 pub(crate) const FORMER_IMAGE: &str = "etcd-warden.dev/former-image";
 
+/// Annotation in which kubectl stores a second copy of the manifest.
+pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
 /// An annotation of an Etcd.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -17,61 +17,83 @@ resource! {
     /// `spec.backup`.
     pub struct Backup<'a>, OwnedBackup = "an object" {
         /// Port of the backup process. Without it, 8080.
+        #[effect(Ignored("the backup process has no port"))]
         #[validate(custom(function = "checks::ports"))]
         "port" => port: Int32?,
         /// TLS for the backup process. Without it, plain HTTP.
+        #[effect(Ignored("the backup process has no port"))]
         "tls" => tls: Tls<'a>?,
         /// Where to write backups. Without it, there are none.
+        #[effect(Restart, BackupsInterrupted)]
         #[validate(nested)]
         "store" => store: Store<'a>?,
         /// When to merge delta snapshots into a full one.
+        #[effect(Ignored("full snapshots are taken by their schedule alone"))]
         #[validate(nested)]
         "snapshotCompaction" => snapshot_compaction: SnapshotCompaction?,
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
+        #[effect(Restart)]
         #[validate(custom(function = "checks::schedules"))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
         /// When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields,
         /// in UTC, such as "0 3 * * *". Only etcd-warden knows this field.
+        #[effect(ProtectionLowered)]
         #[validate(custom(function = "checks::schedules"))]
         "verificationSchedule" => verification_schedule: Text<'a>?,
         /// Which snapshots to keep: "LimitBased" keeps the newest ones (maxBackupsLimitBasedGC),
         /// "Exponential" keeps fewer of the older ones.
+        #[effect(Restart, BackupsDeleted)]
         #[validate(custom(function = "checks::garbage_collection_policy"))]
         "garbageCollectionPolicy" => garbage_collection_policy: Text<'a> = "LimitBased",
         /// Number of full snapshots that the policy LimitBased keeps.
+        #[effect(Restart, BackupsDeleted)]
         #[validate(custom(function = "checks::numbers"))]
         "maxBackupsLimitBasedGC" => max_backups_limit_based_gc: Int32 = 7,
         /// How often to delete old snapshots, such as "12h". "0s" means never. Must be longer than
         /// deltaSnapshotPeriod.
+        #[effect(Restart, BackupsDeleted)]
         #[validate(custom(function = "checks::durations_or_off"))]
         "garbageCollectionPeriod" => garbage_collection_period: Text<'a>?,
-        /// How often to save changes in a delta snapshot, such as "5m". "0s" means never.
+        /// How often the controller's members upload their WAL, or etcd-druid takes a delta snapshot, such as "5m". "0s" means
+        /// never. The controller's default is "20s".
+        #[effect(Restart)]
         #[validate(custom(function = "checks::durations_or_off"))]
         "deltaSnapshotPeriod" => delta_snapshot_period: Text<'a>?,
         /// Largest amount of changes in memory. When it is reached, they are saved.
+        #[effect(Ignored("a part of the log has 8Mi"))]
         #[validate(custom(function = "checks::quantities"))]
         "deltaSnapshotMemoryLimit" => delta_snapshot_memory_limit: IntOrText<'a> = "100Mi",
-        /// How long to keep delta snapshots, such as "24h". "0s" means not longer than necessary.
+        /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not longer than necessary. The
+        /// controller's default is "48h".
+        #[effect(Restart, BackupsDeleted)]
         #[validate(custom(function = "checks::durations_or_off"))]
         "deltaSnapshotRetentionPeriod" => delta_snapshot_retention_period: Text<'a>?,
         /// Longest time for one snapshot.
+        #[effect(Ignored("only the snapshot before a hibernation or an update has this limit"))]
         #[validate(custom(function = "checks::durations"))]
         "etcdSnapshotTimeout" => etcd_snapshot_timeout: Text<'a> = "15m",
         /// Compression of snapshots.
+        #[effect(OfFields)]
         #[validate(nested)]
         "compression" => compression: Compression<'a>?,
         /// How the backup processes choose the one that takes snapshots.
+        #[effect(Ignored("the members agree by what is in the store"))]
         #[validate(nested)]
         "leaderElection" => leader_election: LeaderElection<'a>?,
         /// Image of the backup process. Without it, the default image of the controller.
+        #[effect(Ignored("the backup process runs in the image of etcd-warden"))]
         "image" => image: Text<'a>?,
         /// CPU and memory of the backup process. Without it, requests of 50m and 128Mi.
+        #[effect(Restart)]
         "resources" => resources: Raw? as ResourceRequirements,
         /// Lets the backup process offer profiles of itself.
+        #[effect(Ignored("the backup process has no port"))]
         "enableProfiling" => enable_profiling: bool?,
         /// More environment variables of the backup process, as in a pod's spec.
+        #[effect(Restart)]
         "env" => env: Raw as Vec<Named>,
         /// Mounts of spec.volumes in the container of the backup process, as in a pod's spec.
+        #[effect(Restart)]
         "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
     unread {}
@@ -82,18 +104,23 @@ resource! {
     /// `spec.backup.store`.
     pub struct Store<'a>, OwnedStore = "an object" {
         /// Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ -
+        #[effect(Restart, BackupsInterrupted)]
         #[validate(custom(function = "checks::container"))]
         "container" => container: Text<'a>?,
         /// Address of the object store if it isn't the usual one of the provider, such as
         /// "https://minio.example:9000".
+        #[effect(Restart, BackupsInterrupted)]
         #[validate(custom(function = "checks::endpoint_override"))]
         "endpointOverride" => endpoint_override: Text<'a>?,
         /// Path of this cluster's backups in the container. Required, can be "".
+        #[effect(Restart, BackupsInterrupted)]
         "prefix" => prefix: Text<'a>,
         /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local.
+        #[effect(Restart, BackupsInterrupted)]
         #[validate(custom(function = "checks::provider"))]
         "provider" => provider: Text<'a>?,
         /// Secret with the credentials. Without it, those of the node or of the service account.
+        #[effect(Restart)]
         "secretRef" => secret_ref: SecretRef<'a>?,
     }
     unread {}
@@ -104,12 +131,15 @@ resource! {
     /// `spec.backup.snapshotCompaction`.
     pub struct SnapshotCompaction, OwnedSnapshotCompaction = "an object" {
         /// Number of changes since the last full snapshot that start a compaction.
+        #[effect(OfParent)]
         #[validate(custom(function = "checks::numbers"))]
         "eventsThreshold" => events_threshold: Int64?,
         /// Number of changes since the last full snapshot that start a new full snapshot.
+        #[effect(OfParent)]
         #[validate(custom(function = "checks::numbers"))]
         "triggerFullSnapshotThreshold" => trigger_full_snapshot_threshold: Int64?,
         /// CPU and memory of the pod that merges them.
+        #[effect(OfParent)]
         "resources" => resources: Raw? as ResourceRequirements,
     }
     unread {}
@@ -120,9 +150,11 @@ resource! {
     /// `spec.backup.compression`.
     pub struct Compression<'a>, OwnedCompression = "an object" {
         /// Algorithm: "gzip", "lzw" or "zlib".
+        #[effect(Ignored("backups are compressed with gzip"))]
         #[validate(custom(function = "checks::compression_policy"))]
         "policy" => policy: Text<'a> = "gzip",
         /// Compresses snapshots.
+        #[effect(Ignored("backups are always compressed"))]
         "enabled" => enabled: bool = true,
     }
     unread {}
@@ -133,9 +165,11 @@ resource! {
     /// `spec.backup.leaderElection`.
     pub struct LeaderElection<'a>, OwnedLeaderElection = "an object" {
         /// How often to check which member is the leader.
+        #[effect(OfParent)]
         #[validate(custom(function = "checks::durations"))]
         "reelectionPeriod" => reelection_period: Text<'a> = "5s",
         /// Longest time to connect to etcd.
+        #[effect(OfParent)]
         #[validate(custom(function = "checks::durations"))]
         "etcdConnectionTimeout" => etcd_connection_timeout: Text<'a> = "5s",
     }

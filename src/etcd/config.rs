@@ -2,6 +2,7 @@
 
 use super::advertised::AdditionalUrls;
 use super::checks;
+use super::effects::{Declared, Effect};
 use super::fields::resource;
 use super::raw::Raw;
 use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
@@ -27,69 +28,92 @@ resource! {
     pub struct EtcdConfig<'a>, OwnedEtcdConfig = "an object" {
         /// Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm
         /// NOSPACE).
+        #[effect(Restart)]
         #[validate(custom(function = "checks::quota"))]
         "quota" => quota: IntOrText<'a> = "8Gi",
         /// Number of transactions between two snapshots of etcd's log.
+        #[effect(Restart)]
         #[validate(custom(function = "checks::numbers"))]
         "snapshotCount" => snapshot_count: Int64 as LongCount = 10_000,
-        /// When to defragment the database: a cron expression with five fields, such as "0 */24 * * *". Days
-        /// of the week are 1 to 7.
+        /// When to defragment the database: a cron expression in UTC, such as "0 */24 * * *".
+        #[effect(Nothing)]
         #[validate(custom(function = "checks::schedules"))]
         "defragmentationSchedule" => defragmentation_schedule: Text<'a>?,
         /// Port for the other members. Without it, 2380.
+        #[effect(Ineffective)]
         #[validate(custom(function = "checks::ports"))]
         "serverPort" => server_port: Int32? as Port,
         /// Port for clients. Without it, 2379.
+        #[effect(Restart, ClientAccess)]
         #[validate(custom(function = "checks::ports"))]
         "clientPort" => client_port: Int32? as Port,
         /// Port for readiness probes. Without it, 9095.
+        #[effect(Restart)]
         #[validate(custom(function = "checks::ports"))]
         "wrapperPort" => wrapper_port: Int32? as Port,
         /// Image with etcd. Without it, the default image of the controller. The minor version of etcd can
         /// rise by one at a time, and go back only with allowDowngrade.
+        #[effect(Restart, Downgrade)]
         "image" => image: Text<'a>?,
         /// Lets the image go back by one minor version, from 3.6 on. The Etcd needs a backup store.
+        #[effect(Nothing)]
         "allowDowngrade" => allow_downgrade: bool,
         /// More settings of etcd, by the names of its flags, such as election-timeout: 2500.
+        #[effect(Restart, ClientAccess, ProtectionLowered)]
         "settings" => settings: Raw as Settings,
         /// Secret with the password of root. It enables authentication, and the controller never writes it.
+        #[effect(Restart, ClientAccess)]
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
+        #[effect(Restart)]
         #[validate(custom(function = "checks::metrics"))]
         "metrics" => metrics: Text<'a> = "basic",
         /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
+        #[effect(Restart, ClientAccess, ProtectionLowered)]
         "clientUrlTls" => client_url_tls: Tls<'a>?,
         /// TLS between members, with your own certificates. spec.security.tls issues them instead.
+        #[effect(Restart, PeerTrust, ProtectionLowered)]
         "peerUrlTls" => peer_url_tls: Tls<'a>? as PeerTls,
         /// More peer URLs of this Etcd's members, for example of load balancers. At most 10 entries, one for
         /// each member.
+        #[effect(Ineffective)]
         "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>],
         /// Longest time for one defragmentation, such as "10m".
+        #[effect(Nothing)]
         #[validate(custom(function = "checks::durations"))]
         "etcdDefragTimeout" => etcd_defrag_timeout: Text<'a> = "15m",
         /// How often a member reports that it is alive, such as "30s".
+        #[effect(Ignored("members report changes, not that they live"))]
         #[validate(custom(function = "checks::durations"))]
         "heartbeatDuration" => heartbeat_duration: Text<'a> = "10s",
         /// The Service for clients.
+        #[effect(OfFields)]
         #[validate(nested)]
         "clientService" => client_service: ClientService<'a>,
         /// How the database stores its list of free pages: "array", or "map", which is faster for large
         /// databases.
+        #[effect(Restart)]
         #[validate(custom(function = "checks::freelist_type"))]
         "backendBboltFreelistType" => backend_bbolt_freelist_type: Text<'a> = "array",
         /// An existing cluster that this Etcd joins, instead of creating a new one. You can only set it when
         /// you create the Etcd, and can't change it until the join is complete (condition
         /// BootstrappedWithExistingCluster).
+        #[effect(MembersLeave, Restart)]
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>?,
         /// Lets etcd also offer its API as JSON.
+        #[effect(Restart, ClientAccess)]
         "enableGRPCGateway" => enable_grpc_gateway: bool = false,
         /// CPU and memory of the container with etcd. Without it, requests of 50m and 128Mi.
+        #[effect(Restart)]
         "resources" => resources: Raw? as ResourceRequirements,
         /// More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
+        #[effect(Ignored("write peer URLs in spec.etcd.additionalAdvertisePeerURLs"))]
         "additionalAdvertisedURLs" => additional_advertised_urls: AdditionalUrls<'a>?,
         /// More environment variables of the container with etcd, as in a pod's spec.
+        #[effect(Restart)]
         "env" => env: Raw as Vec<Named>,
         /// Mounts of spec.volumes in the container with etcd, as in a pod's spec.
+        #[effect(Restart)]
         "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
     unread {}
@@ -101,9 +125,11 @@ resource! {
     pub struct Bootstrap<'a>, OwnedBootstrap = "an object" {
         /// All members of the existing cluster, 1 to 10, each with all of its peer URLs. etcd doesn't start
         /// if one is missing.
+        #[effect(OfParent)]
         "members" => members: [SourceMember<'a>],
         /// URLs at which the existing cluster answers clients, such as "https://main-client.source.svc:2379":
         /// 1 to 10. With https if clients use TLS, otherwise with http.
+        #[effect(OfParent)]
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
     unread {}
@@ -114,9 +140,11 @@ resource! {
     /// Further peer URLs of one own member.
     pub struct AdvertisedUrls<'a>, OwnedAdvertisedUrls = "an object" {
         /// Name of a member of this Etcd: <name>-<number>, or <memberNamePrefix>-<name>-<number>.
+        #[effect(OfParent)]
         "memberName" => member_name: Text<'a>,
         /// More peer URLs of this member, such as "https://10.0.0.7:2380": 1 to 5. With https if peers
         /// use TLS, otherwise with http.
+        #[effect(OfParent)]
         "urls" => urls: [Text<'a>],
     }
     unread {}
@@ -127,11 +155,14 @@ resource! {
     /// Secrets of one TLS endpoint.
     pub struct Tls<'a>, OwnedTls = "an object" {
         /// Secret with the certificate of the CA.
+        #[effect(OfParent)]
         "tlsCASecretRef" => tls_ca_secret_ref: SecretRef<'a> as CaSecretRef,
         /// Secret with the server's certificate and key (tls.crt, tls.key).
+        #[effect(OfParent)]
         "serverTLSSecretRef" => server_tls_secret_ref: SecretRef<'a>,
         /// Secret with a client's certificate and key (tls.crt, tls.key). Required in clientUrlTls, because
         /// the members use it too.
+        #[effect(OfParent)]
         "clientTLSSecretRef" => client_tls_secret_ref: SecretRef<'a>?,
     }
     read {
@@ -164,6 +195,16 @@ impl Schema for PeerTls {
              behind address translation.",
         )
     }
+
+    fn fields() -> Vec<Declared> {
+        let mut fields = OwnedTls::fields();
+        for field in fields.iter_mut().filter(|field| field.path == "clientTLSSecretRef") {
+            field.effects =
+                &[Effect::Ignored("members connect to each other with their serving certificate")];
+        }
+        fields.extend(Declared::with_fields::<bool>("skipClientSANVerification", &[Effect::OfParent]));
+        fields
+    }
 }
 
 resource! {
@@ -171,9 +212,11 @@ resource! {
     /// A reference to a Secret.
     pub struct SecretRef<'a>, OwnedSecretRef = "an object" {
         /// Name of the Secret.
+        #[effect(OfParent)]
         "name" => name: Text<'a>,
         /// Namespace of the Secret. Only the Etcd's own is valid, since pods can't mount Secrets of other
         /// namespaces.
+        #[effect(OfParent)]
         "namespace" => namespace: Text<'a>?,
     }
     read {
@@ -205,6 +248,10 @@ impl Schema for CaSecretRef {
             "Key of the certificate in the Secret. Without it, ca.crt.",
         )
     }
+
+    fn fields() -> Vec<Declared> {
+        [OwnedSecretRef::fields(), Declared::with_fields::<Text<'_>>("dataKey", &[Effect::OfParent])].concat()
+    }
 }
 
 resource! {
@@ -212,11 +259,14 @@ resource! {
     /// `spec.etcd.clientService`.
     pub struct ClientService<'a>, OwnedClientService = "an object" {
         /// Annotations of the Service.
+        #[effect(Nothing)]
         "annotations" => annotations: StringMap<'a>,
         /// Labels of the Service. The controller adds its own.
+        #[effect(Nothing)]
         "labels" => labels: StringMap<'a>,
         /// Which members clients reach first: "PreferSameZone", "PreferSameNode" or "PreferClose". Without
         /// it, all alike.
+        #[effect(Nothing)]
         #[validate(custom(function = "checks::traffic_distribution"))]
         "trafficDistribution" => traffic_distribution: Text<'a>?,
     }

@@ -43,6 +43,11 @@ const PATHS: [&str; 22] = [
 
 /// Says why a container doesn't get a variable.
 pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
+    reserved_name(variable).or_else(|| malformed::<EnvVar>(variable))
+}
+
+/// Says why no variable may have the name of this one.
+pub(crate) fn reserved_name(variable: &Value) -> Option<String> {
     let name = at(variable, "name").as_str().unwrap_or_default();
     if name.is_empty() {
         return Some("a variable has no name".to_owned());
@@ -51,9 +56,7 @@ pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
         VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
         if name.starts_with("ETCD_") { "; etcd's settings belong in spec.etcd.settings" } else { "" };
-    is_reserved
-        .then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
-        .or_else(|| malformed::<EnvVar>(variable))
+    is_reserved.then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
 }
 
 /// Says why a pod doesn't get a volume, whatever the administrator allows.
@@ -84,6 +87,11 @@ fn malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
 
 /// Says why a container doesn't get a mount.
 pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
+    reserved_path(mount).or_else(|| malformed::<VolumeMount>(mount))
+}
+
+/// Says why no mount may have the path of this one.
+pub(crate) fn reserved_path(mount: &Value) -> Option<String> {
     let text = at(mount, "mountPath").as_str().unwrap_or_default();
     let path = Path::new(text);
     if !path.has_root() || path.components().any(|part| part == Component::ParentDir) {
@@ -91,13 +99,11 @@ pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
     }
     let reserved =
         PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
-    let reserved = reserved
-        .map(|reserved| format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)));
-    reserved.or_else(|| malformed::<VolumeMount>(mount))
+    reserved.map(|reserved| format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)))
 }
 
 /// Lists the fields of an Etcd with a reserved entry, each with the reason.
-pub(super) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, String)> {
+pub(crate) fn reserved(object: &Value) -> impl Iterator<Item = (&'static str, String)> {
     type Check = fn(&Value) -> Option<String>;
     let fields: [(&str, Check); 5] = [
         ("spec.volumes", malformed_volume),

@@ -44,6 +44,24 @@ pub(crate) trait Walk {
 
     /// Returns the value as JSON. Values of the wrong type are absent.
     fn json(&self) -> Value;
+
+    /// Returns a field of a struct, by its JSON name.
+    fn field(&self, _name: &str) -> Option<&dyn Walk> {
+        None
+    }
+
+    /// Adds the paths of the innermost fields in which two values differ. A list or a map counts as one field.
+    fn find_differences(&self, other: &Self, path: &Path<'_>, found: &mut Vec<String>)
+    where
+        Self: Sized + PartialEq,
+    {
+        found.extend((self != other).then(|| path.to_string()));
+    }
+}
+
+/// Whether a field path equals `above` or is below it.
+pub(crate) fn is_within(field: &str, above: &str) -> bool {
+    field.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 impl Walk for Text<'_> {
@@ -76,7 +94,7 @@ impl Walk for Raw {
     }
 }
 
-impl<T: Walk> Walk for Field<T> {
+impl<T: Walk + PartialEq> Walk for Field<T> {
     fn walk(&self, path: &Path<'_>, visit: &mut Visit<'_>) {
         match self {
             Self::Absent => {}
@@ -88,9 +106,21 @@ impl<T: Walk> Walk for Field<T> {
     fn json(&self) -> Value {
         self.get().map(T::json).unwrap_or_default()
     }
+
+    fn field(&self, name: &str) -> Option<&dyn Walk> {
+        self.get()?.field(name)
+    }
+
+    fn find_differences(&self, other: &Self, path: &Path<'_>, found: &mut Vec<String>) {
+        match (self.get(), other.get()) {
+            (Some(one), Some(other)) => one.find_differences(other, path, found),
+            (None, None) => {}
+            _ => found.push(path.to_string()),
+        }
+    }
 }
 
-impl<T: Walk> Walk for Vec<Field<T>> {
+impl<T: Walk + PartialEq> Walk for Vec<Field<T>> {
     fn walk(&self, path: &Path<'_>, visit: &mut Visit<'_>) {
         for (index, item) in self.iter().enumerate() {
             item.walk(&Path::Index(path, index), visit);
@@ -166,6 +196,17 @@ macro_rules! read {
                 let fields = [ $( ($key, self.$field.json()), )* ];
                 fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
             }
+
+            fn field(&self, name: &str) -> Option<&dyn $crate::etcd::fields::Walk> {
+                match name {
+                    $( $key => Some(&self.$field), )*
+                    _ => None,
+                }
+            }
+
+            fn find_differences(&self, other: &Self, path: &$crate::etcd::fields::Path<'_>, found: &mut Vec<String>) {
+                $( self.$field.find_differences(&other.$field, &$crate::etcd::fields::Path::Field(path, $key), found); )*
+            }
         }
     };
 }
@@ -183,6 +224,8 @@ pub(crate) use read;
 /// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
+/// Each field of the spec also has `#[effect(…)]`, with what changing it can do: see [`super::effects::Effect`].
+///
 /// A list is written as `[Type]`. Rules don't read the fields in `unread`, so the borrowed struct lacks them. Those
 /// in `read` are only in the borrowed struct: a type that contains the owned struct adds them.
 macro_rules! resource {
@@ -192,6 +235,7 @@ macro_rules! resource {
         $vis:vis struct $name:ident $(<$lt:lifetime>)?, $owned:ident = $expected:literal {
             $(
                 $(#[doc = $doc:literal])+
+                $(#[effect $effects:tt])?
                 $(#[validate $check:tt])?
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:ty)? $(= $default:expr)?,
@@ -218,6 +262,7 @@ macro_rules! resource {
             $vis struct $owned {
                 $(
                     $(#[doc = $doc])+
+                    $(#[effect $effects])?
                     $key => $field: $type $(<$of>)? $(? $($none)?)? $(as $other)? $(= $default)?,
                 )*
                 $($unread)*
@@ -229,6 +274,10 @@ macro_rules! resource {
 
             fn schema() -> serde_json::Value {
                 <$owned as $crate::etcd::schema::Schema>::schema()
+            }
+
+            fn fields() -> Vec<$crate::etcd::effects::Declared> {
+                <$owned as $crate::etcd::schema::Schema>::fields()
             }
         }
     };
@@ -242,6 +291,7 @@ macro_rules! owned {
         $vis:vis struct $name:ident {
             $(
                 $(#[doc = $doc:literal])+
+                $(#[effect($($effect:ident $(($why:literal))?),+)])?
                 // `?` can't be captured by itself. The lifetime after it never exists.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:ty)? $(= $default:expr)?,
@@ -277,11 +327,23 @@ macro_rules! owned {
                     $(
                         $crate::etcd::schema::property::<$crate::etcd::fields::described!($type $(<$of>)? $(as $other)?)>(
                             $key,
-                            &[$($doc),+],
+                            &[$($doc,)+ $(&$crate::etcd::effects::describe(&[$($crate::etcd::effects::Effect::$effect $(($why))?),+]))?],
                             &[$(serde_json::json!($default))?],
                         ),
                     )*
                 ])
+            }
+
+            fn fields() -> Vec<$crate::etcd::effects::Declared> {
+                vec![
+                    $(
+                        $crate::etcd::effects::Declared::with_fields::<$crate::etcd::fields::described!($type $(<$of>)? $(as $other)?)>(
+                            $key,
+                            &[$($($crate::etcd::effects::Effect::$effect $(($why))?),+)?],
+                        ),
+                    )*
+                ]
+                .concat()
             }
         }
     };

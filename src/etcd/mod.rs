@@ -5,10 +5,12 @@
 
 mod address;
 mod advertised;
+pub(crate) mod allowances;
 pub(crate) mod annotations;
 mod backup;
 mod backup_place;
 pub mod checks;
+pub(crate) mod ciphers;
 mod config;
 pub mod crd;
 pub(crate) mod effects;
@@ -25,9 +27,11 @@ pub(crate) mod scalar;
 pub(crate) mod schema;
 mod security;
 pub mod settings;
+pub(crate) mod shape;
 mod source_member;
 mod status;
 mod tuning;
+mod window;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};
 pub use advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
@@ -60,10 +64,11 @@ pub use status::{
 };
 
 pub use tuning::{
-    Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, MaintenanceWindow, OwnedAutoscaling,
-    OwnedCompute, OwnedComputeBounds, OwnedHealthCheck, OwnedMaintenanceWindow, OwnedStorageBounds,
-    Recommendation, StorageBounds, Upgrade,
+    Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, OwnedAutoscaling, OwnedCompute,
+    OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds, Upgrade,
 };
+pub(crate) use window::split_time_zone;
+pub use window::{MaintenanceWindow, OwnedMaintenanceWindow};
 
 /// API group of the resource.
 pub const GROUP: &str = "druid.gardener.cloud";

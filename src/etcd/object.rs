@@ -10,7 +10,8 @@ use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use super::schema::{Count, Named};
 use super::security::Security;
 use super::status::Status;
-use super::tuning::{Autoscaling, HealthCheck, MaintenanceWindow};
+use super::tuning::{Autoscaling, HealthCheck};
+use super::window::MaintenanceWindow;
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
@@ -67,58 +68,81 @@ resource! {
     pub struct Spec<'a>, OwnedSpec = "an object" {
         /// Prefix of the members' names: with the prefix "p", the members of the Etcd "main" are p-main-0,
         /// p-main-1 and so on. An RFC 1123 label. Immutable.
+        #[effect(Immutable)]
         "memberNamePrefix" => member_name_prefix: Text<'a>?,
         /// Labels of the pods. The controller adds its own.
+        #[effect(Restart)]
         "labels" => labels: StringMap<'a>,
         /// Annotations of the pods.
+        #[effect(Restart)]
         "annotations" => annotations: StringMap<'a>,
         /// Settings of etcd.
+        #[effect(OfFields)]
         #[validate(nested)]
         "etcd" => etcd: EtcdConfig<'a>,
         /// Settings for backups. Default: no backups.
+        #[effect(OfFields)]
         #[validate(nested)]
         "backup" => backup: Backup<'a>,
         /// TLS and authentication. Default: neither, so every client that reaches the port can read and write all data.
+        #[effect(OfFields)]
         #[validate(nested)]
         "security" => security: Security<'a>,
         /// Settings that etcd and the backup process share.
+        #[effect(OfFields)]
         #[validate(nested)]
         "sharedConfig" => shared_config: SharedConfig<'a>,
-        /// Number of members: 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data.
+        /// Number of members: 0 to 99, usually 1, 3 or 5. 0 hibernates the cluster: it deletes the pods and keeps the data.
+        #[effect(MembersLeave)]
         "replicas" => replicas: Int32 as Count,
         /// Storage class of the members' volumes. Without it, the default class. It can only change with replaceVolumes.
+        #[effect(VolumesDeleted, Ineffective)]
         "storageClass" => storage_class: Text<'a>?,
         /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room
         /// for a defragmentation.
+        #[effect(VolumesDeleted, Ineffective)]
         #[validate(custom(function = "checks::storage_capacity"))]
         "storageCapacity" => storage_capacity: IntOrText<'a> = "16Gi",
         /// Lets the controller move members to new volumes when storageClass changes or storageCapacity is lowered. It deletes
         /// the former claims.
+        #[effect(VolumesDeleted)]
         "replaceVolumes" => replace_volumes: bool,
         /// Lets quota, volumes, CPU and memory follow the load. status.autoscaling has the values in force. Default: off.
+        #[effect(OfFields)]
         "autoscaling" => autoscaling: Autoscaling<'a>,
         /// How a member's readiness is checked.
+        #[effect(OfFields)]
         "healthCheck" => health_check: HealthCheck,
         /// When disruptions may begin that nobody has requested and that can wait. Default: at any time.
+        #[effect(Nothing)]
         "maintenanceWindow" => maintenance_window: MaintenanceWindow<'a>?,
         /// Name of the volume claim template. Without it, the name of the Etcd. A claim is named
         /// <template>-<pod>. Immutable.
+        #[effect(Immutable)]
         "volumeClaimTemplate" => volume_claim_template: Text<'a>?,
         /// Deprecated, has no effect.
+        #[effect(Ignored("pods are selected by labels of the controller's own"))]
         "selector" => selector: Raw? as LabelSelector,
         /// Where the pods can run. Default: a new cluster prefers different nodes and zones.
+        #[effect(OfFields)]
         "schedulingConstraints" => scheduling_constraints: SchedulingConstraints<'a>,
         /// Priority class of the pods, such as system-cluster-critical.
+        #[effect(Restart)]
         "priorityClassName" => priority_class_name: Text<'a>?,
         /// Runs the containers as root. Otherwise they run as user and group 65532.
+        #[effect(Restart, ProtectionLowered)]
         "runAsRoot" => run_as_root: bool = false,
         /// ServiceAccount of the pods, if the administrator allows it (--service-accounts). Default: one with the Etcd's name.
+        #[effect(Restart)]
         "serviceAccountName" => service_account_name: Text<'a>?,
         /// Secrets with which the nodes pull the images.
+        #[effect(Restart)]
         "imagePullSecrets" => image_pull_secrets: [PullSecret<'a>],
         /// More volumes of the pods, as in a pod's spec. The administrator allows their types (--volume-types).
+        #[effect(Restart)]
         "volumes" => volumes: Raw as Vec<Named>,
         /// IP addresses of members that run outside of the Etcd's pods, one for each replica.
+        #[effect(Ignored("members run in the controller's own pods"))]
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }
     unread {}
@@ -129,13 +153,17 @@ resource! {
     /// `spec.schedulingConstraints`.
     pub struct SchedulingConstraints<'a>, OwnedSchedulingConstraints = "an object" {
         /// Nodes and pods that the pods prefer or avoid.
+        #[effect(Restart)]
         "affinity" => affinity: Raw? as Affinity,
         /// How the pods spread over zones and nodes. With a constraint on kubernetes.io/hostname, you don't
         /// lose two members with one node.
+        #[effect(Restart)]
         "topologySpreadConstraints" => topology_spread_constraints: Raw as Vec<TopologySpreadConstraint>,
         /// Taints of nodes that the pods tolerate.
+        #[effect(Restart)]
         "tolerations" => tolerations: Raw as Vec<Toleration>,
         /// Labels that a node must have.
+        #[effect(Restart)]
         "nodeSelector" => node_selector: StringMap<'a>,
     }
     unread {}
@@ -146,6 +174,7 @@ resource! {
     /// One of `spec.imagePullSecrets`.
     pub struct PullSecret<'a>, OwnedPullSecret = "an object" {
         /// Name of the Secret.
+        #[effect(OfParent)]
         "name" => name: Text<'a>,
     }
     unread {}
@@ -156,13 +185,28 @@ resource! {
     /// `spec.sharedConfig`.
     pub struct SharedConfig<'a>, OwnedSharedConfig = "an object" {
         /// "periodic" (the default) keeps old revisions for some time, "revision" keeps a number of them.
+        #[effect(Restart)]
         #[validate(custom(function = "checks::auto_compaction_mode"))]
         "autoCompactionMode" => auto_compaction_mode: Text<'a>?,
         /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number of hours
         /// such as "1". In mode revision, a number of revisions such as "1000". "0" switches compaction off.
+        #[effect(Restart)]
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,
     }
     unread {}
+}
+
+impl Spec<'_> {
+    /// Returns a field such as `spec.etcd.quota` as it is written, or `null`.
+    pub(crate) fn written(&self, path: &str) -> serde_json::Value {
+        let field = path.split('.').skip(1).try_fold(self as &dyn Walk, Walk::field);
+        field.map(Walk::json).unwrap_or_default()
+    }
+
+    /// Returns the same with the CRD's defaults.
+    pub(crate) fn at(&self, path: &str) -> serde_json::Value {
+        super::crd::with_defaults(self.written(path), path)
+    }
 }
 
 impl OwnedSpec {
@@ -184,14 +228,6 @@ impl<'a> Etcd<'a> {
     /// Parses an object. Returns an error for invalid JSON only, not for values of the wrong type.
     pub fn read(json: &'a str) -> Result<Field<Self>, serde_json::Error> {
         serde_json::from_str(json)
-    }
-
-    /// Returns an object with its spec alone, and with the CRD's defaults.
-    pub(crate) fn with_defaults(&self) -> serde_json::Value {
-        let mut object = serde_json::Value::from_iter([("spec", self.spec.json())]);
-        super::crd::fill_in_blocks(&mut object);
-        super::crd::fill_in(&mut object);
-        object
     }
 
     /// Calls `visit` for each value of the wrong type in metadata and spec.

@@ -2,10 +2,14 @@
 //!
 //! This module defines names, types, defaults and descriptions only. [`super::crd`] adds the constraints on values.
 
+use super::effects::Declared;
 use super::scalar::{Int, IntOrText, StringMap, Text};
-use k8s_openapi::api::core::v1::{Affinity, ResourceRequirements, Toleration, TopologySpreadConstraint};
+use k8s_openapi::api::core::v1::{
+    Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume, VolumeMount,
+};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -18,6 +22,11 @@ pub trait Schema {
 
     /// Returns the type's schema without a description, which belongs to the field.
     fn schema() -> Value;
+
+    /// Lists the fields of a struct, and those within them, with what changing each does.
+    fn fields() -> Vec<Declared> {
+        Vec::new()
+    }
 }
 
 impl Schema for Text<'_> {
@@ -92,6 +101,10 @@ impl<T: Schema> Schema for Vec<T> {
     fn schema() -> Value {
         json!({"type": "array", "items": T::schema()})
     }
+
+    fn fields() -> Vec<Declared> {
+        T::fields()
+    }
 }
 
 /// A time in the format of RFC 3339.
@@ -127,7 +140,8 @@ pub(crate) type Property = (&'static str, Value);
 /// Returns a property of type `T`. `documentation` is the lines of its doc comment, and `default` its default, if it
 /// has one.
 pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], default: &[Value]) -> Property {
-    let lines: Vec<&str> = documentation.iter().map(|line| line.trim()).collect();
+    let lines: Vec<&str> =
+        documentation.iter().map(|line| line.trim()).filter(|line| !line.is_empty()).collect();
     let description = lines.join(" ");
     let Some(default) = default.first() else { return (name, described(T::schema(), &description)) };
     let mut schema = described(T::schema(), &format!("{description} Default: {default}."));
@@ -165,7 +179,7 @@ fn described(mut schema: Value, description: &str) -> Value {
 }
 
 /// Schemas of Kubernetes' own types, by name. A test generates the file from the types.
-static KUBERNETES: LazyLock<Value> = LazyLock::new(|| {
+static KUBERNETES: LazyLock<BTreeMap<&str, &RawValue>> = LazyLock::new(|| {
     // A test compares the file with the types.
     serde_json::from_str(include_str!("kubernetes.json")).unwrap_or_default()
 });
@@ -178,7 +192,7 @@ macro_rules! of_kubernetes {
                 type Owned = Self;
 
                 fn schema() -> Value {
-                    KUBERNETES.get(stringify!($type)).cloned().unwrap_or_default()
+                    KUBERNETES.get(stringify!($type)).and_then(|text| serde_json::from_str(text.get()).ok()).unwrap_or_default()
                 }
             }
         )*
@@ -190,7 +204,16 @@ macro_rules! of_kubernetes {
     };
 }
 
-of_kubernetes!(Affinity, ResourceRequirements, TopologySpreadConstraint, LabelSelector, Toleration);
+of_kubernetes!(
+    Affinity,
+    ResourceRequirements,
+    TopologySpreadConstraint,
+    LabelSelector,
+    Toleration,
+    EnvVar,
+    Volume,
+    VolumeMount
+);
 
 #[cfg(test)]
 mod tests {

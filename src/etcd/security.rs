@@ -11,15 +11,20 @@ resource! {
     pub struct Security<'a>, OwnedSecurity = "an object" {
         /// TLS for peers and clients, with certificates that the controller issues and renews. {} means the defaults.
         /// peerUrlTls and clientUrlTls take precedence.
+        #[effect(Restart, ClientAccess, ProtectionLowered)]
         #[validate(nested)]
         "tls" => tls: IssuedTls<'a>?,
         /// Lets clients also connect without TLS, while they move from one scheme to the other.
+        #[effect(Restart, ClientAccess, ProtectionLowered)]
         "plainClients" => plain_clients: bool,
         /// Lets etcd create its own certificates for peers. They encrypt, and authenticate no one.
+        #[effect(Restart, PeerTrust, ProtectionLowered)]
         "peerAutoTLS" => peer_auto_tls: bool,
         /// Lets etcd create its own certificates for clients. They encrypt, and authenticate no one.
+        #[effect(Restart, ClientAccess, ProtectionLowered)]
         "clientAutoTLS" => client_auto_tls: bool,
         /// Enables etcd's authentication. {} generates the password of root, unless spec.etcd.authSecretRef names one.
+        #[effect(Restart, ClientAccess)]
         "authentication" => authentication: Authentication<'a>?,
     }
     unread {}
@@ -30,19 +35,25 @@ resource! {
     /// `spec.security.tls`.
     pub struct IssuedTls<'a>, OwnedIssuedTls = "an object" {
         /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca.
+        #[effect(Restart, ClientAccess, PeerTrust)]
         "caSecretName" => ca_secret_name: Text<'a>?,
         /// Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA.
+        #[effect(Restart, ClientAccess)]
         "issuerRef" => issuer_ref: IssuerRef<'a>?,
         /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the
         /// controller's own CA.
+        #[effect(Restart, PeerTrust)]
         "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>?,
         /// More host names and IP addresses by which clients reach the members, such as that of a load balancer.
+        #[effect(ClientAccess)]
         "extraNames" => extra_names: [Text<'a>],
-        /// How long a certificate is valid: 10m or more, and 1h or more with cert-manager.
-        #[validate(custom(function = "checks::durations"))]
+        /// How long a certificate is valid, such as 90d: 10m or more, and 1h or more with cert-manager.
+        #[effect(Nothing)]
+        #[validate(custom(function = "checks::durations_with_days"))]
         "certificateLifetime" => certificate_lifetime: Text<'a> = "2160h",
         /// How long a CA is valid: 30m or more. It is rotated after two thirds of that.
-        #[validate(custom(function = "checks::durations"))]
+        #[effect(Nothing)]
+        #[validate(custom(function = "checks::durations_with_days"))]
         "caLifetime" => ca_lifetime: Text<'a> = "87600h",
     }
     unread {}
@@ -53,10 +64,13 @@ resource! {
     /// A reference to an issuer of cert-manager.
     pub struct IssuerRef<'a>, OwnedIssuerRef = "an object" {
         /// Name of the issuer.
+        #[effect(OfParent)]
         "name" => name: Text<'a>,
         /// Its kind, such as ClusterIssuer.
+        #[effect(OfParent)]
         "kind" => kind: Text<'a> = "Issuer",
         /// Its API group.
+        #[effect(OfParent)]
         "group" => group: Text<'a> = "cert-manager.io",
     }
     unread {}
@@ -67,6 +81,7 @@ resource! {
     /// `spec.security.authentication`.
     pub struct Authentication<'a>, OwnedAuthentication = "an object" {
         /// Key of root's password in its Secret.
+        #[effect(Restart, ClientAccess)]
         "passwordKey" => password_key: Text<'a> = "password",
     }
     unread {}

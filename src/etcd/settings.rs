@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::checks::Duration;
+use super::ciphers;
 use super::release::Minor;
 use super::schema::Schema;
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
 pub(crate) const ELECTION: &str = "election-timeout";
 pub(crate) const LOG_LEVEL: &str = "log-level";
-const CIPHERS: &str = "cipher-suites";
-const TLS_MINIMUM: &str = "tls-min-version";
+pub(crate) const CIPHERS: &str = "cipher-suites";
+pub(crate) const REQUEST_BYTES: &str = "max-request-bytes";
+pub(crate) const WALS: &str = "max-wals";
+pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
 
 /// etcd's defaults of the heartbeat interval and the election timeout, in milliseconds.
 const TIMES: [u64; 2] = [100, 1000];
@@ -39,7 +42,7 @@ enum Values {
     Time(&'static str, &'static str),
     Word(&'static [&'static str]),
     Switch,
-    /// Names of cipher suites. Which ones exist depends on the Go that has built etcd.
+    /// Names of cipher suites.
     Ciphers,
 }
 
@@ -64,11 +67,12 @@ const TABLE: &[(&str, Values, Spelling)] = &[
     // etcd decides a membership change within 5 s and two election timeouts. Agents count on an answer within 30 s.
     (ELECTION, Number(100, 10_000), Same),
     ("initial-election-tick-advance", Switch, Same),
-    ("max-request-bytes", Number(65_536, 10_485_760), Same),
+    // A request is one message between peers, and they drop one of 512 MiB.
+    (REQUEST_BYTES, Number(65_536, 268_435_456), Same),
     ("max-txn-ops", Number(16, 65_536), Same),
     ("max-concurrent-streams", Number(100, 4_294_967_295), Same),
     // Backups read the WAL files, so no fewer are kept than by default.
-    ("max-wals", Number(5, 1000), Same),
+    (WALS, Number(5, 1000), Same),
     ("snapshot-catchup-entries", Number(100, 1_000_000), New),
     (LOG_LEVEL, Word(&["debug", "info", "warn", "error"]), Same),
     ("warning-apply-duration", Time("1ms", "1m"), Experimental),
@@ -125,15 +129,13 @@ impl Values {
             }
             Time(least, most) => {
                 let allowed = Duration::read(least)?..=Duration::read(most)?;
-                let time = Duration::read(&text).filter(|time| allowed.contains(time))?;
+                let time = Duration::read_with_days(&text).filter(|time| allowed.contains(time))?;
                 u64::try_from(time.nanoseconds).ok().map(Value::from)
             }
             Word(words) => words.contains(&text.as_str()).then(|| text.into()),
             Switch => text.parse::<bool>().ok().map(Value::from),
             Ciphers => {
-                let is_letter = |letter: char| matches!(letter, 'A'..='Z' | '0'..='9' | '_');
-                let is_name = |name: &str| name.starts_with("TLS_") && name.chars().all(is_letter);
-                text.split(',').all(is_name).then(|| text.split(',').collect())
+                text.split(',').all(|name| ciphers::SUITES.contains(&name)).then(|| text.split(',').collect())
             }
         }
     }
@@ -144,7 +146,7 @@ impl Values {
             Time(least, most) => format!("a duration from {least} to {most}"),
             Word(words) => format!("one of {}", words.join(", ")),
             Switch => "true or false".to_owned(),
-            Ciphers => "a list of names that begin with TLS_".to_owned(),
+            Ciphers => "a list of cipher suites, by their names in Go".to_owned(),
         }
     }
 
@@ -154,9 +156,7 @@ impl Values {
             Time(least, most) => [least, most].map(Value::from),
             Word(words) => [words.first(), words.last()].map(|word| json!(word)),
             Switch => [false, true].map(Value::from),
-            Ciphers => {
-                ["ECDSA", "RSA"].map(|key| json!([format!("TLS_ECDHE_{key}_WITH_AES_128_GCM_SHA256")]))
-            }
+            Ciphers => ciphers::OF_HTTP2.map(|suite| json!([suite])),
         }
     }
 }
@@ -171,6 +171,22 @@ pub(crate) fn text(value: &Value) -> Option<String> {
     }
 }
 
+/// Returns a JSON Schema for each setting, by name. Each value may also be written as text.
+pub(super) fn json_schema() -> Value {
+    let properties = TABLE.iter().map(|(name, values, _)| {
+        let description = format!("etcd's --{name}: {}.", values.describe());
+        let schema = match values {
+            Number(least, most) => json!({"description": description, "type": ["integer", "string"], "minimum": least, "maximum": most}),
+            Time(..) => json!({"description": description, "type": "string"}),
+            Word(words) => json!({"description": description, "type": "string", "enum": words}),
+            Switch => json!({"description": description, "type": ["boolean", "string"]}),
+            Ciphers => json!({"description": description, "type": ["array", "string"], "items": {"enum": ciphers::SUITES}}),
+        };
+        (*name, schema)
+    });
+    properties.collect()
+}
+
 /// Lists each setting with its allowed values in words, and the first and the last of them.
 pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
     TABLE.iter().map(|(name, values, _)| (*name, values.describe(), values.extremes()))
@@ -183,7 +199,14 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
     if let (New, Some(minor)) = (spelling, minor.filter(|minor| *minor < V3_6)) {
         return Err(format!("etcd {minor} doesn't have it; remove it, or write an image of {V3_6} or newer"));
     }
-    Ok((values.read(value).ok_or_else(|| format!("write {}", values.describe()))?, *spelling))
+    let explain = || {
+        let suites = text(value).filter(|suites| name == CIPHERS && !suites.is_empty());
+        suites
+            .as_deref()
+            .and_then(ciphers::explain_unknown)
+            .unwrap_or_else(|| format!("write {}", values.describe()))
+    };
+    Ok((values.read(value).ok_or_else(explain)?, *spelling))
 }
 
 fn unknown(name: &str) -> String {

@@ -1,9 +1,6 @@
-//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, the maintenance window, and what the
+//! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and what the
 //! status says about them.
 
-use jiff::{SignedDuration, Timestamp};
-
-use super::checks::{Duration, Schedule};
 use super::fields::{owned, resource};
 use super::scalar::{Int32, Int64, IntOrText, Text};
 use super::schema::{Count, Time};
@@ -13,12 +10,16 @@ resource! {
     /// `spec.healthCheck`.
     pub struct HealthCheck, OwnedHealthCheck = "an object" {
         /// Time between two checks: 1 to 60.
+        #[effect(Restart)]
         "periodSeconds" => period_seconds: Int32 as Count = 5,
         /// Time limit of a check: 1 to 60.
+        #[effect(Restart)]
         "timeoutSeconds" => timeout_seconds: Int32 as Count = 5,
         /// Number of failed checks in a row after which a member isn't ready: 1 to 10.
+        #[effect(Restart)]
         "failureThreshold" => failure_threshold: Int32 as Count = 2,
         /// Also checks that a write is committed. That changes no key.
+        #[effect(Restart)]
         "writeCheck" => write_check: bool,
     }
     unread {}
@@ -29,8 +30,10 @@ resource! {
     /// `spec.autoscaling`.
     pub struct Autoscaling<'a>, OwnedAutoscaling = "an object" {
         /// Raises the quota before the database is full, and grows the volumes for it.
+        #[effect(VolumesDeleted)]
         "storage" => storage: StorageBounds<'a>?,
         /// Lets the requests of etcd's container follow what it uses.
+        #[effect(Autoscaling)]
         "compute" => compute: ComputeBounds<'a>?,
     }
     unread {}
@@ -41,6 +44,7 @@ resource! {
     /// `spec.autoscaling.storage`.
     pub struct StorageBounds<'a>, OwnedStorageBounds = "an object" {
         /// Highest quota, such as 8Gi. Volumes grow to twice the quota, and up to 1Gi more.
+        #[effect(Autoscaling)]
         "maxQuota" => max_quota: IntOrText<'a>?,
     }
     unread {}
@@ -51,8 +55,10 @@ resource! {
     /// `spec.autoscaling.compute`.
     pub struct ComputeBounds<'a>, OwnedComputeBounds = "an object" {
         /// Lowest requests. Default: those in spec.etcd.resources.
+        #[effect(OfParent)]
         "minAllowed" => min_allowed: Compute<'a>,
         /// Highest requests. Only what is named here is scaled.
+        #[effect(OfParent)]
         "maxAllowed" => max_allowed: Compute<'a>,
     }
     unread {}
@@ -63,34 +69,13 @@ resource! {
     /// Amounts of CPU and memory.
     pub struct Compute<'a>, OwnedCompute = "an object" {
         /// CPU, such as 500m.
+        #[effect(OfParent)]
         "cpu" => cpu: IntOrText<'a>?,
         /// Memory, such as 2Gi.
+        #[effect(OfParent)]
         "memory" => memory: IntOrText<'a>?,
     }
     unread {}
-}
-
-resource! {
-    impl 'a;
-    /// `spec.maintenanceWindow`.
-    pub struct MaintenanceWindow<'a>, OwnedMaintenanceWindow = "an object" {
-        /// When it opens, in UTC: a cron expression with five fields, such as "0 2 * * 6".
-        "schedule" => schedule: Text<'a>,
-        /// How long it stays open: 30m or more.
-        "duration" => duration: Text<'a> = "4h",
-    }
-    unread {}
-}
-
-impl OwnedMaintenanceWindow {
-    /// Whether it is open. One that can't be read holds nothing back.
-    pub(crate) fn is_open(&self, now: Timestamp) -> bool {
-        let opens = || {
-            let seconds = i64::try_from(Duration::limit(&self.duration)?).ok()?;
-            Schedule::read(&self.schedule)?.next(now.checked_sub(SignedDuration::from_secs(seconds)).ok()?)
-        };
-        opens().is_none_or(|opens| opens <= now)
-    }
 }
 
 owned! {
@@ -144,21 +129,5 @@ owned! {
         "evidence" => evidence: Text<'a>,
         /// The command that does it.
         "command" => command: Text<'a>,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn window_is_open_from_its_time_for_its_duration() {
-        let saturday =
-            OwnedMaintenanceWindow { schedule: "0 22 * * 6".to_owned(), duration: "4h".to_owned() };
-        let is_open = |time: &str| saturday.is_open(format!("2026-12-{time}Z").parse().unwrap());
-        assert_eq!(
-            ["26T21:59:59", "26T22:00:00", "27T01:59:59", "27T02:00:00"].map(is_open),
-            [false, true, true, false]
-        );
     }
 }

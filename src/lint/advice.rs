@@ -6,7 +6,7 @@ use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::TYPE_RULE;
 use crate::etcd::is_dns1035_label;
 use crate::manifest::Part;
-use crate::rules::NAME_MAX;
+use crate::rules::{NAME_MAX, Verdict};
 use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
@@ -64,6 +64,29 @@ fn variable(text: &str) -> Option<&str> {
     let start = text.find("${")?;
     let end = text.get(start..)?.find('}')?;
     text.get(start..=start + end)
+}
+
+/// Names `--with-controller` at the findings that are only about etcd-druid: those in the one verdict, and not in the other.
+pub(super) fn name_controller_flag(findings: &mut [Finding], for_druid: &Verdict, for_controller: &Verdict) {
+    const FLAG: &str = "--with-controller";
+    fn places(verdict: &Verdict) -> HashSet<(&str, &str)> {
+        let warnings =
+            verdict.warnings.iter().map(|warning| (warning.id, warning.field.as_deref().unwrap_or_default()));
+        verdict
+            .violations
+            .iter()
+            .map(|violation| (violation.rule, violation.field.as_str()))
+            .chain(warnings)
+            .collect()
+    }
+    let only_for_druid = &places(for_druid) - &places(for_controller);
+    for finding in findings {
+        let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
+        if only_for_druid.contains(&place) && finding.help.as_ref().is_none_or(|help| !help.contains(FLAG)) {
+            let before = finding.help.take().map(|help| format!("{help}; ")).unwrap_or_default();
+            finding.help = Some(format!("{before}for etcd-warden's controller, lint with {FLAG}"));
+        }
+    }
 }
 
 /// Offers a corrected value instead of a description of valid ones.

@@ -4,8 +4,9 @@
 use super::own::{self, UNKNOWN_FIELD};
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, Strength};
+use crate::etcd::effects::switches;
 use crate::manifest::Part;
-use crate::text::quoted;
+use crate::text::{nearest, quoted};
 use serde_json::{Map, Value};
 use std::sync::OnceLock;
 
@@ -27,9 +28,6 @@ const METADATA: [&str; 15] = [
     "selfLink",
     "uid",
 ];
-
-/// Similarity, from 0 to 1, at which a name counts as another one mistyped.
-const ALIKE: f64 = 0.8;
 
 /// Returns the schema of the resource, as the CRD has it.
 fn schema() -> &'static Value {
@@ -69,8 +67,19 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
 }
 
 fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
+    if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
+        let block = path.rsplit('.').next().unwrap_or_default();
+        let help = match block {
+            "tls" | "authentication" => {
+                format!("write {block}: {{}} to switch it on, or remove {block} to switch it off")
+            }
+            "security" => "write tls: {} and authentication: {}".to_owned(),
+            _ => format!("remove it: {block} is on if it is there"),
+        };
+        return unknown_field(part, name, path, Some(help));
+    }
     let misplaced = || elsewhere(name).map(|path| format!("there is {path}, if that is meant"));
-    let nearest = || nearest(name, known).map(|known| format!("write \"{known}\""));
+    let nearest = || nearest(name, known.iter().copied()).map(|known| format!("write \"{known}\""));
     let is_miscased = known.iter().any(|known| known.eq_ignore_ascii_case(name));
     unknown_field(part, name, path, misplaced().filter(|_| !is_miscased).or_else(nearest))
 }
@@ -88,7 +97,7 @@ fn elsewhere(name: &str) -> Option<String> {
 fn metadata(part: Part<'_>, found: &mut Vec<Finding>) {
     let unknown = part.fields().filter(|(name, _)| !METADATA.contains(name));
     found.extend(unknown.map(|(name, field)| {
-        let help = nearest(name, &METADATA).map(|known| format!("write \"{known}\""));
+        let help = nearest(name, METADATA).map(|known| format!("write \"{known}\""));
         unknown_field(field, name, "metadata", help)
     }));
 }
@@ -115,14 +124,6 @@ fn properties(schema: &Value) -> Option<&Map<String, Value>> {
 
 fn names(properties: &Map<String, Value>) -> Vec<&str> {
     properties.keys().map(String::as_str).collect()
-}
-
-fn nearest<'k>(name: &str, known: &[&'k str]) -> Option<&'k str> {
-    let folded = name.to_lowercase();
-    let likeness = |known: &str| strsim::jaro_winkler(&folded, &known.to_lowercase());
-    let alike =
-        known.iter().map(|known| (likeness(known), *known)).filter(|(likeness, _)| *likeness >= ALIKE);
-    alike.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, known)| known)
 }
 
 /// Collects the paths of all fields with this name in a schema, also in lists of objects.

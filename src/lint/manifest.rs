@@ -7,7 +7,9 @@ use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, TYPE_RULE};
 use crate::etcd::{BackupPlace, Etcd, KIND};
 use crate::manifest::Part;
-use crate::rules::{Request, Verdict, View, Warning, overlapping_prefix, validate};
+use crate::rules::{
+    Request, Settings, Verdict, View, Warning, bare_keys, not_allowed, overlapping_prefix, validate,
+};
 use serde_json::Value;
 use std::collections::HashMap;
 
@@ -31,9 +33,10 @@ impl Lint {
             crd::fill_in(&mut old);
             old
         });
-        let validated = |manifest: Value| {
-            self.verdict(as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
+        let validated_with = |settings: &Settings, manifest: Value| {
+            self.verdict(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
         };
+        let validated = |manifest| validated_with(&self.settings, manifest);
         if manifest.pointer("/spec/backup/store").is_some() {
             let text = manifest.to_string();
             let etcd = Etcd::parse(&text);
@@ -59,10 +62,21 @@ impl Lint {
         findings.extend(verdict.warnings.iter().map(|warning| {
             finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
         }));
+        if self.settings.controller_user.is_none() && !findings.is_empty() {
+            let ours = Settings { controller_user: Some(String::new()), ..self.settings.clone() };
+            advice::name_controller_flag(&mut findings, &verdict, &validated_with(&ours, part.value()));
+        }
         Validated { findings, left_out: verdict.more_violations, is_rejected: false }
     }
 
-    fn verdict(&self, mut new: Value, old: Option<&Value>, namespace: &str, backups: &Backups) -> Verdict {
+    fn verdict(
+        &self,
+        settings: &Settings,
+        mut new: Value,
+        old: Option<&Value>,
+        namespace: &str,
+        backups: &Backups,
+    ) -> Verdict {
         let text = new.to_string();
         let old_text = old.map(Value::to_string);
         let old_etcd = old_text.as_deref().and_then(Etcd::parse);
@@ -76,13 +90,15 @@ impl Lint {
         let own = name(&view);
         view.backup_place_of = place.as_ref().and_then(|place| backups.other(place, &own));
         let near =
-            place.filter(|_| self.settings.controller_user.is_none()).and_then(|place| backups.near(&place));
-        let mut verdict = match old_view {
-            None => validate(&Request::Create(&view), &self.settings, ""),
-            Some(old) => validate(&Request::Update { old: &old, new: &view }, &self.settings, ""),
+            place.filter(|_| settings.controller_user.is_none()).and_then(|place| backups.near(&place));
+        let mut verdict = match &old_view {
+            None => validate(&Request::Create(&view), settings, ""),
+            Some(old) => validate(&Request::Update { old, new: &view }, settings, ""),
         };
         verdict.enforce();
         verdict.warnings.extend(near.map(|other| overlapping_prefix(&other)));
+        verdict.warnings.extend(not_allowed(&view, old_view.as_ref(), settings, &self.filter.allowances));
+        verdict.warnings.extend(bare_keys(&new, old));
         if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
             verdict.warnings.append(&mut verdict.ratcheted);
         }

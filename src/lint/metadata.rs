@@ -1,24 +1,28 @@
 //! Checks the types of the metadata that no rule reads. The API server rejects them before it calls a webhook.
 
-use crate::etcd::raw::{Misfit, find_misfits};
+use crate::etcd::Path;
+use crate::etcd::shape::{Misfit, Shape};
 use crate::manifest::Part;
-use serde_json::json;
 
 /// Returns the fields that have a wrong type, each with the message that the rule `type` would have.
 pub(super) fn wrong_types(etcd: Part<'_>) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let owners = etcd.field("metadata").and_then(|metadata| metadata.field("ownerReferences"));
     if let Some(owners) = owners.filter(|owners| !owners.is_null()) {
-        let schema = json!({"type": "array", "items": {"type": "object"}});
-        find_misfits(&owners.value(), &schema, "metadata.ownerReferences", &mut |path, misfit| {
-            if let Misfit::Type(wrong) = misfit {
-                let message = format!(
-                    "Invalid value: {}: write {}; this is {}",
-                    wrong.shown, wrong.expected, wrong.found
-                );
-                found.push((path.to_owned(), message));
-            }
-        });
+        let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
+        shape.find_misfits(
+            &owners.value(),
+            &Path::Field(&Path::Root, "metadata.ownerReferences"),
+            &mut |path, misfit| {
+                if let Misfit::Type(wrong) = misfit {
+                    let message = format!(
+                        "Invalid value: {}: write {}; this is {}",
+                        wrong.shown, wrong.expected, wrong.found
+                    );
+                    found.push((path.to_string(), message));
+                }
+            },
+        );
     }
     found
 }

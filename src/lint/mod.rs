@@ -15,6 +15,7 @@ mod manifest;
 mod metadata;
 mod moves;
 mod own;
+mod removed;
 mod review;
 mod select;
 mod stored;
@@ -23,7 +24,7 @@ mod tests;
 
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
-pub(crate) use moves::Moves;
+pub(crate) use moves::{Moved, Moves};
 pub use own::{OWN, OwnRule};
 pub use stored::Stored;
 

@@ -3,13 +3,14 @@
 //! An Etcd has moved if it is gone from its file, and another file has a new one with its name. Environments often use the
 //! same names, so their paths decide which is which, unless none of them has changed.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;
 use std::hash::Hash;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::removed::Removed;
 use super::stored::{Key, Stored};
 
 /// Most parts at the end of two paths that are compared.
@@ -37,6 +38,14 @@ struct Namesakes {
 #[derive(Default)]
 pub(crate) struct Moves(HashMap<String, Namesakes>);
 
+/// What has become of the Etcds that aren't in their former files.
+pub(crate) struct Moved {
+    /// For each file, what its new Etcds were in other files.
+    pub(crate) origins: HashMap<PathBuf, Stored>,
+    /// The files with Etcds that are nowhere any more.
+    pub(crate) removed: BTreeMap<PathBuf, Removed>,
+}
+
 /// Whether two keys may mean the same object. A manifest can leave out its namespace.
 fn fit(one: &Key, other: &Key) -> bool {
     one.1 == other.1 && (one.0 == other.0 || one.0.is_empty() || other.0.is_empty())
@@ -61,9 +70,10 @@ impl Moves {
         }
     }
 
-    /// Returns for each file what its new Etcds were in other files.
-    pub(crate) fn finish(self) -> HashMap<PathBuf, Stored> {
+    /// Works out which Etcds have moved, and which are gone.
+    pub(crate) fn finish(self) -> Moved {
         let mut found: HashMap<PathBuf, Stored> = HashMap::new();
+        let mut removed: BTreeMap<PathBuf, Removed> = BTreeMap::new();
         for mut namesakes in self.0.into_values() {
             namesakes.pair();
             let Namesakes { mut gone, new, pairs } = namesakes;
@@ -71,15 +81,23 @@ impl Moves {
                 found.entry(present.file).or_default().objects.insert(present.key, former.object);
             }
             gone.sort_by(|one, other| one.file.cmp(&other.file));
+            for former in
+                gone.iter().filter(|former| !new.iter().any(|present| fit(&former.key, &present.key)))
+            {
+                removed.entry(former.file.clone()).or_default().gone.insert(former.key.clone());
+            }
             for Placed { file, key, .. } in new {
                 let origins = gone.iter().filter(|former| fit(&former.key, &key)).take(NAMED_MAX);
                 let origins: Vec<String> = origins.map(|former| former.file.display().to_string()).collect();
-                if !origins.is_empty() {
+                if origins.is_empty() {
+                    removed.entry(file).or_default().added.push(key);
+                } else {
                     found.entry(file).or_default().unclear.insert(key, origins);
                 }
             }
         }
-        found
+        removed.retain(|_, removed| !removed.gone.is_empty());
+        Moved { origins: found, removed }
     }
 }
 

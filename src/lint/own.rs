@@ -88,6 +88,11 @@ pub const OWN: &[OwnRule] = &[
         Level::Warning,
         "With `--against`: a change is rejected until the join is complete, and Git has no status."
     ),
+    own!(
+        "etcd-removed",
+        Level::Warning,
+        "With `--against`: an Etcd is gone from the files, or has another name or namespace."
+    ),
     own!("allow", Level::Warning, "An `allow` comment isn't written as one, or names what can't be allowed."),
 ];
 

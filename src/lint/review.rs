@@ -2,7 +2,7 @@
 
 use super::manifest::described;
 use super::{Lint, Validated};
-use crate::admission::{Audited, Policy, review};
+use crate::admission::{Audited, Policy, review_within};
 use crate::audit::Stage;
 use crate::diagnostics::{Finding, Level, Sentence};
 use crate::manifest::Part;
@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 pub(super) fn validated(lint: &Lint, part: Part<'_>) -> Validated {
     let policy = Policy::new(&lint.settings, Audited::All);
     let body = body(part);
-    let outcome = match review(Stage::Validate, body.as_bytes(), &policy) {
+    let outcome = match review_within(&lint.filter.allowances, Stage::Validate, body.as_bytes(), &policy) {
         Ok(outcome) => outcome,
         Err(no_review) => {
             return Validated {

@@ -123,7 +123,7 @@ pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
     Some(joined)
 }
 
-fn key(object: Part<'_>, namespace: Option<&str>) -> Key {
+pub(super) fn key(object: Part<'_>, namespace: Option<&str>) -> Key {
     let metadata = object.field("metadata");
     let text = |name: &str| metadata?.field(name)?.text().filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();

@@ -5,9 +5,9 @@ use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
 use super::{
-    advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, ports,
-    references, resources, scheduling, secrets, security, size, source, source_names, source_urls, status,
-    tuning,
+    advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, pod,
+    ports, references, resources, scheduling, secrets, security, size, source, source_names, source_urls,
+    status, tuning,
 };
 
 /// One rule.
@@ -503,7 +503,12 @@ pub const RULES: &[Rule] = &[
         &[Field],
         "Durations must be valid and above 0. Some can be 0, which switches a feature off.",
     ),
-    rule!("schedules", Rest, &[Field], "Schedules must be cron expressions with five fields."),
+    rule!(
+        "schedules",
+        Rest,
+        &[Field, Object(druid_fields::schedules)],
+        "Schedules must be cron expressions. Next to etcd-druid, they must be those that its CRD accepts."
+    ),
     rule!("enums", Rest, &[Field], "The value must be one that the field allows."),
     rule!(
         "auto-compaction",
@@ -558,10 +563,28 @@ pub const RULES: &[Rule] = &[
     ),
     beyond_crd(
         rule!(
+            "env",
+            Rest,
+            &[Object(pod::env)],
+            "Further variables must be valid for a pod, and etcd must start with them."
+        ),
+        "the CRD doesn't describe these types of Kubernetes",
+    ),
+    beyond_crd(
+        rule!(
+            "volumes",
+            Rest,
+            &[Object(pod::volumes)],
+            "The sources of further volumes must be valid for a pod."
+        ),
+        "the CRD doesn't describe these types of Kubernetes",
+    ),
+    beyond_crd(
+        rule!(
             "volume-mounts",
             Rest,
-            &[Object(druid_fields::volume_mounts)],
-            "Further volumes must have valid and different names, and each mount a volume and a path.",
+            &[Object(pod::volume_mounts)],
+            "Further volumes must have valid and different names, and each mount must be valid for a container.",
         ),
         "the CRD doesn't describe these types of Kubernetes",
     ),

@@ -3,7 +3,8 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{UrlAt, View, items};
-use crate::etcd::effects::{Cluster, Effects, effects};
+use crate::etcd::effects::{Cluster, Edit, Effects, effects};
+use crate::etcd::fields::is_within;
 use crate::etcd::{Address, Status};
 use std::cell::OnceCell;
 use std::collections::HashSet;
@@ -82,10 +83,12 @@ impl<'a> Change<'a> {
     /// Returns what the change does to the cluster.
     pub(super) fn effects(&self) -> &Effects {
         self.effects.get_or_init(|| {
-            if self.old.spec() == self.new.spec() || self.new.is_terminating() {
+            let specs = self.old.spec().zip(self.new.spec()).filter(|_| !self.new.is_terminating());
+            let Some(edit) = specs.and_then(|(old, new)| Edit::between(old, new)) else {
                 return Effects::default();
-            }
+            };
             let cluster = Cluster {
+                name: self.new.name(),
                 has_members: self.has_members(),
                 sources: self.recorded_sources(),
                 is_shared: self
@@ -94,7 +97,7 @@ impl<'a> Change<'a> {
                     .is_some_and(|status| status.other_voters.get().is_some_and(|voters| !voters.is_empty())),
                 has_controller: self.settings.controller_user.is_some(),
             };
-            effects(&self.old.etcd.with_defaults(), &self.new.etcd.with_defaults(), &cluster)
+            effects(&edit, &cluster)
         })
     }
 
@@ -114,11 +117,6 @@ impl<'a> Change<'a> {
     pub fn waives_object_rules(&self) -> bool {
         self.new.is_terminating()
     }
-}
-
-/// Whether a field path equals `above` or is below it.
-pub(super) fn is_within(field: &str, above: &str) -> bool {
-    field.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 /// Returns the first of `urls` that isn't in `from`.

@@ -1,4 +1,4 @@
-//! Rules about the fields that etcd-druid 0.38 and 0.39 have added.
+//! Rules about what only etcd-druid has: fields of 0.38 and 0.39, and narrower schedules.
 
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -9,8 +9,8 @@ use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
 use super::view::{CLIENT_TLS, PEER_TLS, UrlAt, View, is_on, items};
-use crate::etcd::raw::items_of;
-use crate::etcd::{Address, is_rfc1123_label};
+use crate::etcd::Address;
+use crate::etcd::checks::{Schedule, check_druid_schedule};
 
 /// Field path of the further URLs since etcd-druid 0.39.
 pub(super) const ADDITIONAL_URLS: &str = "spec.etcd.additionalAdvertisedURLs";
@@ -52,41 +52,26 @@ pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report
     }
 }
 
-/// Checks that volumes have valid and different names, and that each mount has a volume and a path.
-pub(super) fn volume_mounts(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let volumes = view.spec().map(|spec| spec.volumes.value()).unwrap_or_default();
-    let mut names = HashSet::new();
-    for (index, volume) in items_of(&volumes).iter().enumerate() {
-        let (field, Some(name)) = (format!("spec.volumes[{index}].name"), volume["name"].as_str()) else {
-            continue;
-        };
-        if !names.insert(name) {
-            report.duplicate(field, name, "another volume has this name; rename one of the two");
-        } else if !is_rfc1123_label(name) {
-            report.invalid(
-                field,
-                name,
-                "a volume's name is an RFC 1123 label; write 1 to 63 of a-z, 0-9 and -",
-            );
-        }
-    }
-    for (path, mounts) in [
-        ("spec.etcd.volumeMounts", view.config().map(|etcd| etcd.volume_mounts.value())),
-        ("spec.backup.volumeMounts", view.backup().map(|backup| backup.volume_mounts.value())),
-    ] {
-        for (index, mount) in items_of(&mounts.unwrap_or_default()).iter().enumerate() {
-            let Some(name) = mount["name"].as_str() else { continue };
-            if !names.contains(name) {
-                report.invalid(
-                    format_args!("{path}[{index}].name"),
-                    name,
-                    "spec.volumes has no such volume; add it",
-                );
-            }
-            if mount["mountPath"].as_str().is_none_or(str::is_empty) {
-                report
-                    .required(format_args!("{path}[{index}].mountPath"), "write where the volume is mounted");
-            }
+/// Returns etcd-druid's schedules that are set, with their fields.
+pub(super) fn druid_schedules<'a>(
+    view: &View<'a>,
+) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
+    let all = [
+        ("spec.etcd.defragmentationSchedule", view.config().map(|config| &config.defragmentation_schedule)),
+        ("spec.backup.fullSnapshotSchedule", view.backup().map(|backup| &backup.full_snapshot_schedule)),
+    ];
+    all.into_iter().filter_map(|(field, value)| Some((field, value?.text()?)))
+}
+
+/// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs them.
+pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    for (field, text) in druid_schedules(view).filter(|_| settings.controller_user.is_none()) {
+        // The field's own check reports what is no schedule at all.
+        if let Some(fault) = check_druid_schedule(text).err().filter(|_| Schedule::read(text).is_some()) {
+            report.invalid(field, text, format_args!(
+                "for etcd-druid, {fault}: write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
+                 a-b, a/step or */step, such as \"0 */24 * * *\""
+            ));
         }
     }
 }

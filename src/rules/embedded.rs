@@ -1,50 +1,64 @@
 //! Checks the types and the required fields within Kubernetes' own types. The API server does that too, but before
 //! `/validate`, so that only this check gets its rejections into the audit log.
 
+use std::sync::LazyLock;
+
+use super::node::Node;
 use super::report::Report;
+use super::scheduling::{AFFINITY, SPREADS, TOLERATIONS};
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::Raw;
 use crate::etcd::crd::spec_schema;
-use crate::etcd::raw::{Misfit, find_misfits};
+use crate::etcd::shape::{Misfit, Shape};
+use crate::etcd::{Field, Path, Raw};
 
-/// Returns the fields of a spec that have one of Kubernetes' own types, if they are set.
-fn fields<'a>(view: &View<'a>) -> impl Iterator<Item = (&'static str, &'a Raw)> {
-    let (spec, etcd, backup) = (view.spec(), view.config(), view.backup());
-    let constraints = spec.and_then(|spec| spec.scheduling_constraints.get());
-    let others = [
-        ("spec.selector", spec.map(|spec| &spec.selector)),
-        ("spec.volumes", spec.map(|spec| &spec.volumes)),
-        ("spec.schedulingConstraints.affinity", constraints.map(|all| &all.affinity)),
-        ("spec.schedulingConstraints.tolerations", constraints.map(|all| &all.tolerations)),
-        (
-            "spec.schedulingConstraints.topologySpreadConstraints",
-            constraints.map(|all| &all.topology_spread_constraints),
-        ),
-        ("spec.etcd.env", etcd.map(|etcd| &etcd.env)),
-        ("spec.etcd.volumeMounts", etcd.map(|etcd| &etcd.volume_mounts)),
-        ("spec.backup.env", backup.map(|backup| &backup.env)),
-        ("spec.backup.volumeMounts", backup.map(|backup| &backup.volume_mounts)),
-    ];
-    others.into_iter().filter_map(|(path, field)| Some((path, field?.get()?))).chain(resources(view))
+pub(super) const MISSING: &str = "Kubernetes requires this field; write it";
+
+/// The path of a field, and the function that finds it.
+type Row = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
+
+pub(super) const RESOURCES: &[Row] = &[
+    ("spec.etcd.resources", |view| Some(&view.config()?.resources)),
+    ("spec.backup.resources", |view| Some(&view.backup()?.resources)),
+    ("spec.backup.snapshotCompaction.resources", |view| {
+        Some(&view.backup()?.snapshot_compaction.get()?.resources)
+    }),
+];
+pub(super) const VARIABLES: &[Row] = &[
+    ("spec.etcd.env", |view| Some(&view.config()?.env)),
+    ("spec.backup.env", |view| Some(&view.backup()?.env)),
+];
+pub(super) const MOUNTS: &[Row] = &[
+    ("spec.etcd.volumeMounts", |view| Some(&view.config()?.volume_mounts)),
+    ("spec.backup.volumeMounts", |view| Some(&view.backup()?.volume_mounts)),
+];
+const OTHERS: &[Row] = &[
+    ("spec.selector", |view| Some(&view.spec()?.selector)),
+    (VOLUMES, |view| Some(&view.spec()?.volumes)),
+    (AFFINITY, |view| Some(&view.spec()?.scheduling_constraints.get()?.affinity)),
+    (TOLERATIONS, |view| Some(&view.spec()?.scheduling_constraints.get()?.tolerations)),
+    (SPREADS, |view| Some(&view.spec()?.scheduling_constraints.get()?.topology_spread_constraints)),
+];
+const VOLUMES: &str = "spec.volumes";
+
+/// Returns those of these fields that are set.
+pub(super) fn nodes<'a>(rows: &'static [Row], view: &View<'a>) -> impl Iterator<Item = Node<'static, 'a>> {
+    rows.iter().filter_map(|(path, find)| Some(Node::new(path, find(view)?.get()?.parsed())))
 }
 
-/// Returns the `resources` of all containers, if they are set.
-pub(super) fn resources<'a>(view: &View<'a>) -> impl Iterator<Item = (&'static str, &'a Raw)> + use<'a> {
-    let compaction = view.backup().and_then(|backup| backup.snapshot_compaction.get());
-    let all = [
-        ("spec.etcd.resources", view.config().map(|etcd| &etcd.resources)),
-        ("spec.backup.resources", view.backup().map(|backup| &backup.resources)),
-        ("spec.backup.snapshotCompaction.resources", compaction.map(|compaction| &compaction.resources)),
-    ];
-    all.into_iter().filter_map(|(path, field)| Some((path, field?.get()?)))
+pub(super) fn volumes<'a>(view: &View<'a>) -> Node<'static, 'a> {
+    Node::new(VOLUMES, view.spec().map_or(&serde_json::Value::Null, |spec| spec.volumes.value()))
 }
 
-fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&str, Misfit)) {
-    for (path, raw) in fields(view) {
+fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) {
+    static SHAPES: LazyLock<Vec<(Row, Shape)>> = LazyLock::new(|| {
+        let rows = [OTHERS, VARIABLES, MOUNTS, RESOURCES].concat();
+        rows.into_iter().map(|row| (row, Shape::of(spec_schema(row.0)))).collect()
+    });
+    for ((path, find), shape) in &*SHAPES {
         // One that can't be parsed has a number that no API server sends.
-        if let Some(value) = Some(raw.value()).filter(|value| !value.is_null()) {
-            find_misfits(&value, spec_schema(path), path, visit);
+        if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
+            shape.find_misfits(value, &Path::Field(&Path::Root, path), visit);
         }
     }
 }
@@ -62,7 +76,7 @@ pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
 pub(super) fn required(view: &View<'_>, _: &Settings, report: &mut Report) {
     visit_misfits(view, &mut |path, misfit| {
         if matches!(misfit, Misfit::Missing) {
-            report.required(path, "Kubernetes requires this field; write it");
+            report.required(path, MISSING);
         }
     });
 }

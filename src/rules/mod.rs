@@ -23,9 +23,11 @@ mod fields;
 mod freeze;
 mod image;
 mod immutable;
+mod node;
 mod object;
 mod own;
 mod page;
+mod pod;
 mod ports;
 mod references;
 mod report;
@@ -54,7 +56,7 @@ pub use settings::Settings;
 pub(crate) use size::hibernated_size;
 pub use validate::{Request, Verdict, validate};
 pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
-pub(crate) use warnings::{ANNOUNCEMENTS, overlapping_prefix};
+pub(crate) use warnings::{ANNOUNCEMENTS, bare_keys, not_allowed, overlapping_prefix};
 pub use warnings::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, WARNINGS, WarningCheck, WarningRule};
 
 /// Returns the ids of all rules and warnings, for metric labels.

@@ -3,8 +3,11 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{View, items};
+use crate::etcd::checks::Quantity;
+use crate::etcd::shape::QUANTITY;
 use crate::etcd::{
-    Field, LABEL_MAX, StringMap, Wrong, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
+    Decode as _, Field, IntOrText, LABEL_MAX, StringMap, Wrong, is_dns1035_label, is_label_value,
+    is_qualified_name, is_rfc1123_label,
 };
 use std::fmt::Display;
 
@@ -25,11 +28,13 @@ pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
 }
 
 pub(super) fn report_type(path: impl Display, wrong: &Wrong, report: &mut Report) {
-    report.type_invalid(
-        path,
-        &wrong.shown,
-        format_args!("write {}; this is {}", wrong.expected, wrong.found),
-    );
+    let is_quantity = [QUANTITY, IntOrText::EXPECTED].contains(&wrong.expected);
+    let is_cpu = || path.to_string().trim_end_matches(']').ends_with("cpu");
+    let expected = match Quantity::read(&wrong.shown).and_then(Quantity::thousandths) {
+        Some(thousandths) if is_quantity && is_cpu() => &format!("\"{thousandths}m\""),
+        _ => wrong.expected,
+    };
+    report.type_invalid(path, &wrong.shown, format_args!("write {expected}; this is {}", wrong.found));
 }
 
 /// Checks that `spec` is present, and for etcd-druid `spec.etcd` and `spec.backup`.

@@ -5,7 +5,7 @@ use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, View, items};
 use crate::etcd::{Field, SecretRef, Text, is_rfc1123_label, is_rfc1123_subdomain};
 
-const SUBDOMAIN: &str =
+pub(super) const SUBDOMAIN: &str =
     "no object can have this name; write a-z, 0-9, - and ., beginning and ending with a letter or a digit";
 /// Maximum length of an image, as in the CRD.
 const IMAGE_MAX: usize = 1024;
@@ -47,7 +47,7 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
 }
 
 /// Returns the references to Secrets that pods mount.
-fn secrets<'a>(view: &View<'a>) -> Vec<(String, &'a SecretRef<'a>)> {
+pub(super) fn secrets<'a>(view: &View<'a>) -> Vec<(String, &'a SecretRef<'a>)> {
     let (etcd, backup) = (view.config(), view.backup());
     let blocks = [
         (CLIENT_TLS, etcd.and_then(|etcd| etcd.client_url_tls.get())),

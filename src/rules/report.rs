@@ -347,6 +347,8 @@ impl Warning {
 #[derive(Debug, Default)]
 pub struct WarningCollector {
     id: &'static str,
+    /// Whether etcd-warden's controller runs the clusters.
+    pub(super) has_controller: bool,
     /// The warnings so far.
     pub(super) warnings: Vec<Warning>,
 }

@@ -1,61 +1,62 @@
 //! The rule about requests and limits: the API server must accept the pod, and its processes must fit.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
 use super::embedded;
+use super::node::Node;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
 use crate::etcd::checks::Quantity;
 use crate::etcd::effects::quantity;
-use crate::etcd::is_qualified_name;
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::raw::at;
+use crate::etcd::{Path, is_qualified_name};
 
 /// The resources of which a container can be limited to more than it requests.
-const USUAL: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
-const HUGE_PAGES: &str = "hugepages-";
+pub(super) const USUAL: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+pub(super) const HUGE_PAGES: &str = "hugepages-";
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
 
 /// One request or limit.
 pub(super) struct Size<'v> {
-    pub(super) field: String,
+    pub(super) field: Path<'v>,
     pub(super) is_limit: bool,
     pub(super) name: &'v str,
-    pub(super) text: String,
+    pub(super) text: Cow<'v, str>,
     pub(super) amount: Option<Quantity>,
 }
 
-/// Returns the requests and limits in `resources`, without those of the wrong type.
-pub(super) fn sizes<'v>(path: &str, resources: &'v Value) -> impl Iterator<Item = Size<'v>> {
-    ["requests", "limits"].into_iter().flat_map(move |kind| {
-        let all = resources[kind].as_object().into_iter().flatten();
-        all.filter(|(_, value)| value.is_string() || value.is_i64()).map(move |(name, value)| Size {
-            field: format!("{path}.{kind}[{name}]"),
-            is_limit: kind == "limits",
-            name,
-            text: value.as_str().map_or_else(|| value.to_string(), str::to_owned),
-            amount: quantity(value),
-        })
-    })
+/// Visits the requests and limits in `resources`, without those of the wrong type.
+pub(super) fn visit_sizes(resources: &Node<'_, '_>, mut visit: impl FnMut(Size<'_>)) {
+    for kind in ["requests", "limits"] {
+        for (name, Node { path, value }) in resources.field(kind).entries() {
+            if value.is_string() || value.is_i64() {
+                let text = value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed);
+                visit(Size { field: path, is_limit: kind == "limits", name, text, amount: quantity(value) });
+            }
+        }
+    }
 }
 
 /// Checks the `resources` of each container.
 pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
-    for (path, raw) in embedded::resources(view) {
-        let resources = raw.value();
-        for size in sizes(path, &resources) {
-            if let Some(fault) = name_fault(size.name, &resources).or_else(|| amount_fault(&size, &resources))
+    for resources in embedded::nodes(embedded::RESOURCES, view) {
+        visit_sizes(&resources, |size| {
+            if let Some(fault) =
+                name_fault(size.name, resources.value).or_else(|| amount_fault(&size, resources.value))
             {
-                report.invalid(&size.field, &size.text, &fault).with(&fault);
+                report.invalid(size.field, &size.text, &fault).with(&fault);
             }
-        }
-        if !items_of(at(&resources, "claims")).is_empty() {
-            report.forbidden(
-                format_args!("{path}.claims"),
-                "the pods have no resourceClaims; remove the field",
-            );
-        }
+        });
+        let claims = resources.field("claims");
+        claims.forbid_if(
+            claims.items().count() > 0,
+            "the pods have no resourceClaims; remove the field",
+            report,
+        );
     }
 }
 

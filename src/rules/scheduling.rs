@@ -3,93 +3,25 @@
 
 use std::collections::HashSet;
 
-use serde_json::Value;
-
+use super::node::Node;
+use super::references::SUBDOMAIN;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::raw::items_of;
-use crate::etcd::{Field, is_label_value, is_qualified_name, is_rfc1123_label};
+use crate::etcd::{is_label_value, is_rfc1123_label, is_rfc1123_subdomain};
 
-const PATH: &str = "spec.schedulingConstraints";
-const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
-const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+pub(super) const AFFINITY: &str = "spec.schedulingConstraints.affinity";
+pub(super) const SPREADS: &str = "spec.schedulingConstraints.topologySpreadConstraints";
+pub(super) const TOLERATIONS: &str = "spec.schedulingConstraints.tolerations";
+pub(super) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(super) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 const OF_LABELS: [&str; 4] = ["In", "NotIn", "Exists", "DoesNotExist"];
 const OF_NODES: [&str; 6] = ["In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt"];
-
-/// A value and its path.
-struct Node<'v> {
-    path: String,
-    value: &'v Value,
-}
-
-impl<'v> Node<'v> {
-    fn field(&self, name: &str) -> Self {
-        Self { path: format!("{}.{name}", self.path), value: &self.value[name] }
-    }
-
-    fn items(&self) -> impl Iterator<Item = Self> + use<'v> {
-        let path = self.path.clone();
-        items_of(self.value)
-            .iter()
-            .enumerate()
-            .map(move |(at, value)| Self { path: format!("{path}[{at}]"), value })
-    }
-
-    fn text(&self) -> &'v str {
-        self.value.as_str().unwrap_or_default()
-    }
-
-    /// Reports a string that isn't valid.
-    fn check_text(&self, is_valid: impl Fn(&str) -> bool, detail: &str, report: &mut Report) {
-        if self.value.as_str().is_some_and(|text| !is_valid(text)) {
-            report.invalid(&self.path, self.text(), detail);
-        }
-    }
-
-    fn check_key(&self, report: &mut Report) {
-        self.check_text(
-            is_qualified_name,
-            "is no key of a label; write one such as \"kubernetes.io/hostname\"",
-            report,
-        );
-    }
-
-    fn check_value(&self, report: &mut Report) {
-        self.check_text(
-            is_label_value,
-            "is no value of a label; write at most 63 of A-Z a-z 0-9 - _ .",
-            report,
-        );
-    }
-
-    fn check_word(&self, words: &[&str], report: &mut Report) {
-        if self.value.as_str().is_some_and(|text| !words.contains(&text)) {
-            report.not_supported(&self.path, self.text(), format_args!("write one of {}", words.join(", ")));
-        }
-    }
-
-    fn check_number(&self, most: i64, detail: &str, report: &mut Report) {
-        if let Some(number) = self.value.as_i64().filter(|number| !(1..=most).contains(number)) {
-            report.invalid_number(&self.path, number, detail);
-        }
-    }
-
-    fn forbid_if(&self, is_forbidden: bool, detail: &str, report: &mut Report) {
-        if is_forbidden {
-            report.forbidden(&self.path, detail);
-        }
-    }
-}
 
 /// Checks affinity, spread constraints and tolerations.
 pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(constraints) = view.spec().and_then(|spec| spec.scheduling_constraints.get()) else { return };
-    let node = |name: &str, value| Node { path: format!("{PATH}.{name}"), value };
-    let [affinity, spreads, tolerations] =
-        [&constraints.affinity, &constraints.topology_spread_constraints, &constraints.tolerations]
-            .map(Field::value);
-    let affinity = node("affinity", &affinity);
+    let affinity = Node::new(AFFINITY, constraints.affinity.value());
     node_affinity(&affinity.field("nodeAffinity"), report);
     for kind in ["podAffinity", "podAntiAffinity"].map(|kind| affinity.field(kind)) {
         kind.field(REQUIRED).items().for_each(|term| pod_term(&term, report));
@@ -99,43 +31,46 @@ pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
         }
     }
     let mut seen = HashSet::new();
-    for constraint in node("topologySpreadConstraints", &spreads).items() {
+    for constraint in Node::new(SPREADS, constraints.topology_spread_constraints.value()).items() {
         let pair = (constraint.field("topologyKey").text(), constraint.field("whenUnsatisfiable").text());
         let detail = "another constraint has this topologyKey and whenUnsatisfiable; remove one of the two";
         constraint.forbid_if(!seen.insert(pair) && !pair.0.is_empty(), detail, report);
         spread(&constraint, report);
     }
-    node("tolerations", &tolerations).items().for_each(|one| toleration(&one, report));
+    Node::new(TOLERATIONS, constraints.tolerations.value()).items().for_each(|one| toleration(&one, report));
 }
 
-fn weight(preferred: &Node<'_>, report: &mut Report) {
-    preferred.field("weight").check_number(100, "write a weight of 1 to 100", report);
+fn weight(preferred: &Node<'_, '_>, report: &mut Report) {
+    preferred.field("weight").check_number(1..=100, "write a weight of 1 to 100", report);
 }
 
-fn node_affinity(affinity: &Node<'_>, report: &mut Report) {
-    let terms = affinity.field(REQUIRED).field("nodeSelectorTerms");
+fn node_affinity(affinity: &Node<'_, '_>, report: &mut Report) {
+    let required = affinity.field(REQUIRED);
+    let terms = required.field("nodeSelectorTerms");
     terms.forbid_if(
         terms.value.as_array().is_some_and(Vec::is_empty),
         "no node matches an empty list; write a term",
         report,
     );
-    let mut terms: Vec<Node<'_>> = terms.items().collect();
+    terms.items().for_each(|term| node_term(&term, report));
     for preferred in affinity.field(PREFERRED).items() {
         weight(&preferred, report);
-        terms.push(preferred.field("preference"));
-    }
-    for term in terms {
-        term.field("matchExpressions").items().for_each(|one| requirement(&one, &OF_NODES, report));
-        for field in term.field("matchFields").items() {
-            field.field("key").check_word(&["metadata.name"], report);
-            field.field("operator").check_word(&["In", "NotIn"], report);
-            let values = field.field("values");
-            values.forbid_if(values.items().count() != 1, "write exactly one name of a node", report);
-        }
+        node_term(&preferred.field("preference"), report);
     }
 }
 
-fn requirement(requirement: &Node<'_>, operators: &[&str], report: &mut Report) {
+fn node_term(term: &Node<'_, '_>, report: &mut Report) {
+    term.field("matchExpressions").items().for_each(|one| requirement(&one, &OF_NODES, report));
+    for field in term.field("matchFields").items() {
+        field.field("key").check_word(&["metadata.name"], report);
+        field.field("operator").check_word(&["In", "NotIn"], report);
+        let values = field.field("values");
+        values.forbid_if(values.items().count() != 1, "write exactly one name of a node", report);
+        values.items().for_each(|name| name.check_text(is_rfc1123_subdomain, SUBDOMAIN, report));
+    }
+}
+
+fn requirement(requirement: &Node<'_, '_>, operators: &[&str], report: &mut Report) {
     let (operator, values) = (requirement.field("operator"), requirement.field("values"));
     requirement.field("key").check_key(report);
     operator.check_word(operators, report);
@@ -149,23 +84,23 @@ fn requirement(requirement: &Node<'_>, operators: &[&str], report: &mut Report) 
         }
         "Gt" | "Lt" => {
             values.forbid_if(count != 1, "this operator needs one number; write exactly one", report);
+            let is_number = |text: &str| text.parse::<i64>().is_ok() || !is_label_value(text);
+            values.items().for_each(|value| {
+                value.check_text(is_number, "no node matches it; write a whole number", report)
+            });
         }
         _ => {}
     }
     values.items().for_each(|value| value.check_value(report));
 }
 
-fn selector(selector: &Node<'_>, report: &mut Report) {
-    for (key, value) in selector.value["matchLabels"].as_object().into_iter().flatten() {
-        let path = format!("{}.matchLabels[{key}]", selector.path);
-        Node { path: path.clone(), value: &key.as_str().into() }.check_key(report);
-        Node { path, value }.check_value(report);
-    }
+pub(super) fn selector(selector: &Node<'_, '_>, report: &mut Report) {
+    selector.field("matchLabels").check_labels(report);
     selector.field("matchExpressions").items().for_each(|one| requirement(&one, &OF_LABELS, report));
 }
 
 /// Checks which pods a term or a constraint counts.
-fn counted_pods(term: &Node<'_>, report: &mut Report) {
+fn counted_pods(term: &Node<'_, '_>, report: &mut Report) {
     let labels = term.field("labelSelector");
     selector(&labels, report);
     for keys in ["matchLabelKeys", "mismatchLabelKeys"].map(|name| term.field(name)) {
@@ -176,9 +111,22 @@ fn counted_pods(term: &Node<'_>, report: &mut Report) {
         );
         keys.items().for_each(|key| key.check_key(report));
     }
+    let keys = term.field("matchLabelKeys");
+    if keys.is_set() {
+        let mut used: HashSet<&str> = labels.field("matchLabels").set_fields().collect();
+        used.extend(labels.field("matchExpressions").items().map(|one| one.field("key").text()));
+        used.extend(term.field("mismatchLabelKeys").items().map(|key| key.text()));
+        for key in keys.items().filter(|key| !used.insert(key.text())) {
+            report.duplicate(
+                key.path,
+                key.text(),
+                "this term already selects by that key; remove one of the two",
+            );
+        }
+    }
 }
 
-fn pod_term(term: &Node<'_>, report: &mut Report) {
+fn pod_term(term: &Node<'_, '_>, report: &mut Report) {
     term.field("topologyKey").check_key(report);
     counted_pods(term, report);
     selector(&term.field("namespaceSelector"), report);
@@ -187,12 +135,12 @@ fn pod_term(term: &Node<'_>, report: &mut Report) {
     }
 }
 
-fn spread(constraint: &Node<'_>, report: &mut Report) {
+fn spread(constraint: &Node<'_, '_>, report: &mut Report) {
     let (when, domains) = (constraint.field("whenUnsatisfiable"), constraint.field("minDomains"));
     constraint.field("topologyKey").check_key(report);
-    constraint.field("maxSkew").check_number(i64::MAX, "write 1 or more", report);
+    constraint.field("maxSkew").check_number(1..=i64::MAX, "write 1 or more", report);
     when.check_word(&["DoNotSchedule", "ScheduleAnyway"], report);
-    domains.check_number(i64::MAX, "write 1 or more", report);
+    domains.check_number(1..=i64::MAX, "write 1 or more", report);
     let is_useless = !domains.value.is_null() && when.text() == "ScheduleAnyway";
     domains.forbid_if(
         is_useless,
@@ -205,7 +153,7 @@ fn spread(constraint: &Node<'_>, report: &mut Report) {
     counted_pods(constraint, report);
 }
 
-fn toleration(toleration: &Node<'_>, report: &mut Report) {
+fn toleration(toleration: &Node<'_, '_>, report: &mut Report) {
     let [key, operator, value, effect, seconds] =
         ["key", "operator", "value", "effect", "tolerationSeconds"].map(|name| toleration.field(name));
     if key.text().is_empty() {

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use super::references::is_key;
+use super::references::{is_key, secrets};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, View, is_on, items};
 use crate::etcd::checks::Duration;
-use crate::etcd::{Field, IssuedTls, Security, Text, is_rfc1123_subdomain};
+use crate::etcd::{Field, IssuedTls, IssuerRef, Security, Text, is_rfc1123_subdomain};
 
 pub(super) const SECURITY: &str = "spec.security";
 
@@ -65,7 +65,7 @@ impl<'a> View<'a> {
     }
 }
 
-const ISSUED: &str = "spec.security.tls";
+pub(super) const ISSUED: &str = "spec.security.tls";
 
 /// Checks that certificates can be issued, and that a source cluster can accept them and the password.
 pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -92,11 +92,44 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
             "no key of a Secret can have this name; write A-Z a-z 0-9 - _ .",
         );
     }
+    if let Some(key @ "username") = authentication.password_key.text() {
+        report.invalid(
+            "spec.security.authentication.passwordKey",
+            key,
+            "this key has the name of the user; write another",
+        );
+    }
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
         report.required(
             "spec.etcd.authSecretRef",
             "the existing cluster doesn't know a generated password; name the Secret with that of its root",
         );
+    }
+}
+
+/// Whether the controller writes other things to a Secret, or pods mount it.
+fn has_other_use(view: &View<'_>, secret: &str) -> bool {
+    let purpose =
+        secret.strip_prefix(view.name()).and_then(|rest| rest.strip_prefix('-')).unwrap_or_default();
+    matches!(purpose, "binding" | "root" | "token-key")
+        || matches!(purpose.split_once('-'), Some(("peer" | "server" | "agent" | "app", "tls" | "cert")))
+        || secrets(view).iter().any(|(_, reference)| reference.name.text() == Some(secret))
+}
+
+pub(super) const CERT_MANAGER: &str = "cert-manager.io";
+
+fn check_issuer_type(field: &str, issuer: &IssuerRef<'_>, report: &mut Report) {
+    let group = issuer.group.text().filter(|group| !group.is_empty()).unwrap_or(CERT_MANAGER);
+    let kind = issuer.kind.text().unwrap_or_default();
+    if !is_rfc1123_subdomain(group) {
+        report.invalid(
+            format_args!("{ISSUED}.{field}.group"),
+            group,
+            "is no API group; write one without a version, such as cert-manager.io",
+        );
+    } else if group == CERT_MANAGER && !["", "Issuer", "ClusterIssuer"].contains(&kind) {
+        let detail = "cert-manager has no such kind; write Issuer or ClusterIssuer, or the group of an external issuer";
+        report.not_supported(format_args!("{ISSUED}.{field}.kind"), kind, detail);
     }
 }
 
@@ -111,6 +144,9 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
         }
     };
     check_name("caSecretName", &tls.ca_secret_name, report);
+    if let Some(name) = tls.ca_secret_name.text().filter(|name| has_other_use(view, name)) {
+        report.invalid(format_args!("{ISSUED}.caSecretName"), name, "this Secret has another purpose, and must not hold the CAs' keys; write another name, or remove the field");
+    }
     let issuers = [
         ("issuerRef", &tls.issuer_ref, view.client_tls()),
         ("peerIssuerRef", &tls.peer_issuer_ref, view.peer_tls()),
@@ -123,6 +159,7 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
             );
         }
         check_name(&format!("{field}.name"), &issuer.name, report);
+        check_issuer_type(field, issuer, report);
     }
     let is_host = |name: &str| {
         name.parse::<IpAddr>().is_ok() || is_rfc1123_subdomain(name.strip_prefix("*.").unwrap_or(name))
@@ -138,9 +175,11 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
     for (field, life, minutes) in
         [("certificateLifetime", &tls.certificate_lifetime, least), ("caLifetime", &tls.ca_lifetime, 30)]
     {
-        if let Some(life) =
-            life.text().filter(|life| Duration::limit(life).is_some_and(|seconds| seconds < minutes * 60))
-        {
+        if let Some(life) = life.text().filter(|life| {
+            Duration::read_with_days(life)
+                .and_then(Duration::seconds)
+                .is_some_and(|seconds| seconds < minutes * 60)
+        }) {
             report.invalid(
                 format_args!("{ISSUED}.{field}"),
                 life,

@@ -1,11 +1,12 @@
 //! Runs the rules and warnings on a request. If several rules find the same mistake, only one reports it.
 
 use super::catalogue::{Check, RULES};
-use super::change::{Change, is_within};
+use super::change::Change;
 use super::report::{Report, Violation, Warning};
 use super::settings::Settings;
 use super::view::View;
 use super::{fields, warnings};
+use crate::etcd::fields::is_within;
 use std::collections::HashSet;
 
 /// The request to validate.

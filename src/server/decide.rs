@@ -10,6 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::admission::{self, Audited, Enforcement, NoReview, Outcome, Policy, Stored};
 use crate::audit::Stage;
+use crate::etcd::allowances::Allowances;
 use crate::rules::Settings;
 
 use super::answer::Rejection;
@@ -64,6 +65,19 @@ impl Validator for Rules {
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
         admission::timed_out(stage, body, limit, &self.policy())
+    }
+}
+
+/// The rules, for a controller with these limits.
+pub(crate) struct RulesWithin(pub(crate) Allowances, pub(crate) Rules);
+
+impl Validator for RulesWithin {
+    fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
+        admission::review_within(&self.0, stage, body, &self.1.policy())
+    }
+
+    fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
+        self.1.timed_out(stage, body, limit)
     }
 }
 

@@ -53,6 +53,7 @@ pub use bind::{Addresses, Server, StartError};
 pub use certificate_handle::CertificateHandle;
 pub use config::{Audit, Clients, Config, Source, Tls, TlsVersion};
 pub use deadline::go_duration;
+pub(crate) use decide::RulesWithin;
 pub use decide::{Rules, Validator};
 pub use lifecycle::RunError;
 pub use limits::Limits;

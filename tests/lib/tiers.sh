@@ -6,7 +6,7 @@
 tier_table="\
 basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
-scripts    |          | npm                   |                     | shellcheck, actionlint, eslint
+scripts    |          | npm                   |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
@@ -73,7 +73,8 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,fuzz} tests/lib/* tests/{alerts,browser}/run \
-    tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
+    tests/json-schema tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
+  tests/json-schema
   actionlint .github/workflows/*.yml
   tests/browser/packages
   tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/cli/ui tests/browser/{eslint.config,joining,ui,ui.test}.mjs

@@ -5,6 +5,8 @@
 #[cfg(test)]
 mod compared;
 #[cfg(test)]
+mod controller;
+#[cfg(test)]
 mod formats;
 #[cfg(test)]
 mod limits;

@@ -141,3 +141,21 @@ fn submodule_is_compared_with_the_commit_that_the_revision_records() {
     git(&outer.path().join("db"), &["commit", "-qam", "shrink"]);
     assert_eq!(findings(&against_head()), ["db/etcd.yaml replicas-no-shrink"]);
 }
+
+#[test]
+fn removed_and_renamed_etcds_fail_with_deny_warnings() {
+    let folder = folder();
+    for name in ["kept", "moved", "removed", "renamed"] {
+        write(folder.path(), &format!("apps/{name}.yaml"), etcd(name, "3"));
+    }
+    commit_all(folder.path());
+    git(folder.path(), &["mv", "apps/moved.yaml", "elsewhere.yaml"]);
+    git(folder.path(), &["rm", "apps/removed.yaml"]);
+    write(folder.path(), "apps/renamed.yaml", etcd("other", "3"));
+    let run = |more: &[&str]| lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "");
+    let all = run(&["apps"]);
+    assert_eq!(findings(&all), ["HEAD:apps/removed.yaml etcd-removed", "HEAD:apps/renamed.yaml etcd-removed"]);
+    assert!(all.status == 1 && all.out.contains(r#"is renamed to \"other\""#), "{all:?}");
+    assert_eq!(run(&["apps/kept.yaml"]).status, 0);
+    assert_eq!(run(&["--skip=etcd-removed", "apps"]).status, 0);
+}

@@ -9,6 +9,10 @@
 {{- if eq $object.kind "Deployment" }}
 {{- if eq $object.metadata.name "etcd-warden" }}
 {{- $variables := ternary (dict "ETCD_WARDEN_ENFORCEMENT" "warn") dict $.Values.warnOnly }}
+{{- /* The admission server warns of what the controller doesn't allow. */}}
+{{- range $flag, $value := pick ($.Values.controller.flags | default dict) "volume-types" "service-accounts" "local-stores" }}
+{{- $_ := set $variables (printf "ETCD_WARDEN_%s" ($flag | upper | replace "-" "_")) (toString $value) }}
+{{- end }}
 {{- with $.Values.docsUrl }}{{ $_ := set $variables "ETCD_WARDEN_DOCS_URL" . }}{{ end }}
 {{- include "etcd-warden.deployment" (dict "root" $ "object" $object "settings" $.Values.server "variables" $variables) }}
 {{- else }}

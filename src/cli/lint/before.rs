@@ -6,6 +6,7 @@ use super::git::Revision;
 use crate::cli::Failure;
 use crate::diagnostics::{Level, Source};
 use crate::lint::{Lint, Linted, Stored};
+use std::path::PathBuf;
 
 /// What the manifests replace.
 pub(super) enum Before {
@@ -69,11 +70,13 @@ impl Before {
         }
     }
 
-    /// Returns the findings in the stored objects that every file is compared with.
-    pub(super) fn into_said(self) -> Option<Linted> {
+    /// Returns the findings in the stored objects that every file is compared with, or those about the Etcds that are gone from
+    /// these paths.
+    pub(super) fn into_said(self, paths: &[PathBuf], lint: &Lint) -> Vec<Linted> {
         match self {
-            Self::Same(_, linted) => Some(linted),
-            Self::Nothing | Self::At(_) => None,
+            Self::Nothing => Vec::new(),
+            Self::Same(_, linted) => vec![linted],
+            Self::At(revision) => revision.removed(paths, lint),
         }
     }
 }

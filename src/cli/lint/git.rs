@@ -1,9 +1,10 @@
 //! Reads files as they were at a Git revision.
 
 use super::files::{Input, is_manifest};
+use super::kustomize;
 use crate::diagnostics::Source;
 use crate::etcd::KIND;
-use crate::lint::{Lint, Moves, Stored};
+use crate::lint::{Lint, Linted, Moved, Moves, Stored};
 use crate::manifest;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -48,8 +49,7 @@ struct Repository {
     known: HashMap<PathBuf, bool>,
     /// The manifests that have changed since, and the inputs that are new, each with its former content.
     changed: HashMap<PathBuf, Vec<u8>>,
-    /// For each file, what its new Etcds were in other files.
-    moved: OnceLock<HashMap<PathBuf, Stored>>,
+    moved: OnceLock<Moved>,
 }
 
 impl Revision {
@@ -102,7 +102,25 @@ impl Revision {
     /// Returns what the Etcds that are new in a file were in other files.
     pub(super) fn moved_to(&self, input: &Input, lint: &Lint) -> Option<&Stored> {
         let (repository, file) = self.find(input)?;
-        repository.moved.get_or_init(|| repository.find_moves(lint)).get(&file)
+        repository.moved(lint).origins.get(&file)
+    }
+
+    /// Reports the Etcds that were in these files and folders, and are nowhere now.
+    pub(super) fn removed(&self, paths: &[PathBuf], lint: &Lint) -> Vec<Linted> {
+        let paths: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let mut found = Vec::new();
+        for repository in &self.repositories {
+            for (file, removed) in &repository.moved(lint).removed {
+                let is_asked = repository.root.join(file).ancestors().any(|path| paths.contains(path));
+                if is_asked && !kustomize::is_patch(file, |file| repository.former_text(file)) {
+                    let text = repository.former_text(file).unwrap_or_default();
+                    found.push(
+                        lint.removed(Source::new(format!("{}:{}", self.name, file.display()), text), removed),
+                    );
+                }
+            }
+        }
+        found
     }
 
     /// Returns the text of a file at the revision: the present text if it hasn't changed, an empty one if it didn't
@@ -215,7 +233,16 @@ impl Repository {
         Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
     }
 
-    fn find_moves(&self, lint: &Lint) -> HashMap<PathBuf, Stored> {
+    fn former_text(&self, file: &Path) -> Option<String> {
+        let unchanged = || Input::of(&self.root.join(file)).read();
+        self.changed.get(file).cloned().map_or_else(unchanged, manifest::decode).ok()
+    }
+
+    fn moved(&self, lint: &Lint) -> &Moved {
+        self.moved.get_or_init(|| self.find_moves(lint))
+    }
+
+    fn find_moves(&self, lint: &Lint) -> Moved {
         // A file that was deleted, or that kubectl can't read, has no Etcds.
         let etcds = |text: Result<String, String>| match text {
             Ok(text) if text.contains(KIND) => lint.stored(Source::new("", text)).0,

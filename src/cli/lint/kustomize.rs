@@ -28,6 +28,14 @@ pub(super) fn patches(inputs: &[Input]) -> HashSet<PathBuf> {
     found
 }
 
+/// Whether a kustomization near a file uses it as a patch. The files needn't exist any more: `read` returns their texts.
+pub(super) fn is_patch(file: &Path, read: impl Fn(&Path) -> Option<String>) -> bool {
+    file.ancestors().skip(1).take(FOLDERS_ABOVE + 1).any(|folder| {
+        let text = NAMES.iter().find_map(|name| read(&folder.join(name))).unwrap_or_default();
+        files(&text).iter().any(|patch| folder.join(patch.trim_start_matches("./")) == file)
+    })
+}
+
 /// Returns the patches that the kustomization in a folder names.
 fn named(folder: &Path) -> HashSet<PathBuf> {
     let text = NAMES.iter().find_map(|name| Input::of(&folder.join(name)).read().ok()).unwrap_or_default();

@@ -8,6 +8,7 @@ mod kustomize;
 mod output;
 
 use super::Failure;
+use super::cluster::AllowanceArgs;
 use super::ids::IdParser;
 use super::output::ColorArgs;
 use super::rules::{NamesNothing, given, names_nothing};
@@ -65,9 +66,11 @@ pub(super) struct Args {
     #[arg(long, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
     allowed_images: Vec<String>,
 
-    /// Checks for etcd-warden's controller, and announces restarts [default: checks for etcd-druid]
+    /// Checks for etcd-warden's controller, and announces what changes do [default: checks for etcd-druid]
     #[arg(long, help_heading = RULES)]
     with_controller: bool,
+    #[command(flatten)]
+    allowed: AllowanceArgs,
 
     /// Output format
     #[arg(long, value_name = "FORMAT", help_heading = OUTPUT, default_value = "text")]
@@ -120,7 +123,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         }
         Err(failure)
     })?;
-    let found = validate(&lint, &inputs, &kustomize::patches(&inputs), before);
+    let found = validate(&lint, &args.paths, &inputs, &kustomize::patches(&inputs), before);
     output::print(args, &found)?;
     match status(&found) {
         0 => Ok(()),
@@ -166,12 +169,19 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     };
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
+    lint.filter.allowances = args.allowed.allowances();
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }
 
 /// Validates all inputs, several at a time, and keeps their order.
-fn validate(lint: &Lint, inputs: &[Input], patches: &HashSet<PathBuf>, before: Before) -> Found {
+fn validate(
+    lint: &Lint,
+    paths: &[PathBuf],
+    inputs: &[Input],
+    patches: &HashSet<PathBuf>,
+    before: Before,
+) -> Found {
     let workers = thread::available_parallelism().map_or(1, usize::from);
     let share = inputs.len().div_ceil(workers).max(1);
     let validated: Vec<(Linted, Option<Linted>)> = thread::scope(|scope| {
@@ -189,9 +199,11 @@ fn validate(lint: &Lint, inputs: &[Input], patches: &HashSet<PathBuf>, before: B
         ended.flatten().collect()
     });
     let (files, of_files): (Vec<Linted>, Vec<Option<Linted>>) = validated.into_iter().unzip();
+    // An Etcd in a file that can't be read would look removed.
+    let paths = if files.iter().any(|linted| linted.unreadable) { &[] } else { paths };
     let before = before
         .is_something()
-        .then(|| before.into_said().into_iter().chain(of_files.into_iter().flatten()).collect());
+        .then(|| before.into_said(paths, lint).into_iter().chain(of_files.into_iter().flatten()).collect());
     Found { files, before }
 }
 

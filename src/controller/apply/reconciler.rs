@@ -232,7 +232,7 @@ impl Reconciler {
         let sets = sets.iter().filter_map(|set| {
             Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
         });
-        let refused_store = self.installation.local_stores.refuse(etcd, sets);
+        let refused_store = self.installation.platform.allowances.local_stores.refuse(etcd, sets);
         Installation { refused_store, ..self.installation.clone() }
     }
 

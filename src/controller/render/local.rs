@@ -4,19 +4,8 @@ use serde_json::Value;
 
 use super::backup::{Destination, NODE_DIRECTORY};
 use crate::controller::etcd::Etcd;
+use crate::etcd::allowances::LocalStores;
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
-
-/// Which directories the provider `Local` may use.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum LocalStores {
-    /// Any that no other namespace uses.
-    #[default]
-    Exclusive,
-    /// Only containers that are named after the namespace.
-    Namespace,
-    /// No directory at all.
-    None,
-}
 
 /// A directory below [`NODE_DIRECTORY`], as its components.
 type Directory = Vec<String>;
@@ -82,10 +71,9 @@ impl LocalStores {
         namespace: &str,
         foreign: &[Directory],
     ) -> Option<String> {
-        let is_named = container.split('.').next() == Some(namespace) && !container.contains('/');
         let why = if wanted.is_empty() || wanted.iter().any(|name| name == "..") {
             "isn't a directory of its own: write a container, and a prefix without .."
-        } else if self == Self::Namespace && !is_named {
+        } else if !self.allows(container, namespace) {
             "isn't this namespace's (--local-stores=namespace): name the container after the namespace, or NAMESPACE.ANYTHING"
         } else if foreign.iter().any(|other| other.starts_with(wanted) || wanted.starts_with(other)) {
             "overlaps the backups of another namespace: write another container or prefix"

@@ -39,11 +39,10 @@ pub use inputs::{Frozen, Others, RenderInputs};
 pub(super) use inputs::{
     agent_image, can_restore, current_revision, image, source_endpoints, storage, storage_class,
 };
-pub(crate) use local::LocalStores;
 pub(super) use members_service::members_service;
 pub(crate) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
-pub(crate) use platform::{Platform, VOLUME_TYPES};
+pub(crate) use platform::Platform;
 pub(super) use pod::{default_resources, is_spread};
 pub(in crate::controller) use protection::wanted_root_password;
 use protection::{Level, Protection};
@@ -91,13 +90,11 @@ impl Settings {
 pub(crate) struct Installation {
     /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
     pub(crate) architecture: Option<String>,
-    /// Which directories of the nodes an Etcd may use as its store.
-    pub(crate) local_stores: LocalStores,
     /// What an Etcd may ask of its pods.
     pub(crate) platform: Platform,
     /// The `ServiceAccounts` of its pods that have yet to be replaced.
     pub(crate) former_accounts: Vec<String>,
-    /// Why `local_stores` forbids the store of the Etcd that is being reconciled.
+    /// Why the administrator forbids the store of the Etcd that is being reconciled.
     pub(crate) refused_store: Option<String>,
     /// How its pods use TLS and authentication for now. `None` if they have what its spec asks for.
     pub(crate) protection: Option<Protection>,

@@ -8,30 +8,19 @@ use serde_json::{Map, Value, json};
 use super::names::apart;
 use super::{Render, with};
 use crate::controller::etcd::Etcd;
+use crate::etcd::allowances::Allowances;
 use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
 use crate::etcd::raw::at;
-use crate::text::{quoted, sha256};
-
-/// The types of volumes that give a pod nothing but objects of its own namespace.
-pub(crate) const VOLUME_TYPES: [&str; 5] = ["configMap", "downwardAPI", "emptyDir", "projected", "secret"];
+use crate::text::sha256;
 
 /// The administrator's settings for pods.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Platform {
-    pub(crate) volume_types: Vec<String>,
-    /// Each is `NAME` or `NAMESPACE/NAME`, and `*` matches any.
-    pub(crate) service_accounts: Vec<String>,
+    pub(crate) allowances: Allowances,
     /// All pods get these, for the agent's image.
     pub(crate) pull_secrets: Vec<String>,
     /// Whether the platform gives each pod its user and groups.
     pub(crate) assigns_users: bool,
-}
-
-impl Default for Platform {
-    fn default() -> Self {
-        let volume_types = VOLUME_TYPES.map(str::to_owned).into();
-        Self { volume_types, service_accounts: Vec::new(), pull_secrets: Vec::new(), assigns_users: false }
-    }
 }
 
 fn named_account(etcd: &Etcd) -> Option<&str> {
@@ -45,39 +34,18 @@ fn name(entry: &Value) -> &str {
 impl Platform {
     /// Returns the `ServiceAccount` that the spec names, if that is allowed.
     pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
-        named_account(etcd).filter(|account| {
-            self.service_accounts.iter().any(|allowed| {
-                let (namespace, name) = allowed.split_once('/').unwrap_or(("*", allowed));
-                ["*", &etcd.namespace].contains(&namespace) && ["*", account].contains(&name)
-            })
-        })
+        named_account(etcd).filter(|_| self.refuse_account(etcd).is_none())
     }
 
-    fn forbidden_type<'a>(&self, volume: &'a Value) -> Option<&'a String> {
-        let mut types = volume.as_object()?.keys().filter(|key| *key != "name");
-        types.find(|kind| !self.volume_types.contains(kind))
+    fn refuse_account(&self, etcd: &Etcd) -> Option<String> {
+        self.allowances.refuse_account(&etcd.namespace, &etcd.name, named_account(etcd)?)
     }
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
     pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
-        let account = named_account(etcd).filter(|_| self.own_account(etcd).is_none()).map(|account| {
-            format!(
-                "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}/{account}",
-                etcd.name, etcd.namespace
-            )
-        });
-        let volumes = etcd
-            .spec
-            .volumes
-            .iter()
-            .filter(|volume| malformed_volume(volume).is_none())
-            .filter_map(|volume| {
-                let (name, kind) = (quoted(name(volume)), quoted(self.forbidden_type(volume)?));
-                Some(format!(
-                    "spec.volumes: {name} is left out, until the controller's --volume-types allows {kind}"
-                ))
-            });
-        account.into_iter().chain(volumes).collect()
+        let volumes = etcd.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none());
+        let volumes = volumes.filter_map(|volume| self.allowances.refuse_volume(volume));
+        self.refuse_account(etcd).into_iter().chain(volumes).collect()
     }
 }
 
@@ -115,7 +83,8 @@ pub(super) fn variables<'a>(wanted: impl IntoIterator<Item = &'a Value>) -> Vec<
 
 fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = &Value> {
     render.etcd.spec.volumes.iter().filter(|volume| {
-        render.installation.platform.forbidden_type(volume).is_none() && malformed_volume(volume).is_none()
+        render.installation.platform.allowances.refuse_volume(volume).is_none()
+            && malformed_volume(volume).is_none()
     })
 }
 

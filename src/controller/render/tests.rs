@@ -169,7 +169,7 @@ fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
     let spec = &sample["spec"];
     let mut installation = Installation::default();
-    installation.platform.service_accounts.push("*".to_owned());
+    installation.platform.allowances.service_accounts.push("*".to_owned());
     let rendered =
         |spec| render_for(&installation, &etcd(spec), &settings(), &RenderInputs::default()).unwrap();
     let before = rendered(spec.clone());

@@ -44,8 +44,7 @@ pub(in crate::controller) fn verification(
 
 fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
     let etcd = render.etcd;
-    let schedule =
-        Schedule::read(schedule).filter(|schedule| schedule.next(jiff::Timestamp::UNIX_EPOCH).is_some());
+    let schedule = Schedule::read(schedule).filter(Schedule::is_ever_due);
     let schedule =
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
     // Whatever selects the members must not select its pods.

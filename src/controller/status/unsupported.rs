@@ -7,6 +7,8 @@ use crate::controller::plan::GrowthPlan;
 use crate::controller::plan::operation::unusable_requests;
 use crate::controller::render::RenderInputs;
 use crate::etcd::checks::Quantity;
+use crate::etcd::extras::reserved;
+use crate::etcd::raw::at;
 use crate::etcd::settings::faults;
 use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT, effects};
 use crate::member::Scheme;
@@ -30,7 +32,8 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
 /// count: nobody asked for them.
 pub(super) fn unsupported_fields(etcd: &Etcd, render_inputs: &RenderInputs) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
-    let fields = effects::ignored_fields(&spec).into_iter().map(|(field, why)| format!("{field}: {why}"));
+    let ignored = effects::ignored_fields(|path| at(&spec, path).clone());
+    let fields = ignored.into_iter().chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
     fields
         .chain(unknown)

@@ -5,7 +5,17 @@ use crate::etcd::field::Field;
 use crate::etcd::scalar::Text;
 
 /// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
-const UNITS: [&str; 7] = ["ns", "us", "µs", "ms", "s", "m", "h"];
+const UNITS: [(&str, u128); 8] = [
+    ("ns", 1),
+    ("us", 1_000),
+    ("µs", 1_000),
+    ("ms", 1_000_000),
+    ("s", SECOND),
+    ("m", 60 * SECOND),
+    ("h", 3600 * SECOND),
+    ("d", 86_400 * SECOND),
+];
+const SECOND: u128 = 1_000_000_000;
 
 /// A duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,6 +32,11 @@ impl Duration {
     /// Parses a duration: one or more groups of digits, an optional fraction and a unit. Signs, blanks and a bare `0`
     /// aren't allowed.
     pub fn read(text: &str) -> Option<Self> {
+        Self::read_with_days(text).filter(|_| !text.contains('d'))
+    }
+
+    /// Parses a duration that may also have days, such as `90d`. Go can't read those, so etcd-druid's fields have none.
+    pub(crate) fn read_with_days(text: &str) -> Option<Self> {
         let mut rest = text;
         let mut nanoseconds = 0_u128;
         while !rest.is_empty() {
@@ -34,8 +49,12 @@ impl Duration {
 
     /// Parses a time limit, in whole seconds. `None` if there is none: the text is no duration, or 0.
     pub fn limit(text: &str) -> Option<u64> {
-        let limit = Self::read(text).filter(|limit| !limit.is_zero())?;
-        u64::try_from(limit.nanoseconds / 1_000_000_000).ok()
+        Self::read(text)?.seconds()
+    }
+
+    /// Returns the whole seconds, or `None` if the duration is 0 or too long.
+    pub(crate) fn seconds(self) -> Option<u64> {
+        u64::try_from(self.nanoseconds / SECOND).ok().filter(|_| !self.is_zero())
     }
 
     /// Whether the duration is 0.
@@ -51,17 +70,11 @@ fn part(text: &str) -> Option<(u128, &str)> {
         Some(rest) => digits(rest)?,
         None => ("", rest),
     };
-    let unit = UNITS.iter().find(|unit| rest.starts_with(*unit))?;
-    // kube panics at an overflow, and rounds. So it gets the whole units and the fraction separately.
-    let length = |number: &str| {
-        Some(
-            std::time::Duration::from(format!("{number}{unit}").parse::<kube::core::Duration>().ok()?)
-                .as_nanos(),
-        )
-    };
-    let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(length("1")?);
+    let (unit, length) = UNITS.iter().find(|(unit, _)| rest.starts_with(unit))?;
+    let whole = whole.parse::<u128>().unwrap_or(u128::MAX).saturating_mul(*length);
+    // Rounds up, so that only 0 is read as 0.
     let share =
-        length(&format!("0.{fraction}"))?.max(u128::from(fraction.bytes().any(|digit| digit != b'0')));
+        fraction.bytes().rfold(0, |later, digit| (later + u128::from(digit - b'0') * length).div_ceil(10));
     Some((whole.saturating_add(share), rest.get(unit.len()..)?))
 }
 
@@ -80,6 +93,13 @@ pub fn durations_or_off(text: &Field<Text<'_>>) -> Checked {
     check(text, true)
 }
 
+/// Checks that a field is a duration above 0, which may have days.
+pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
+    let Some(text) = text.text() else { return Ok(()) };
+    let detail = "not a duration: write numbers with the units s, m, h or d, such as \"90d\" or \"1h30m\"";
+    check_range(Duration::read_with_days(text).ok_or_else(|| invalid("durations", detail))?, false)
+}
+
 const ABOVE_0: &str = "must be above 0; remove the field for the default";
 
 fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
@@ -95,11 +115,17 @@ fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
             "not a duration: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \"1h30m\" \
              (a day is \"24h\")",
         )),
-        Some(duration) if duration.is_zero() && !zero => Err(invalid("durations", ABOVE_0)),
-        Some(duration) if duration >= Duration::TOO_LONG => {
-            Err(invalid("durations", "must be below \"1000000h\""))
-        }
-        Some(_) => Ok(()),
+        Some(duration) => check_range(duration, zero),
+    }
+}
+
+fn check_range(duration: Duration, zero: bool) -> Checked {
+    if duration.is_zero() && !zero {
+        Err(invalid("durations", ABOVE_0))
+    } else if duration >= Duration::TOO_LONG {
+        Err(invalid("durations", "must be below \"1000000h\""))
+    } else {
+        Ok(())
     }
 }
 

@@ -2,21 +2,25 @@
 //! functions. A function is named after its rule, or after its field if several fields share a rule. The error's code
 //! is the rule's id.
 
+mod druid_schedule;
 mod duration;
 mod enums;
 mod quantity;
 mod schedule;
 mod store;
 
+pub(crate) use druid_schedule::check_druid_schedule;
+pub(super) use druid_schedule::schedule_pattern;
+pub(super) use duration::durations_with_days;
 pub use duration::{Duration, durations, durations_or_off};
 pub use enums::words;
 pub(super) use enums::{
     auto_compaction_mode, compression_policy, freelist_type, garbage_collection_policy, metrics,
     traffic_distribution,
 };
+pub(crate) use quantity::{ABOVE_QUOTA_MAX, QUOTA_MAX};
 pub use quantity::{Quantity, quantities};
 pub(super) use quantity::{quota, storage_capacity};
-pub(super) use schedule::schedule_pattern;
 pub use schedule::{Schedule, schedules};
 pub(super) use store::{PROVIDERS, container, endpoint_override, provider};
 

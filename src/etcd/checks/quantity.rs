@@ -112,12 +112,11 @@ fn magnitude(number: &str, base: u32, exponent: i32) -> Option<i128> {
     if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
         return None;
     }
-    let digits = format!("{whole}{fraction}");
-    let digits = digits.trim_start_matches('0');
-    if digits.is_empty() {
+    let digits = whole.bytes().chain(fraction.bytes()).map(|digit| i128::from(digit - b'0'));
+    let mut value = digits.fold(0_i128, |value, digit| value.saturating_mul(10).saturating_add(digit));
+    if value == 0 {
         return Some(0);
     }
-    let mut value = digits.parse::<i128>().unwrap_or(i128::MAX);
     let mut tens = 9 - i32::try_from(fraction.len()).unwrap_or(i32::MAX);
     if base == 10 {
         tens = tens.saturating_add(exponent);
@@ -165,13 +164,16 @@ pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> Checked 
     Ok(())
 }
 
+/// The largest quota with which etcd starts.
+pub(crate) const QUOTA_MAX: Quantity = Quantity::gibibytes(16 << 10);
+pub(crate) const ABOVE_QUOTA_MAX: &str =
+    "is above \"16Ti\", and etcd maps its whole quota into memory; write a size such as \"8Gi\"";
+
 /// Checks that a field is a quota with which etcd starts.
 pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> Checked {
     storage_capacity(size)?;
-    if read(size).is_some_and(|size| size > Quantity::gibibytes(16 << 10)) {
-        let detail =
-            "is above \"16Ti\", and etcd maps its whole quota into memory; write a size such as \"8Gi\"";
-        return Err(invalid("quantities", detail));
+    if read(size).is_some_and(|size| size > QUOTA_MAX) {
+        return Err(invalid("quantities", ABOVE_QUOTA_MAX));
     }
     Ok(())
 }

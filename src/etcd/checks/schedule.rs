@@ -1,8 +1,7 @@
-//! Schedules: five-field cron expressions in the format of the CRD's pattern.
+//! Schedules: cron expressions as in a `CronJob`, and those that etcd-druid's CRD accepts.
 
-use super::{Checked, invalid};
+use super::{Checked, check_druid_schedule, invalid};
 use crate::etcd::field::Field;
-use crate::etcd::names::ordinal;
 use crate::etcd::scalar::Text;
 use croner::parser::CronParser;
 use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};
@@ -10,129 +9,68 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 
-/// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
-/// digit by digit: a range may run backwards within one group of numbers, but never into an earlier group.
+/// The values of one field of a schedule.
 struct CronField {
     name: &'static str,
-    /// Smallest and largest number.
-    numbers: (u64, u64),
-    /// Largest number that a range may begin with.
-    range_begin: u64,
-    /// The first numbers of the second and later groups.
-    groups: &'static [u64],
-    /// Smallest and largest `a` of `a/step`.
-    stepped: (u64, u64),
-    /// Largest step; the smallest is 1.
-    step: u64,
+    least: u32,
+    /// The numbers that `*` stands for.
+    all: (u32, u32),
+    /// Names of the numbers from `least` on.
+    names: &'static [&'static str],
 }
 
+const MONTHS: [&str; 12] =
+    ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const WEEKDAYS: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
+
 const FIELDS: [CronField; 5] = [
-    CronField { name: "minute", numbers: (0, 59), range_begin: 59, groups: &[], stepped: (1, 59), step: 60 },
-    CronField {
-        name: "hour",
-        numbers: (0, 23),
-        range_begin: 23,
-        groups: &[10, 20],
-        stepped: (1, 23),
-        step: 24,
-    },
-    CronField {
-        name: "day of month",
-        numbers: (1, 31),
-        range_begin: 31,
-        groups: &[10, 30],
-        stepped: (1, 30),
-        step: 31,
-    },
-    CronField { name: "month", numbers: (1, 12), range_begin: 12, groups: &[10], stepped: (1, 12), step: 12 },
-    CronField { name: "day of week", numbers: (1, 7), range_begin: 6, groups: &[], stepped: (1, 6), step: 7 },
+    CronField { name: "minute", least: 0, all: (0, 59), names: &[] },
+    CronField { name: "hour", least: 0, all: (0, 23), names: &[] },
+    CronField { name: "day of month", least: 1, all: (1, 31), names: &[] },
+    CronField { name: "month", least: 1, all: (1, 12), names: &MONTHS },
+    CronField { name: "day of week", least: 0, all: (1, 7), names: &WEEKDAYS },
 ];
 
 impl CronField {
-    fn accepts(&self, text: &str) -> bool {
-        if let Some((from, step)) = text.split_once('/') {
-            let from = from == "*" || within(from, self.stepped).is_some();
-            return from && within(step, (1, self.step)).is_some();
-        }
-        match text.split_once('-') {
-            Some((low, high)) => self.accepts_range(low, high),
-            None => text == "*" || within(text, self.numbers).is_some(),
-        }
-    }
-
-    fn accepts_range(&self, low: &str, high: &str) -> bool {
-        match (within(low, (self.numbers.0, self.range_begin)), within(high, self.numbers)) {
-            (Some(low), Some(high)) => self.group(low) <= self.group(high),
-            _ => false,
-        }
-    }
-
-    fn group(&self, number: u64) -> usize {
-        self.groups.iter().filter(|begin| number >= **begin).count()
-    }
-}
-
-impl CronField {
-    /// Returns the numbers that a valid value contains, one bit for each. A range that runs backwards has none.
-    fn contained(&self, text: &str) -> u64 {
-        let (low, high) = self.numbers;
-        let number = |text: &str| ordinal(text).unwrap_or(low);
-        let (from, to, step) = match (text.split_once('/'), text.split_once('-')) {
-            (Some((from, step)), _) => (number(from), high, number(step).max(1)),
-            (None, Some((from, to))) => (number(from), number(to), 1),
-            (None, None) if text == "*" => (low, high, 1),
-            (None, None) => (number(text), number(text), 1),
+    /// Returns the numbers in one item of a list, one bit for each. A range that runs backwards has none.
+    fn read_item(&self, item: &str) -> Option<u64> {
+        let (range, step) = item.split_once('/').map_or((item, None), |(range, step)| (range, Some(step)));
+        let (from, to) = match range.split_once('-') {
+            Some((from, to)) => (self.read_number(from)?, self.read_number(to)?),
+            None if matches!(range, "*" | "?") => self.all,
+            None => {
+                self.read_number(range).map(|from| (from, if step.is_some() { self.all.1 } else { from }))?
+            }
         };
-        (from..=to)
-            .step_by(usize::try_from(step).unwrap_or(1))
-            .fold(0, |numbers, number| numbers | 1 << number)
+        // SAT-SUN is a weekend.
+        let to = if to == 0 && from > 0 && self.names == WEEKDAYS { 7 } else { to };
+        let step = step.map_or(Some(1), |step| step.parse().ok().filter(|step| *step > 0))?;
+        Some((from..=to).step_by(step).fold(0, |numbers, number| numbers | 1 << number))
     }
 
-    /// Returns a regular expression that accepts the same values.
-    fn pattern(&self) -> String {
-        let from = one_of(self.stepped.0, self.stepped.1);
-        let step = one_of(1, self.step);
-        let ranges: Vec<String> =
-            self.group_bounds().map(|(low, high)| self.range_pattern(low, high)).collect();
-        format!(r"(\*|{}|{}|({from}|\*)/{step})", one_of(self.numbers.0, self.numbers.1), ranges.join("|"))
-    }
-
-    /// Returns the first and the last number of every group.
-    fn group_bounds(&self) -> impl Iterator<Item = (u64, u64)> {
-        let begins = std::iter::once(self.numbers.0).chain(self.groups.iter().copied());
-        let ends = self.groups.iter().map(|begin| begin - 1).chain([self.numbers.1]);
-        begins.zip(ends)
-    }
-
-    /// Returns a regular expression for the ranges that begin in a group, from `low` to `high`. They end in the same
-    /// group or in a later one.
-    fn range_pattern(&self, low: u64, high: u64) -> String {
-        format!("{}-{}", one_of(low, high.min(self.range_begin)), one_of(low, self.numbers.1))
+    fn read_number(&self, text: &str) -> Option<u32> {
+        let named = || (self.least..).zip(self.names).find(|(_, name)| name.eq_ignore_ascii_case(text));
+        let number = text.parse().ok().or_else(|| Some(named()?.0))?;
+        (self.least..=self.all.1).contains(&number).then_some(number)
     }
 }
 
-/// Returns a regular expression for the numbers from `low` to `high`, which must be below 100, without leading zeros:
-/// `([0-9]|[1-5][0-9])`.
-fn one_of(low: u64, high: u64) -> String {
-    let class = |from: u64, to: u64| if from == to { from.to_string() } else { format!("[{from}-{to}]") };
-    let decades =
-        (low / 10..=high / 10).map(|tens| (tens, low.max(tens * 10) % 10, high.min(tens * 10 + 9) % 10));
-    let parts: Vec<String> = decades
-        .map(
-            |(tens, from, to)| if tens == 0 { class(from, to) } else { format!("{tens}{}", class(from, to)) },
-        )
-        .collect();
-    format!("({})", parts.join("|"))
+fn expand_macro(text: &str) -> &str {
+    match text.trim() {
+        "@yearly" | "@annually" => "0 0 1 1 *",
+        "@monthly" => "0 0 1 * *",
+        "@weekly" => "0 0 * * 0",
+        "@daily" | "@midnight" => "0 0 * * *",
+        "@hourly" => "0 * * * *",
+        text => text,
+    }
 }
 
-/// Returns the regular expression for a schedule, which the CRD uses.
-pub(in crate::etcd) fn schedule_pattern() -> String {
-    let fields: Vec<String> = FIELDS.iter().map(CronField::pattern).collect();
-    format!("^{}$", fields.join(r"[ \t\n\f\r]+"))
-}
-
-fn within(text: &str, (low, high): (u64, u64)) -> Option<u64> {
-    ordinal(text).filter(|number| (low..=high).contains(number))
+pub(super) fn split_fields(text: &str) -> Result<[&str; 5], String> {
+    let parts: Vec<&str> = text.split_ascii_whitespace().collect();
+    parts
+        .try_into()
+        .map_err(|parts: Vec<_>| format!("a schedule has five fields, this one has {}", parts.len()))
 }
 
 /// A schedule.
@@ -148,26 +86,32 @@ pub struct Schedule {
 
 impl Schedule {
     /// Parses a schedule. The error names the invalid field.
-    fn parse(text: &str) -> Result<Self, String> {
-        const BLANKS: [char; 5] = [' ', '\t', '\n', '\u{c}', '\r'];
-        if text.starts_with(BLANKS) || text.ends_with(BLANKS) {
-            return Err("a schedule has no blanks around it".to_owned());
+    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+        let parts @ [_, _, day, _, weekday] = split_fields(expand_macro(text))?;
+        // Only etcd-druid's CRD lets a range run backwards.
+        let is_valid = |numbers: &u64| *numbers != 0 || check_druid_schedule(text).is_ok();
+        let mut numbers = [0; 5];
+        for ((field, part), numbers) in FIELDS.iter().zip(parts).zip(&mut numbers) {
+            for item in part.split(',') {
+                let read = field.read_item(item).filter(is_valid);
+                *numbers |= read.ok_or_else(|| format!("\"{item}\" can't be the {}", field.name))?;
+            }
         }
-        let parts: Vec<&str> = text.split(BLANKS).filter(|part| !part.is_empty()).collect();
-        let [.., weekday] = parts.as_slice() else { return Err("a schedule has five fields".to_owned()) };
-        if parts.len() != FIELDS.len() {
-            return Err(format!("a schedule has five fields, this one has {}", parts.len()));
-        }
-        if let Some((field, part)) = FIELDS.iter().zip(&parts).find(|(field, part)| !field.accepts(part)) {
-            return Err(format!("\"{part}\" can't be the {}", field.name));
-        }
-        let mut numbers = FIELDS.iter().zip(&parts).map(|(field, part)| field.contained(part));
-        let restricts = |place: usize| parts.get(place).is_some_and(|part| !part.starts_with('*'));
         Ok(Self {
-            weekday_7: *weekday == "7" || weekday.ends_with("-7"),
-            numbers: std::array::from_fn(|_| numbers.next().unwrap_or_default()),
-            is_either_day: restricts(2) && restricts(4),
+            weekday_7: weekday == "7" || weekday.ends_with("-7"),
+            numbers,
+            is_either_day: !day.starts_with(['*', '?']) && !weekday.starts_with(['*', '?']),
         })
+    }
+
+    /// Whether its time ever comes, unlike the 31st of February.
+    pub(crate) fn is_ever_due(&self) -> bool {
+        let [minutes, hours, days, months, weekdays] = self.numbers;
+        let has_date = (1..=12).any(|month| {
+            months & (1 << month) != 0 && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
+        });
+        let has_day = if self.is_either_day { has_date || weekdays != 0 } else { has_date && weekdays != 0 };
+        has_day && ![minutes, hours, months].contains(&0)
     }
 
     /// Returns the first time after another one, in UTC. Returns `None` if there is none within five years, as for the
@@ -175,11 +119,7 @@ impl Schedule {
     pub fn next(&self, after: Timestamp) -> Option<Timestamp> {
         const FIVE_YEARS: i64 = 5 * 366 * 86_400;
         // croner would search thousands of years for a date that doesn't exist.
-        let [_, _, days, months, _] = self.numbers;
-        let has_date = |month: u32| {
-            months & (1 << month) != 0 && days.trailing_zeros() <= croner::time::days_in_month(2000, month)
-        };
-        if !self.is_either_day && !(1..=12).any(has_date) {
+        if !self.is_ever_due() {
             return None;
         }
         let cron = CronParser::builder()
@@ -203,7 +143,7 @@ impl Schedule {
                 .collect();
             if may_be_any && contained.len() == all.count() { "*".to_owned() } else { contained.join(",") }
         };
-        let weekdays = weekdays & 0x7e | weekdays >> 7 & 1;
+        let weekdays = weekdays & 0x7f | weekdays >> 7 & 1;
         let is_and = !self.is_either_day;
         // With either kind of day, one without numbers adds nothing.
         let (days, weekdays, is_and) = match (is_and, days, weekdays) {
@@ -284,8 +224,7 @@ pub fn schedules(text: &Field<Text<'_>>) -> Checked {
         invalid(
             "schedules",
             format!(
-                "{fault}: write minute, hour, day of month, month and day of week (1-7), each as *, a number, a-b, \
-                 a/step or */step, such as \"0 */24 * * *\""
+                "{fault}: write minute, hour, day of month, month and day of week, such as \"0 3 * * 1-5\""
             ),
         )
     })
@@ -324,31 +263,13 @@ mod tests {
     fn invalid_schedules_are_rejected() {
         for text in [
             "",
-            "61 23 * * *",
             "60 * * * *",
-            "* 24 * * *",
             "* * 0 * *",
-            "* * 32 * *",
-            "* * * 13 *",
-            "* * * * 0",
             "* * * * 8",
-            "3 */24 12 *",
             "* * * * * *",
-            "@daily",
-            "0,30 * * * *",
-            "* * * JAN *",
-            "* * * * MON",
             "*/0 * * * *",
-            "0/5 * * * *",
-            " * * * * *",
-            "* * * * * ",
-            "05 * * * *",
-            "* 20-19 * * *",
-            "* * 30-29 * *",
-            "* * * 10-9 *",
-            "* * * * 7-1",
-            "* * 31/2 * *",
-            "? * * * *",
+            "* 22-2,5 * * *",
+            "@every 1h",
         ] {
             assert!(Schedule::read(text).is_none(), "{text}");
         }
@@ -363,6 +284,10 @@ mod tests {
             ("30 2 1 1-3 *", "2026-12-20T10:00:00Z", Some("2027-01-01T02:30:00Z")),
             // 2026-12-20 is a Sunday.
             ("0 1 * * 7", "2026-12-20T01:00:00Z", Some("2026-12-27T01:00:00Z")),
+            ("0 1 * * 0", "2026-12-20T01:00:00Z", Some("2026-12-27T01:00:00Z")),
+            ("0 1 ? * SAT-SUN", "2026-12-26T01:00:00Z", Some("2026-12-27T01:00:00Z")),
+            ("05,35 1-9/4 * jan 6,7", "2027-01-02T01:35:00Z", Some("2027-01-02T05:05:00Z")),
+            ("@monthly", "2026-12-20T01:00:00Z", Some("2027-01-01T00:00:00Z")),
             ("0 1 * * 1-5", "2026-12-20T01:00:00Z", Some("2026-12-21T01:00:00Z")),
             ("0 1 25 * 2", "2026-12-20T01:00:00Z", Some("2026-12-22T01:00:00Z")),
             ("0 0 29 2 *", "2026-12-20T01:00:00Z", Some("2028-02-29T00:00:00Z")),

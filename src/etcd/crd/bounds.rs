@@ -74,6 +74,10 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuch
     for block in super::defaults::BLOCKS {
         node::set(schema, &format!("spec.{block}"), "default", json!({}))?;
     }
+    // The API server would drop these keys without a value before a webhook could warn of them.
+    for path in ["spec.security", "spec.security.tls", "spec.security.authentication"] {
+        node::set(schema, path, "nullable", true.into())?;
+    }
     Ok(())
 }
 

@@ -5,6 +5,7 @@ mod bounds;
 pub mod cel;
 mod columns;
 mod defaults;
+mod json_schema;
 mod node;
 
 use super::schema::{object, property};
@@ -14,8 +15,8 @@ use serde_json::{Value, json};
 
 pub use bounds::{BOUNDS, Bound, Keyword};
 pub use defaults::fill_in;
-pub(crate) use defaults::fill_in_blocks;
-pub(crate) use defaults::spec_schema;
+pub(crate) use defaults::{spec_schema, with_defaults};
+pub(crate) use json_schema::json_schema;
 
 /// How much of the catalogue the CRD enforces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,10 +1,14 @@
 //! Warnings that announce what a change does to the cluster, by [`crate::etcd::effects`].
 
+use std::fmt::Display;
+
 use super::super::change::Change;
+use super::super::embedded::{MOUNTS, VARIABLES, nodes};
 use super::super::report::WarningCollector;
 use super::super::view::View;
 use super::{QUOTA, REPLICAS, STORE};
-use crate::etcd::effects::{Backups, ignored_fields};
+use crate::etcd::effects::{Backups, Effect, ignored_fields};
+use crate::etcd::extras::{reserved_name, reserved_path};
 
 /// Most names that a warning lists. It has room for 256 characters.
 const LISTED_MAX: usize = 4;
@@ -26,19 +30,14 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
         } else {
             "the members restart one at a time"
         };
-        let is_client_side =
-            |field: &&str| ["spec.etcd.clientPort", "spec.etcd.clientUrlTls"].contains(field);
-        let clients = if effects.restart.iter().any(is_client_side) {
-            ". Clients need the new port or TLS settings"
-        } else {
-            ""
-        };
-        warnings.at(first, format_args!("{what} ({} changed){clients}", listed(&effects.restart)));
+        warnings.at(first, format_args!("{what} ({} changed)", listed(&effects.restart)));
     } else if let Some(first) = effects.resize.first() {
         warnings.at(first, format_args!(
             "the members get other CPU or memory one at a time, and restart if Kubernetes can't resize their pods ({} changed)",
             listed(&effects.resize)
         ));
+    } else {
+        announce(Effect::Autoscaling, change, warnings);
     }
 }
 
@@ -69,15 +68,56 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
-    for (field, why) in ignored_fields(&view.etcd.with_defaults()) {
-        warnings.at(field, format_args!("the controller ignores {field}: {why}"));
+    let Some(spec) = view.spec() else { return };
+    let mut warn =
+        |field: &dyn Display, why| warnings.at(field, format_args!("the controller ignores {field}: {why}"));
+    for (field, why) in ignored_fields(|path| spec.written(path)) {
+        warn(&field, why);
+    }
+    // Rules reject the entries without a name or a path.
+    for (lists, key, reserved) in
+        [(VARIABLES, "name", reserved_name as fn(&_) -> _), (MOUNTS, "mountPath", reserved_path)]
+    {
+        for list in nodes(lists, view) {
+            let entries = list.items().filter(|entry| !entry.field(key).text().is_empty());
+            entries.filter_map(|entry| reserved(entry.value)).for_each(|why| warn(&list.path, why));
+        }
+    }
+}
+
+fn announce(effect: Effect, change: &Change<'_>, warnings: &mut WarningCollector) {
+    for consequence in change.effects().consequences.iter().filter(|consequence| consequence.effect == effect)
+    {
+        warnings.at(consequence.field, &consequence.sentence);
     }
 }
 
 pub(super) fn change_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
-    for (field, why) in &change.effects().ineffective {
-        warnings.at(field, format_args!("the change of {field} has no effect: {why}"));
-    }
+    announce(Effect::Ineffective, change, warnings);
+}
+
+pub(super) fn volumes_replaced(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::VolumesDeleted, change, warnings);
+}
+
+pub(super) fn downgrade(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::Downgrade, change, warnings);
+}
+
+pub(super) fn backups_deleted(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::BackupsDeleted, change, warnings);
+}
+
+pub(super) fn client_access_changed(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::ClientAccess, change, warnings);
+}
+
+pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::ProtectionLowered, change, warnings);
+}
+
+pub(super) fn peer_ca_changed(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::PeerTrust, change, warnings);
 }
 
 pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {

@@ -1,13 +1,19 @@
 //! The table of warnings, which are about valid but unwise values.
 
+mod allowances;
+mod bare;
 mod druid;
 mod effects;
 mod joining;
 mod life;
+mod needs;
 mod object;
 mod security;
+mod selectors;
 mod values;
 
+pub(crate) use allowances::not_allowed;
+pub(crate) use bare::bare_keys;
 pub(crate) use druid::overlapping_prefix;
 
 use super::catalogue::Group;
@@ -183,6 +189,19 @@ pub const WARNINGS: &[WarningRule] = &[
         Changed(effects::change_ignored),
         "etcd-warden's controller can't carry out a change in a running cluster.",
     ),
+    warning!(
+        "volumes-replaced",
+        Life,
+        Changed(effects::volumes_replaced),
+        "Members move to new volumes, and their PVCs are deleted."
+    ),
+    warning!("downgrade", Life, Changed(effects::downgrade), "etcd goes back by a minor version."),
+    warning!(
+        "backups-deleted",
+        Life,
+        Changed(effects::backups_deleted),
+        "Fewer backups are kept, so existing ones are deleted."
+    ),
     warning!("backups-stop", Life, Changed(effects::backups_stop), "No more backups are taken."),
     warning!(
         "store-moved",
@@ -197,12 +216,12 @@ pub const WARNINGS: &[WarningRule] = &[
         "A running cluster is asked to begin with a backup.",
     ),
     warning!("long-name", Rest, Object(object::long_name), "The name is longer than 37 characters."),
-    warning!("large-quota", Rest, Object(object::large_quota), "`quota` is above 8Gi."),
+    warning!("large-quota", Rest, Object(object::large_quota), "`quota` or `maxQuota` is above 8Gi."),
     warning!(
         "quota-above-storage",
         Rest,
         Object(object::quota_above_storage),
-        "`quota` isn't smaller than `storageCapacity`.",
+        "`storageCapacity` has no room for `quota` and the WAL.",
     ),
     warning!(
         "backup-part-off",
@@ -226,7 +245,7 @@ pub const WARNINGS: &[WarningRule] = &[
         "unlikely-value",
         Rest,
         Object(values::unlikely_value),
-        "A size, a number or a port is valid, but probably a slip."
+        "A size, a number, a port or a setting is valid, but probably a slip."
     ),
     warning!("schedule-never", Rest, Object(values::schedule_never), "The time of a schedule never comes."),
     warning!(
@@ -242,6 +261,20 @@ pub const WARNINGS: &[WarningRule] = &[
         "etcd-warden's controller doesn't act on a field."
     ),
     warning!(
+        "not-allowed",
+        Rest,
+        Elsewhere,
+        "The controller leaves out a volume, a ServiceAccount or a store that its flags don't allow."
+    ),
+    warning!("needs-field", Rest, Object(needs::needs_field), "A field has no effect without another one."),
+    warning!("bare-key", Rest, Elsewhere, "A key that would switch something on has no value."),
+    warning!(
+        "selector-unmatched",
+        Rest,
+        Object(selectors::selector_unmatched),
+        "No anti-affinity and no spread constraint selects the members."
+    ),
+    warning!(
         "weak-security",
         Rest,
         Object(security::weak),
@@ -250,8 +283,20 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "client-access-changed",
         Rest,
-        Changed(security::clients_locked_out),
-        "Clients need another scheme or a user, or no user any more.",
+        Changed(effects::client_access_changed),
+        "Clients need another scheme, port, CA or user, or no user any more.",
+    ),
+    warning!(
+        "protection-lowered",
+        Rest,
+        Changed(effects::protection_lowered),
+        "TLS or another safeguard is switched off or weakened."
+    ),
+    warning!(
+        "peer-ca-changed",
+        Rest,
+        Changed(effects::peer_ca_changed),
+        "The members get certificates of another CA."
     ),
     warning!(
         "druid-security",
@@ -332,7 +377,11 @@ pub(super) fn is_about_effects(id: &str) -> bool {
 
 /// Whether a warning is true of the controller that runs the clusters. Without etcd-warden's, that is etcd-druid.
 fn applies(id: &str, settings: &Settings) -> bool {
-    if settings.controller_user.is_some() { !id.starts_with("druid-") } else { id != "field-ignored" }
+    if settings.controller_user.is_some() {
+        !id.starts_with("druid-") && id != "weekday-7"
+    } else {
+        !matches!(id, "field-ignored" | "needs-field" | "selector-unmatched")
+    }
 }
 
 fn collect_warnings(
@@ -340,6 +389,7 @@ fn collect_warnings(
     mut run_check: impl FnMut(WarningCheck, &mut WarningCollector),
 ) -> Vec<Warning> {
     let mut collector = WarningCollector::default();
+    collector.has_controller = settings.controller_user.is_some();
     for rule in WARNINGS.iter().filter(|rule| applies(rule.id, settings)) {
         collector.begin(rule.id);
         run_check(rule.check, &mut collector);

@@ -1,11 +1,14 @@
 //! Warnings about an Etcd's name, quota, schedules and periods.
 
 use super::super::backup::{Mode, turns_off};
+use super::super::druid_fields::druid_schedules;
 use super::super::object::NAME_MAX;
 use super::super::report::WarningCollector;
+use super::super::tuning::{MAX_QUOTA, setting};
 use super::super::view::View;
 use super::{NAME, QUOTA};
 use crate::etcd::checks::{Duration, Quantity, Schedule};
+use crate::etcd::settings::WALS;
 use crate::etcd::{Field, IntOrText, Text};
 use crate::text::quoted;
 
@@ -50,6 +53,12 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     if quota(view).is_some_and(|quota| quota > Quantity::gibibytes(8)) {
         let quota = shown(view.config().map(|config| &config.quota), "8Gi");
         warnings.at(QUOTA, format_args!("spec.etcd.quota {quota}: etcd's own advice is 8Gi at most"));
+    } else if let Some(most) =
+        view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get())
+        && Quantity::read(&most.as_text()).is_some_and(|most| most > Quantity::gibibytes(8))
+    {
+        warnings
+            .at(MAX_QUOTA, format_args!("{MAX_QUOTA} {}: etcd's own advice is 8Gi at most", most.as_text()));
     }
 }
 
@@ -58,15 +67,25 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     let (Some(quota), Some(capacity)) = (quota(view), capacity(view)) else {
         return;
     };
+    let files = setting(view, WALS).and_then(|files| files.parse::<u16>().ok()).unwrap_or(5);
+    // etcd keeps so many files, and prepares the next one.
+    let wal_mebibytes = (u64::from(files) + 1) * 64;
+    let room =
+        capacity.rounded_up().unwrap_or(u64::MAX).saturating_sub(quota.rounded_up().unwrap_or_default());
+    if quota < capacity && room >= wal_mebibytes << 20 {
+        return;
+    }
+    let quota_text = shown(view.config().map(|config| &config.quota), "8Gi");
+    let capacity_text = shown(capacity_field, "16Gi");
     if quota >= capacity {
-        warnings.at(
-            QUOTA,
-            format_args!(
-                "spec.etcd.quota ({}) isn't below spec.storageCapacity ({}): the disk is full first; write at most half of it",
-                shown(view.config().map(|config| &config.quota), "8Gi"),
-                shown(capacity_field, "16Gi")
-            ),
-        );
+        warnings.at(QUOTA, format_args!(
+            "spec.etcd.quota ({quota_text}) isn't below spec.storageCapacity ({capacity_text}): the disk is full first; write at most half of it"
+        ));
+    } else {
+        warnings.at(QUOTA, format_args!(
+            "spec.etcd.quota ({quota_text}) leaves {}Mi of spec.storageCapacity ({capacity_text}), and the WAL takes {wal_mebibytes}Mi: the disk is full first; lower the quota, or raise the capacity",
+            room >> 20
+        ));
     }
 }
 
@@ -88,17 +107,8 @@ pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) 
     }
 }
 
-/// Returns the schedules that are set, with their fields.
-pub(super) fn schedules<'a>(view: &View<'a>) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
-    let all = [
-        ("spec.etcd.defragmentationSchedule", view.config().map(|config| &config.defragmentation_schedule)),
-        ("spec.backup.fullSnapshotSchedule", view.backup().map(|backup| &backup.full_snapshot_schedule)),
-    ];
-    all.into_iter().filter_map(|(field, value)| Some((field, value?.text()?)))
-}
-
 pub(super) fn weekday_7(view: &View<'_>, warnings: &mut WarningCollector) {
-    for (field, text) in schedules(view) {
+    for (field, text) in druid_schedules(view).filter(|(_, text)| text.ends_with('7')) {
         if Schedule::read(text).is_some_and(|schedule| schedule.weekday_7) {
             warnings.at(field, format_args!(
                 "{field} {}: etcd-backup-restore doesn't know weekday 7 and rejects the schedule; write *, or 1 to 6",

@@ -1,9 +1,9 @@
 //! Warnings about TLS and authentication.
 
-use super::super::change::Change;
 use super::super::report::WarningCollector;
-use super::super::security::SECURITY;
+use super::super::security::{CERT_MANAGER, ISSUED, SECURITY};
 use super::super::view::View;
+use crate::etcd::IssuerRef;
 
 pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
     for field in
@@ -12,6 +12,16 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
         warnings.at(
             field,
             format_args!("{field} encrypts, but authenticates no one: set spec.security.tls instead"),
+        );
+    }
+    let has_block = view.security().is_some_and(|all| all.authentication.is_set());
+    // etcd-druid doesn't act on authSecretRef.
+    if (has_block || warnings.has_controller && view.has_authentication())
+        && view.client_tls().0 == Some(false)
+    {
+        warnings.at(
+            if has_block { "spec.security.authentication" } else { "spec.etcd.authSecretRef" },
+            "without TLS for clients, passwords and tokens are sent as plain text: set spec.security.tls",
         );
     }
     let Some(all) = view.security() else { return };
@@ -28,36 +38,23 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
             field,
             format_args!("{field} lets clients in without a certificate: remove it once they have moved"),
         );
-    } else if all.authentication.is_set() && view.client_tls().0 == Some(false) {
+    }
+    let issuers = all.tls.get().and_then(|tls| tls.issuer_ref.get().zip(tls.peer_issuer_ref.get()));
+    let is_issued = [view.peer_tls().1, view.client_tls().1] == [ISSUED; 2];
+    if is_issued && issuers.is_some_and(|(clients, peers)| identity(clients) == identity(peers)) {
         warnings.at(
-            "spec.security.authentication",
-            "without TLS for clients, passwords and tokens are sent as plain text: set spec.security.tls",
+            "spec.security.tls.peerIssuerRef",
+            "peers and clients have one issuer, so each client's certificate can act as a member: name another issuer for peers, or remove peerIssuerRef",
         );
     }
 }
 
-pub(super) fn clients_locked_out(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let (old, new) = (change.old, change.new);
-    if change.settings.controller_user.is_none() || !change.has_members() {
-        return;
-    }
-    let (before, after) = (old.client_tls(), new.client_tls());
-    if before.0.zip(after.0).is_some_and(|(old, new)| old != new)
-        && !old.has_both_schemes()
-        && !new.has_both_schemes()
-    {
-        let field = if after.0 == Some(true) { after.1 } else { before.1 };
-        warnings.at(field, "clients with the former scheme are locked out within minutes: for a period with both, set spec.security.plainClients first");
-    }
-    match (old.has_authentication(), new.has_authentication()) {
-        (false, true) => {
-            warnings.at(SECURITY, "authentication is enabled: clients without a user are locked out");
-        }
-        (true, false) => {
-            warnings.at(SECURITY, "authentication is disabled: every client that connects may do everything");
-        }
-        _ => {}
-    }
+fn identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
+    [
+        issuer.name.text().unwrap_or_default(),
+        issuer.kind.text().unwrap_or("Issuer"),
+        issuer.group.text().unwrap_or(CERT_MANAGER),
+    ]
 }
 
 pub(super) fn under_druid(view: &View<'_>, warnings: &mut WarningCollector) {

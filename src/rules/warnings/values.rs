@@ -1,14 +1,21 @@
 //! Warnings about values that are valid, but probably not what was meant.
 
-use jiff::Timestamp;
-
-use super::super::embedded;
+use super::super::druid_fields::druid_schedules;
+use super::super::embedded::{RESOURCES, VARIABLES, nodes, volumes};
+use super::super::pod::go_bytes;
 use super::super::report::WarningCollector;
-use super::super::resources::sizes;
+use super::super::resources::{Size, visit_sizes};
+use super::super::security::SECURITY;
+use super::super::tuning::{SETTINGS, setting};
 use super::super::view::View;
-use super::object::{capacity, quota, schedules};
+use super::object::{capacity, quota};
 use super::{QUOTA, REPLICAS, STORE, store};
 use crate::etcd::checks::{Quantity, Schedule};
+use crate::etcd::ciphers::OF_HTTP2;
+use crate::etcd::effects::quantity;
+use crate::etcd::raw::at;
+use crate::etcd::settings::{CIPHERS, REQUEST_BYTES};
+use crate::etcd::{IntOrText, Path};
 use crate::text::quoted;
 
 /// The most members that etcd's documentation advises.
@@ -39,26 +46,115 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         );
     }
     unlikely_resources(view, warnings);
+    unlikely_settings(view, warnings);
+    unlikely_extras(view, warnings);
     privileged_ports(view, warnings);
 }
 
 fn unlikely_resources(view: &View<'_>, warnings: &mut WarningCollector) {
-    for (path, raw) in embedded::resources(view) {
-        for size in sizes(path, &raw.value()) {
-            let Some(amount) = size.amount.filter(|amount| amount.is_positive()) else { continue };
-            let why = match (size.name, size.is_limit) {
-                ("cpu", _) if amount >= Quantity::units(100) => {
-                    "is 100 CPUs or more; did you mean thousandths (m)?"
-                }
-                ("memory", false) if amount < Quantity::mebibytes(1) => {
-                    "is less than 1Mi; did you mean Mi or Gi?"
-                }
-                ("memory", true) if (Quantity::mebibytes(16)..Quantity::mebibytes(64)).contains(&amount) => {
-                    "is less than 64Mi: the container is soon killed; write more"
-                }
-                _ => continue,
-            };
-            warnings.at(&size.field, format_args!("{} {} {why}", size.field, quoted(&size.text)));
+    for resources in nodes(RESOURCES, view) {
+        visit_sizes(&resources, |size| unlikely_size(&size, warnings));
+    }
+    let Some(compute) = view.spec().and_then(|spec| spec.autoscaling.get()?.compute.get()) else { return };
+    for (path, bounds) in [
+        ("spec.autoscaling.compute.minAllowed", &compute.min_allowed),
+        ("spec.autoscaling.compute.maxAllowed", &compute.max_allowed),
+    ] {
+        let path = Path::Field(&Path::Root, path);
+        for (name, bound) in
+            bounds.get().into_iter().flat_map(|bounds| [("cpu", &bounds.cpu), ("memory", &bounds.memory)])
+        {
+            let Some(text) = bound.get().map(IntOrText::as_text) else { continue };
+            unlikely_size(
+                &Size {
+                    field: Path::Field(&path, name),
+                    is_limit: false,
+                    name,
+                    amount: Quantity::read(&text),
+                    text,
+                },
+                warnings,
+            );
+        }
+    }
+}
+
+fn unlikely_size(size: &Size<'_>, warnings: &mut WarningCollector) {
+    let Some(amount) = size.amount.filter(|amount| amount.is_positive()) else { return };
+    let why = match (size.name, size.is_limit) {
+        ("cpu", _) if amount >= Quantity::units(100) => "is 100 CPUs or more; did you mean thousandths (m)?",
+        ("memory", false) if amount < Quantity::mebibytes(1) => "is less than 1Mi; did you mean Mi or Gi?",
+        ("memory", true) if (Quantity::mebibytes(16)..Quantity::mebibytes(64)).contains(&amount) => {
+            "is less than 64Mi: the container is soon killed; write more"
+        }
+        _ => return,
+    };
+    warnings.at(size.field, format_args!("{} {} {why}", size.field, quoted(&size.text)));
+}
+
+fn unlikely_settings(view: &View<'_>, warnings: &mut WarningCollector) {
+    if setting(view, REQUEST_BYTES)
+        .and_then(|bytes| bytes.parse::<u64>().ok())
+        .is_some_and(|bytes| bytes > 10 << 20)
+    {
+        warnings.at(
+            format_args!("{SETTINGS}[{REQUEST_BYTES}]"),
+            "max-request-bytes is above etcd's advice of 10 MiB: one such request delays all others, and can cause an election",
+        );
+    }
+    let has_ecdsa_keys = view.client_tls().1.starts_with(SECURITY);
+    if has_ecdsa_keys && setting(view, CIPHERS).is_some_and(|suites| !suites.contains("ECDSA")) {
+        warnings.at(
+            format_args!("{SETTINGS}[{CIPHERS}]"),
+            format_args!("no cipher suite fits the members' ECDSA certificates, so only clients with TLS 1.3 can connect; add {}", OF_HTTP2[0]),
+        );
+    }
+}
+
+fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
+    for list in nodes(VARIABLES, view) {
+        for variable in list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT") {
+            let is_small = go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
+            if is_small
+                || quantity(at(variable.value, "valueFrom.resourceFieldRef.divisor"))
+                    > Some(Quantity::units(1))
+            {
+                warnings.at(variable.path, "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time; write a unit such as MiB, and no divisor");
+            }
+        }
+    }
+    for volume in volumes(view).items() {
+        if volume.set_fields().eq(["name"]) {
+            warnings.at(
+                volume.path,
+                format_args!(
+                    "{} has no source, so it is an empty directory; write a source, or emptyDir: {{}}",
+                    volume.path
+                ),
+            );
+        }
+        if quantity(at(volume.value, "emptyDir.sizeLimit"))
+            .is_some_and(|size| size.is_positive() && size < Quantity::units(4096))
+        {
+            let field = format_args!("{}.emptyDir.sizeLimit", volume.path);
+            warnings.at(
+                field,
+                format_args!(
+                    "{field} is less than 4Ki, and a pod that exceeds it is evicted; did you mean Mi or Gi?"
+                ),
+            );
+        }
+        for source in ["secret", "configMap", "projected", "downwardAPI"].map(|kind| volume.field(kind)) {
+            let mode = source.field("defaultMode");
+            if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
+                warnings.at(
+                    mode.path,
+                    format_args!(
+                        "{} {number} is decimal, and means 0{number:o}; did you mean 0{number}?",
+                        mode.path
+                    ),
+                );
+            }
         }
     }
 }
@@ -84,8 +180,11 @@ fn privileged_ports(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
-    for (field, text) in schedules(view) {
-        if Schedule::read(text).is_some_and(|schedule| schedule.next(Timestamp::UNIX_EPOCH).is_none()) {
+    let verification = view.backup().and_then(|backup| backup.verification_schedule.text());
+    for (field, text) in
+        druid_schedules(view).chain(verification.map(|text| ("spec.backup.verificationSchedule", text)))
+    {
+        if Schedule::read(text).is_some_and(|schedule| !schedule.is_ever_due()) {
             warnings.at(field, format_args!("{field} {}: this time never comes", quoted(text)));
         }
     }

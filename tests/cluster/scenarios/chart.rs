@@ -80,6 +80,7 @@ fn values_change_what_they_say(chart: &Chart) {
             "server.flags.allowed-images=registry.example/",
             "server.pod.nodeSelector.zone=a",
             "controller.flags.log-level=debug",
+            "controller.flags.volume-types=csi",
         ],
     );
     let (server, controller) = (&made[SERVER], &made[CONTROLLER]);
@@ -92,6 +93,7 @@ fn values_change_what_they_say(chart: &Chart) {
     assert_eq!(pod["nodeSelector"], json!({"zone": "a"}));
     assert_eq!(pod["serviceAccountName"], "etcd-warden", "other fields of the pod stay");
     for deployment in [server, controller] {
+        assert_eq!(variables(deployment)["ETCD_WARDEN_VOLUME_TYPES"], "csi");
         let pod = &deployment["spec"]["template"]["spec"];
         assert_eq!(pod["containers"][0]["image"], "registry.example/etcd-warden:1");
         assert_eq!(pod["imagePullSecrets"], json!([{"name": "registry"}]));

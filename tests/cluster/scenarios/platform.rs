@@ -18,6 +18,7 @@ fn a_restricted_namespace_with_a_quota_a_taint_and_its_own_user() {
     let settings = ["ETCD_WARDEN_MEMBER_USER=assigned", "ETCD_WARDEN_SERVICE_ACCOUNTS=*/main,other"];
     installed.kubectl(&[&["set", "env", "deployment/etcd-warden-controller"], &settings[..]].concat()).ok();
     installed.kubectl(&["rollout", "status", "deployment/etcd-warden-controller"]).ok();
+    installed.set(&settings[1..]);
     let (outside, shop) = (installed.namespace(), installed.namespace());
     let endpoint = format!("--from-literal=endpoint={}", store(&outside));
     shop.apply(include_str!("../manifests/platform.yaml"));

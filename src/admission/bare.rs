@@ -1,0 +1,25 @@
+//! Finds the keys without a value in a review. Few have one, so a search in the text decides whether to parse it again.
+
+use memchr::memmem::find_iter;
+use serde_json::Value;
+
+use crate::etcd::effects::switches;
+use crate::etcd::raw::at;
+use crate::rules::{self, Warning};
+
+pub(super) fn bare_keys(body: &[u8]) -> Vec<Warning> {
+    if !find_iter(body, "null").any(|null| ends_with_switch(body.get(..null).unwrap_or_default())) {
+        return Vec::new();
+    }
+    let review: Value = serde_json::from_slice(body).unwrap_or_default();
+    rules::bare_keys(at(&review, "request.object"), Some(at(&review, "request.oldObject")))
+}
+
+/// Whether JSON ends with the key of such a block, also within a string.
+fn ends_with_switch(json: &[u8]) -> bool {
+    let key =
+        json.trim_ascii_end().strip_suffix(b":").and_then(|rest| rest.trim_ascii_end().strip_suffix(b"\""));
+    let Some(key) = key.map(|key| key.strip_suffix(b"\\").unwrap_or(key)) else { return false };
+    let name = key.rsplit(|byte| *byte == b'"').next().unwrap_or_default();
+    switches().iter().any(|field| field.as_bytes().ends_with(name))
+}

@@ -1,0 +1,73 @@
+//! Converts the CRD's schema to a JSON Schema, for editors and kubeconform.
+
+use k8s_openapi::api::core::v1::{EnvVar, Volume, VolumeMount};
+use serde_json::{Map, Value, json};
+
+use super::node::{self, NoSuchField};
+use super::{Strength, schema};
+use crate::etcd::raw::items_of;
+use crate::etcd::schema::Schema;
+use crate::etcd::{GROUP, KIND, VERSION, settings};
+
+/// Returns the schema. It also describes what the CRD leaves open, and allows no unknown field.
+pub(crate) fn json_schema() -> Result<Value, NoSuchField> {
+    let mut root = schema(Strength::Full, false)?;
+    let mut volume = Volume::schema();
+    let metadata = node::at(&mut volume, "ephemeral.volumeClaimTemplate.metadata")?.clone();
+    *node::at(&mut root, "metadata")? = metadata;
+    for (path, keyword, value) in [
+        ("", "$schema", json!("http://json-schema.org/draft-07/schema#")),
+        ("", "title", json!(KIND)),
+        ("", "required", json!(["apiVersion", "kind", "metadata", "spec"])),
+        ("apiVersion", "enum", json!([format!("{GROUP}/{VERSION}")])),
+        ("kind", "enum", json!([KIND])),
+        ("metadata", "description", json!("Name, namespace, labels and annotations of the Etcd.")),
+        ("spec.etcd.settings", "properties", settings::json_schema()),
+        ("spec.volumes", "items", volume),
+        ("spec.etcd.env", "items", EnvVar::schema()),
+        ("spec.backup.env", "items", EnvVar::schema()),
+        ("spec.etcd.volumeMounts", "items", VolumeMount::schema()),
+        ("spec.backup.volumeMounts", "items", VolumeMount::schema()),
+    ] {
+        node::set(&mut root, path, keyword, value)?;
+    }
+    convert(&mut root, "", false);
+    Ok(root)
+}
+
+fn convert(schema: &mut Value, path: &str, is_optional: bool) {
+    let Value::Object(keywords) = schema else { return };
+    if keywords.contains_key("x-kubernetes-int-or-string") {
+        keywords.remove("anyOf");
+        keywords.insert("type".to_owned(), json!(["integer", "string"]));
+    }
+    // Strict validators reject the keywords and formats of OpenAPI.
+    keywords.retain(|keyword, _| {
+        !keyword.starts_with("x-") && !["format", "nullable"].contains(&keyword.as_str())
+    });
+    if is_optional && !crate::etcd::effects::switches().contains(&path) {
+        allow_null(keywords);
+    }
+    for inner in ["items", "additionalProperties"] {
+        keywords.get_mut(inner).into_iter().for_each(|schema| convert(schema, path, inner != "items"));
+    }
+    let required = keywords.get("required").cloned().unwrap_or_default();
+    if let Some(Value::Object(properties)) = keywords.get_mut("properties") {
+        for (name, schema) in properties {
+            let is_optional = items_of(&required).iter().all(|required| required != name);
+            convert(schema, format!("{path}.{name}").trim_start_matches('.'), is_optional);
+        }
+        keywords.insert("additionalProperties".to_owned(), false.into());
+    }
+}
+
+/// Lets a key have no value, as templates often leave it. The API server takes it for absent.
+fn allow_null(keywords: &mut Map<String, Value>) {
+    for (keyword, null) in [("type", json!("null")), ("enum", Value::Null)] {
+        match keywords.get_mut(keyword) {
+            Some(Value::Array(allowed)) => allowed.push(null),
+            Some(only) => *only = json!([only, null]),
+            None => {}
+        }
+    }
+}

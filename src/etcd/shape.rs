@@ -1,0 +1,131 @@
+//! Checks a value of one of Kubernetes' own types against the types and the required fields of its schema.
+
+use serde_json::Value;
+
+use super::field::{Json, Wrong};
+use super::fields::Path;
+use super::raw::items_of;
+
+/// What a quantity is expected to be, in messages.
+pub(crate) const QUANTITY: &str = "a string, or a whole number";
+
+/// What a schema says about types, in a form that is quick to check.
+#[derive(Debug)]
+pub(crate) enum Shape {
+    Any,
+    Quantity,
+    Text,
+    Switch,
+    Int32,
+    Int64,
+    List(Box<Self>),
+    Map(Box<Self>),
+    Object { fields: Vec<(&'static str, Self)>, required: Vec<&'static str> },
+}
+
+/// How a value differs from its schema.
+pub(crate) enum Misfit<'m> {
+    Type(Box<Wrong>),
+    /// A required field is absent.
+    Missing,
+    /// A required field is an empty string or list. A schema allows that, and a pod mostly doesn't.
+    Empty,
+    /// An object has a field with this name, and its schema has only those.
+    Unknown(&'m str, &'m [(&'static str, Shape)]),
+}
+
+impl Shape {
+    /// Converts a schema. The names of its fields are never freed, so keep the result in a static.
+    pub(crate) fn of(schema: &Value) -> Self {
+        let leak = |name: &str| &*name.to_owned().leak();
+        match schema["type"].as_str() {
+            _ if schema.get("x-kubernetes-int-or-string").is_some() => Self::Quantity,
+            Some("object") if let Some(fields) = schema["properties"].as_object() => Self::Object {
+                fields: fields.iter().map(|(name, field)| (leak(name), Self::of(field))).collect(),
+                required: items_of(&schema["required"]).iter().filter_map(Value::as_str).map(leak).collect(),
+            },
+            Some("object") => Self::Map(Self::of(&schema["additionalProperties"]).into()),
+            Some("array") => Self::List(Self::of(&schema["items"]).into()),
+            Some("string") => Self::Text,
+            Some("boolean") => Self::Switch,
+            Some("integer") if schema["format"] == "int32" => Self::Int32,
+            Some("integer") => Self::Int64,
+            _ => Self::Any,
+        }
+    }
+
+    /// Calls `visit` for each misfit in a value. As in the API server, a field that is `null` is absent.
+    pub(crate) fn find_misfits(
+        &self,
+        value: &Value,
+        path: &Path<'_>,
+        visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>),
+    ) {
+        match (self, value) {
+            (Self::List(shape), Value::Array(items)) => {
+                for (index, item) in items.iter().enumerate() {
+                    shape.find_misfits(item, &Path::Index(path, index), visit);
+                }
+            }
+            (Self::Map(shape), Value::Object(entries)) => {
+                for (key, entry) in entries.iter().filter(|(_, entry)| !entry.is_null()) {
+                    shape.find_misfits(entry, &Path::Entry(path, key), visit);
+                }
+            }
+            (Self::Object { fields, required }, Value::Object(given)) => {
+                for name in required {
+                    match &value[name] {
+                        Value::Null => visit(&Path::Field(path, name), Misfit::Missing),
+                        field if field == "" || field.as_array().is_some_and(Vec::is_empty) => {
+                            visit(&Path::Field(path, name), Misfit::Empty)
+                        }
+                        _ => {}
+                    }
+                }
+                for (name, field) in given.iter().filter(|(_, field)| !field.is_null()) {
+                    match fields.iter().find(|(known, _)| known == name) {
+                        Some((name, shape)) => shape.find_misfits(field, &Path::Field(path, name), visit),
+                        None => visit(path, Misfit::Unknown(name, fields)),
+                    }
+                }
+            }
+            _ if let Some(expected) = self.expected(value) => {
+                visit(path, Misfit::Type(Wrong::new(expected, &outline(value))))
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the expected type, or `None` if the value has it.
+    fn expected(&self, value: &Value) -> Option<&'static str> {
+        let whole = value.as_f64().filter(|number| number.fract() == 0.0);
+        let int32 = f64::from(i32::MIN)..=f64::from(i32::MAX);
+        let (fits, expected) = match self {
+            Self::Any => return None,
+            Self::Quantity => (value.is_string() || whole.is_some(), QUANTITY),
+            Self::Map(_) | Self::Object { .. } => (value.is_object(), "an object"),
+            Self::List(_) => (value.is_array(), "a list"),
+            Self::Text => (value.is_string(), "a string"),
+            Self::Switch => (value.is_boolean(), "true or false"),
+            Self::Int32 => {
+                (whole.is_some_and(|number| int32.contains(&number)), "a whole number that fits 32 bits")
+            }
+            Self::Int64 => (whole.is_some(), "a whole number that fits 64 bits"),
+        };
+        (!fits).then_some(expected)
+    }
+}
+
+/// Returns a value as messages show it.
+fn outline(value: &Value) -> Json<'_> {
+    match value {
+        Value::Null => Json::Null,
+        Value::Bool(value) => Json::Bool(*value),
+        Value::String(text) => Json::Text(text.as_str().into()),
+        Value::Number(number) => {
+            number.as_i64().map_or_else(|| Json::Number(number.as_f64().unwrap_or(f64::NAN)), Json::Integer)
+        }
+        Value::Array(_) => Json::List,
+        Value::Object(_) => Json::Object,
+    }
+}
