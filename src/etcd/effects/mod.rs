@@ -120,10 +120,6 @@ fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Ef
     let left: HashSet<&str> = old.into_iter().collect();
     effects.leaving_sources =
         new.iter().copied().filter(|name| !left.contains(name)).map(str::to_owned).collect();
-    // The pods lose the source's endpoints when its last member has left.
-    if new.len() == cluster.sources.len() {
-        effects.add_restart(BOOTSTRAP);
-    }
 }
 
 /// Returns the source members that must leave: the join has recorded them, and the spec no longer lists their names.

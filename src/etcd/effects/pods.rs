@@ -3,9 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::backups::{self, DEFAULT_RETENTION, LIMIT, PERIOD, POLICY, RETENTION, STORE};
-use super::{
-    BOOTSTRAP, Cluster, Edit, Effect, Effects, SERVER_PORT, access, changes_peer_port, declared, quantity,
-};
+use super::{Cluster, Edit, Effect, Effects, SERVER_PORT, access, changes_peer_port, declared, quantity};
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
 use crate::etcd::fields::is_within;
@@ -22,8 +20,7 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     let restarting = declared().iter().filter(|field| field.effects.contains(&Effect::Restart));
     for field in restarting.map(|field| field.path.as_str()).filter(|field| edit.touches(field)) {
         // The other modules decide about the fields that depend on each other.
-        let is_elsewhere =
-            access::FIELDS.iter().chain(&[STORE, BOOTSTRAP]).any(|block| is_within(field, block));
+        let is_elsewhere = access::FIELDS.iter().chain(&[STORE]).any(|block| is_within(field, block));
         let is_unused = is_within(field, "spec.backup") && !has_backups
             || field == LIMIT && edit.values(POLICY).iter().any(|policy| policy != "LimitBased");
         if is_elsewhere || is_unused {

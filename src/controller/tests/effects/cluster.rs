@@ -1,0 +1,225 @@
+//! A cluster in which every write of the controller succeeds at once. The matches are exhaustive, so a new write needs a place.
+
+use std::collections::BTreeSet;
+
+use super::super::*;
+use super::issuers;
+use crate::controller::decide::reconcile_for;
+use crate::controller::observe::ClaimFacts;
+use crate::controller::observe::replacement::SPARE;
+use crate::controller::plan::{JobWrite, PodRequest, VolumeWrite};
+use crate::controller::render::image;
+use crate::member::format::decode;
+use crate::member::{Action, ActionRequest, Authentication, PasswordRef, TaskResult};
+
+#[derive(Clone)]
+pub(super) struct Cluster {
+    pub(super) world: World,
+    pub(super) members: BTreeSet<String>,
+    /// Where root's password came from, while authentication is enabled.
+    pub(super) root: Option<PasswordRef>,
+    pub(super) is_downgraded: bool,
+    pub(super) has_lost_volumes: bool,
+}
+
+impl Cluster {
+    pub(super) fn at_rest(spec: &Value) -> Self {
+        let mut world = World::running(spec);
+        world.record("9");
+        world.pods.clear();
+        world.more.secrets = Some(issuers::secrets_of_user(world.now));
+        let members = world
+            .etcd
+            .spec
+            .source()
+            .into_iter()
+            .flat_map(|source| &source.members)
+            .map(|member| member.name.clone())
+            .collect();
+        let mut cluster = Self { world, members, root: None, is_downgraded: false, has_lost_volumes: false };
+        cluster.run();
+        cluster
+    }
+
+    pub(super) fn stateful_set(&self) -> &Value {
+        &self.world.facts().stateful_set().unwrap().object
+    }
+
+    /// Gives the members PVCs of this size, as autoscaling or an earlier spec may have.
+    pub(super) fn set_volumes(&mut self, size: &str) {
+        for pod in &mut self.world.pods {
+            let claim = pod.claim.as_mut().unwrap();
+            (claim.requested, claim.capacity) = (size.to_owned(), Some(size.to_owned()));
+            self.world.more.claims.get_mut(&pod.name).unwrap().claim = claim.clone();
+        }
+    }
+
+    /// Reconciles until nothing changes.
+    pub(super) fn run(&mut self) {
+        let mut installation = Installation::default();
+        installation.platform.allowances.service_accounts = vec!["other".to_owned()];
+        let mut last = None;
+        for _ in 0..60 {
+            self.run_pods();
+            let decided = reconcile_for(&installation, &self.world.facts(), &self.world.more);
+            if last.as_ref() == Some(&decided) {
+                return assert_eq!(decided.decision.steps, []);
+            }
+            last = Some(decided.clone());
+            self.write(decided);
+        }
+        panic!("the controller never comes to rest: {last:?}");
+    }
+
+    fn write(&mut self, decided: Reconciliation) {
+        let Reconciliation {
+            decision: Decision { status, steps, events: _ },
+            requests,
+            volumes,
+            secrets,
+            certificates,
+            verification,
+            stop,
+            has_deadline: _,
+            changes_security: _,
+        } = decided;
+        assert_eq!(stop, None, "no StatefulSet runs the source members");
+        self.world.etcd.status = status;
+        secrets.into_iter().for_each(|secret| issuers::store(&mut self.world, secret));
+        certificates.into_iter().for_each(|certificate| issuers::issue(&mut self.world, certificate));
+        steps.into_iter().for_each(|step| self.take(step));
+        requests.into_iter().for_each(|request| self.answer(request));
+        for write in volumes {
+            match write {
+                VolumeWrite::RenewStatefulSet { object, .. } => self.apply(Kind::StatefulSet, "main", object),
+                VolumeWrite::DeleteClaim { .. } => self.has_lost_volumes = true,
+            }
+        }
+        match verification {
+            Some(JobWrite::Apply(job, _)) => {
+                self.world.more.verification.insert(job)["metadata"]["uid"] = "job".into()
+            }
+            Some(JobWrite::Delete(_)) => self.world.more.verification = None,
+            None => {}
+        }
+        for operation in
+            self.world.etcd.status.operations.clone().iter().filter(|operation| operation.is_active())
+        {
+            match (operation.kind.as_str(), operation.stage.as_deref()) {
+                // The model of the cluster follows the later stages, which end with new PVCs for all members.
+                ("replaceVolumes", Some(SPARE)) => {
+                    self.has_lost_volumes = true;
+                    self.world.etcd.status.operations.retain(|other| other.id != operation.id);
+                    self.world.pods.iter_mut().for_each(|pod| pod.claim = None);
+                }
+                ("replaceVolumes" | "downgrade" | "syncAuthentication", _) => {}
+                _ => panic!("no warning announces {operation:?}"),
+            }
+        }
+    }
+
+    fn take(&mut self, step: Step) {
+        match step {
+            Step::Apply { kind, name, object, .. } => self.apply(kind, &name, object),
+            Step::GrowVolume { size, .. } => self.set_volumes(&size),
+            Step::RequestEviction(_, request) => assert!(self.members.remove(&request.name)),
+            Step::RequestRemoval(pod, _) => {
+                let ordinal = self.pod(&pod.name).ordinal;
+                assert!(self.members.remove(&self.world.etcd.member(ordinal)));
+                let pod = self.pod(&pod.name);
+                (pod.is_ready, pod.removal_requested) = (false, of(pod).id);
+                let report = of(pod);
+                (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
+            }
+            Step::RevokeRequests(pod) => self.pod(&pod.name).task_requested = None,
+            // Pods follow their template at once here, so these would have another cause.
+            Step::ReplacePod { .. }
+            | Step::ResizePod { .. }
+            | Step::MarkRevision(..)
+            | Step::Delete { .. }
+            | Step::AddFinalizer
+            | Step::RemoveFinalizer
+            | Step::GrantBootstrap(..)
+            | Step::RevokeBootstrap(_)
+            | Step::CreateOpsTask(_)
+            | Step::RequestTask(..)
+            | Step::ClearQuorumLossPermission
+            | Step::RecordCluster(_) => {
+                panic!("no warning announces {step:?}")
+            }
+        }
+    }
+
+    fn answer(&mut self, request: PodRequest) {
+        let Some(text) = request.value else { return self.pod(&request.pod.name).task_requested = None };
+        let ActionRequest { occasion, task } = decode(&text).unwrap();
+        let kind = task.kind().to_owned();
+        match task {
+            Action::EnableAuthentication { root, .. } => self.root = Some(root),
+            Action::DisableAuthentication => self.root = None,
+            Action::EnableDowngrade { .. } => self.is_downgraded = true,
+            Action::CancelDowngrade
+            | Action::Compact { .. }
+            | Action::Compare { .. }
+            | Action::ClearCorruption
+            | Action::Inspect { .. }
+            | Action::Prepare(_)
+            | Action::Discard { .. }
+            | Action::Task(_) => panic!("no warning announces {task:?}"),
+        }
+        let pod = self.pod(&request.pod.name);
+        pod.task_requested = Some(occasion.clone());
+        of(pod).tasks = vec![TaskResult { kind, occasion, message: "done".to_owned(), failed: false }];
+    }
+
+    fn pod(&mut self, name: &str) -> &mut Pod {
+        self.world.pods.iter_mut().find(|pod| pod.name == name).unwrap()
+    }
+
+    fn apply(&mut self, kind: Kind, name: &str, mut object: Value) {
+        if kind == Kind::StatefulSet {
+            object["metadata"]["generation"] = 1.into();
+            object["status"] = json!({"observedGeneration": 1, "updateRevision": TEMPLATE});
+        }
+        self.world.objects.retain(|other| (other.kind, other.name.as_str()) != (kind, name));
+        self.world.objects.push(live_object(kind, name, object));
+    }
+
+    /// Does the work of Kubernetes and of the agents.
+    fn run_pods(&mut self) {
+        let set = self.stateful_set().clone();
+        let (world, replicas) =
+            (&mut self.world, u32::try_from(set["spec"]["replicas"].as_u64().unwrap()).unwrap());
+        world.pods.retain(|pod| pod.ordinal < replicas);
+        for ordinal in (0..replicas).skip(world.pods.len()) {
+            world.pods.push(Pod { claim: None, ..voter(ordinal) });
+            self.members.insert(world.etcd.member(ordinal));
+        }
+        let listed = self.members.iter().map(|name| {
+            let id = world.etcd.ordinal(name).map_or_else(|| 100 + u64::from(name.as_bytes()[4]), u64::from);
+            Listed { id: MemberId(id), name: name.clone(), learner: false, unhealthy: false }
+        });
+        let listed: Vec<Listed> = listed.collect();
+        let has_token_key = set.to_string().contains("--password-secret");
+        let authentication =
+            if self.root.is_some() { Authentication::Enabled } else { Authentication::Disabled };
+        for pod in &mut world.pods {
+            if pod.claim.is_none() {
+                let template = &set["spec"]["volumeClaimTemplates"][0]["spec"];
+                let size = template["resources"]["requests"]["storage"].as_str().unwrap().to_owned();
+                let new = pod.claim.insert(Claim {
+                    requested: size.clone(),
+                    capacity: Some(size),
+                    ..claim(&pod.name)
+                });
+                let class = template["storageClassName"].as_str().unwrap_or("standard").to_owned();
+                world.more.claims.insert(pod.name.clone(), ClaimFacts::new(new.clone(), Some(class)));
+            }
+            world.more.security.entry(pod.name.clone()).or_default().authentication =
+                has_token_key.then_some(authentication);
+            let report = of(pod);
+            report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
+            (report.members, report.holds_v2) = (listed.clone(), Some(false));
+        }
+    }
+}
