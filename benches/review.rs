@@ -1,8 +1,8 @@
-//! The CPU time that a review of 11 KB costs over TLS: here, in a webhook as one writes it with controller-runtime (`peer/`),
+//! The CPU time that a review costs over TLS: here, in a webhook as one writes it with controller-runtime (`peer/`),
 //! and in two servers on the same stack that show the floor: one parses the review's JSON, and the other doesn't even do that.
 //!
 //! `cargo bench --bench review` needs Go for the webhook. Its ratios are in `docs/performance.md`.
-//! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds instead, each with the last one.
+//! `PROGRAMS=/one/etcd-warden:/another/etcd-warden` compares these builds with the webhook instead.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -43,8 +43,6 @@ const ROUNDS: usize = 5;
 /// Arguments with which this program is a server without rules.
 const PARSES: &str = "--parses";
 const CONSTANT: &str = "--constant";
-/// What Linux counts in a second of CPU time.
-const TICKS: f64 = 100.0;
 
 /// Answers every review with the same bytes.
 struct Constant {
@@ -104,17 +102,16 @@ impl Server {
 
     /// Returns the CPU time that the process has used, in seconds.
     fn cpu(&self) -> f64 {
-        let stat = std::fs::read_to_string(format!("/proc/{}/stat", self.process.id())).unwrap();
-        // The name in parentheses may contain spaces. User and system time are the 14th and the 15th field.
-        let fields: Vec<&str> = stat.rsplit_once(") ").unwrap().1.split(' ').collect();
-        let ticks: u64 = fields[11].parse::<u64>().unwrap() + fields[12].parse::<u64>().unwrap();
-        ticks as f64 / TICKS
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.process.id())).unwrap();
+        let lines =
+            threads.map(|thread| std::fs::read_to_string(thread.unwrap().path().join("schedstat")).unwrap());
+        lines.map(|line| line.split(' ').next().unwrap().parse::<f64>().unwrap() / 1e9).sum()
     }
 
-    /// Returns the most memory that the process has had resident, in kB.
+    /// Returns the resident memory that isn't a mapped file, in kB.
     fn memory(&self) -> f64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
-        let line = status.lines().find(|line| line.starts_with("VmHWM:")).unwrap();
+        let line = status.lines().find(|line| line.starts_with("RssAnon:")).unwrap();
         line.split_whitespace().nth(1).unwrap().parse().unwrap()
     }
 
@@ -194,50 +191,62 @@ async fn main() {
     };
     let without_rules =
         |name, argument| Server::start(name, Command::new(&arguments[0]).arg(argument).current_dir(at));
-    let built = Path::new(env!("CARGO_BIN_EXE_etcd-warden"));
-    let servers = match std::env::var_os("PROGRAMS") {
-        Some(programs) => std::env::split_paths(&programs)
-            .enumerate()
-            .map(|(number, path)| {
-                own(&path.to_string_lossy(), &path, &["--audit-log", &format!("{number}.log")])
-            })
-            .collect(),
-        None => vec![
-            own("etcd-warden", built, &["--audit-log", "audit.log"]),
-            own("etcd-warden --audit off", built, &["--audit", "off"]),
-            without_rules("parsing, no rules", PARSES),
-            without_rules("no rules", CONSTANT),
-            peer(at),
-        ],
-    };
-    let (ca, accepted, rejected) =
-        (at.join("certs/ca.crt"), Arc::from(bodies::accepted()), Arc::from(bodies::rejected()));
-    let mut costs = vec![(Vec::new(), Vec::new()); servers.len()];
-    for round in 0..=ROUNDS {
-        for (server, (of_accepted, of_rejected)) in servers.iter().zip(&mut costs) {
-            let constant = server.name.ends_with("no rules");
-            let costs =
-                (server.cost(&ca, &accepted, true).await, server.cost(&ca, &rejected, constant).await);
-            // The first round warms up.
-            if round > 0 {
-                of_accepted.push(costs.0);
-                of_rejected.push(costs.1);
+    let others = std::env::var_os("PROGRAMS");
+    let programs = others.clone().unwrap_or_else(|| env!("CARGO_BIN_EXE_etcd-warden").into());
+    let mut servers = Vec::new();
+    for program in std::env::split_paths(&programs) {
+        for flags in [&[][..], &["--controller-user", "controller"]] {
+            let name = format!("{} {}", program.file_name().unwrap().display(), flags.first().unwrap_or(&""));
+            servers.push(own(
+                &name,
+                &program,
+                &[flags, &["--audit-log", &format!("{}.log", servers.len())]].concat(),
+            ));
+        }
+    }
+    if others.is_none() {
+        servers.extend([without_rules("parsing, no rules", PARSES), without_rules("no rules", CONSTANT)]);
+    }
+    servers.push(peer(at));
+    compare(&servers, &at.join("certs/ca.crt")).await;
+}
+
+/// Measures the servers in turns, and prints their ratios to the last one.
+async fn compare(servers: &[Server], ca: &Path) {
+    let reviews: Vec<(&str, Arc<str>)> =
+        bodies::usual().into_iter().map(|(name, body)| (name, body.into())).collect();
+    let mut costs = vec![vec![Vec::new(); reviews.len()]; servers.len()];
+    let mut memory = vec![Vec::new(); servers.len()];
+    for _ in 0..=ROUNDS {
+        for (column, (name, body)) in reviews.iter().enumerate() {
+            for (row, server) in servers.iter().enumerate() {
+                let allowed = server.name.ends_with("no rules") || !name.ends_with("rejected");
+                costs[row][column].push(server.cost(ca, body, allowed).await);
+                memory[row].push(server.memory());
             }
         }
     }
-    let medians: Vec<(f64, f64)> =
-        costs.into_iter().map(|(accepted, rejected)| (median(accepted), median(rejected))).collect();
-    let (peer_accepted, peer_rejected) = medians[servers.len() - 1];
-    let peer_memory = servers[servers.len() - 1].memory();
-    println!("{:<26}{:>22}{:>22}{:>22}", "CPU time of a review", "accepted", "rejected", "peak memory");
-    for (server, (accepted, rejected)) in servers.iter().zip(medians) {
-        let cell = |cost: f64, peer: f64| format!("{cost:.0} µs  × {:.2}", cost / peer);
+    // The first round warms up.
+    let cost = |row: usize, column: usize| median(costs[row][column][1..].to_vec());
+    let peak = |sizes: &[f64]| sizes.iter().copied().fold(0.0, f64::max);
+    let peer = servers.len() - 1;
+    let names: Vec<String> = reviews.iter().map(|(name, _)| format!("{name:>16}")).collect();
+    println!(
+        "{:<30}{}  peak memory, and its last round ÷ its second",
+        "CPU time of a review",
+        names.join(" ")
+    );
+    for (row, server) in servers.iter().enumerate() {
+        let cell =
+            |column| format!("{:5.0} µs × {:.3}", cost(row, column), cost(row, column) / cost(peer, column));
+        let rounds: Vec<f64> = memory[row].chunks(reviews.len()).map(peak).collect();
         println!(
-            "{:<26}{:>22}{:>22}{:>22}",
+            "{:<30}{}  {:5.0} kB × {:.2}, {:.2}",
             server.name,
-            cell(accepted, peer_accepted),
-            cell(rejected, peer_rejected),
-            format!("{:.0} kB  × {:.2}", server.memory(), server.memory() / peer_memory)
+            (0..reviews.len()).map(cell).collect::<Vec<_>>().join(" "),
+            peak(&rounds),
+            peak(&rounds) / peak(&memory[peer]),
+            rounds[ROUNDS] / rounds[1]
         );
     }
 }

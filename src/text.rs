@@ -31,10 +31,20 @@ pub fn tail(text: &str) -> String {
     format!("…{}", escaped.get(from..).unwrap_or_default())
 }
 
+/// Whether each byte passes a test. Without an early exit, the compiler tests many at once.
+pub(crate) fn has_only(text: &str, test: impl Fn(u8) -> bool) -> bool {
+    text.bytes().fold(true, |all, byte| all & test(byte))
+}
+
+/// Whether a text is printable ASCII.
+pub(crate) fn is_plain(text: &str) -> bool {
+    has_only(text, |byte| matches!(byte, b' '..=b'~'))
+}
+
 /// Escapes control, bidirectional and line-breaking characters.
 pub fn escaped(text: &str) -> String {
     // Nearly every text is plain.
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+    if is_plain(text) {
         return text.to_owned();
     }
     let mut out = String::with_capacity(text.len());

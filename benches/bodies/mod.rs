@@ -44,33 +44,80 @@ fn ten_members() -> Value {
 }
 
 /// Returns an Etcd of 10 KB that joins a cluster of ten and breaks no rule.
-fn large() -> Value {
+fn plain() -> Value {
     with_managed_fields(ten_members(), 10_300)
 }
 
-/// Returns a review of 11 KB that breaks no rule.
-pub(crate) fn accepted() -> String {
-    reviews::create(&large()).to_string()
+/// Returns one of the same size that uses much more of the spec, and gets three warnings.
+fn rich() -> Value {
+    let mut object = ten_members();
+    let selector = json!({"matchExpressions": [{"key": "app", "operator": "In", "values": ["etcd"]}]});
+    let spread = |key| json!({"maxSkew": 1, "topologyKey": key, "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": {"matchLabels": {"app": "etcd"}}});
+    let resources =
+        json!({"requests": {"cpu": "500m", "memory": "2Gi"}, "limits": {"cpu": "2", "memory": "12Gi"}});
+    json_patch::merge(
+        &mut object["spec"],
+        &json!({
+            "replicas": 2, "storageClass": "fast", "storageCapacity": "40Gi", "priorityClassName": "critical",
+            "annotations": {"example.com/team": "storage"},
+            "etcd": {
+                "image": "registry.example/etcd:v3.6.4", "resources": resources,
+                "defragmentationSchedule": "0 3 * * *", "etcdDefragTimeout": "8m",
+            },
+            "backup": {
+                "store": {"provider": "aws", "container": "backups", "prefix": "test--main", "secretRef": {"name": "store"}},
+                "resources": resources, "fullSnapshotSchedule": "0 */6 * * *", "deltaSnapshotRetentionPeriod": "72h",
+                "garbageCollectionPolicy": "Exponential",
+            },
+            "sharedConfig": {"autoCompactionMode": "periodic", "autoCompactionRetention": "30m"},
+            "schedulingConstraints": {
+                "affinity": {
+                    "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [
+                        {"matchExpressions": [{"key": "example.com/pool", "operator": "In", "values": ["etcd", "system"]}]}]}},
+                    "podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
+                        {"topologyKey": "kubernetes.io/hostname", "labelSelector": selector}]},
+                },
+                "topologySpreadConstraints": [spread("topology.kubernetes.io/zone"), spread("kubernetes.io/hostname")],
+            },
+        }),
+    );
+    with_managed_fields(object, 10_300)
 }
 
-/// Returns a review of 11 KB with two violations.
-pub(crate) fn rejected() -> String {
-    let mut rejected = large();
-    rejected["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"][3]["peerUrls"][0] =
+/// Returns a review with two violations.
+fn rejected(mut object: Value) -> Value {
+    object["spec"]["etcd"]["bootstrapWithExistingCluster"]["members"][3]["peerUrls"][0] =
         json!("https://h/path");
-    rejected["spec"]["replicas"] = json!(-1);
-    reviews::create(&rejected).to_string()
+    object["spec"]["replicas"] = json!(-1);
+    reviews::create(&object)
 }
 
-/// Returns reviews of all kinds, with their names.
+/// Returns the review of a change that restarts the members.
+fn update(old: &Value) -> Value {
+    let mut new = old.clone();
+    new["spec"]["etcd"]["metrics"] = json!("extensive");
+    reviews::update(old, &new)
+}
+
+/// Returns the reviews of both manifests, with their names. A CREATE has 11 KB, and an UPDATE twice that.
+pub(crate) fn usual() -> Vec<(&'static str, String)> {
+    let all = [
+        ("rich-create", reviews::create(&rich())),
+        ("rich-update", update(&rich())),
+        ("rich-rejected", rejected(rich())),
+        ("plain-create", reviews::create(&plain())),
+        ("plain-update", update(&plain())),
+        ("plain-rejected", rejected(plain())),
+    ];
+    all.map(|(name, review)| (name, review.to_string())).into()
+}
+
+/// Returns those, a very small review and a very large one.
 pub(crate) fn all() -> Vec<(&'static str, String)> {
-    let mut changed = large();
-    changed["metadata"]["labels"] = json!({"team": "storage"});
-    vec![
-        ("create-2KB", reviews::create(&with_managed_fields(reviews::etcd(), 1_500)).to_string()),
-        ("create-11KB", accepted()),
-        ("update-22KB", reviews::update(&large(), &changed).to_string()),
-        ("rejected-11KB", rejected()),
-        ("create-1MB", reviews::create(&with_managed_fields(ten_members(), 1 << 20)).to_string()),
+    let create = |object, bytes| reviews::create(&with_managed_fields(object, bytes)).to_string();
+    [
+        usual(),
+        vec![("create-2KB", create(reviews::etcd(), 1_500)), ("create-1MB", create(ten_members(), 1 << 20))],
     ]
+    .concat()
 }

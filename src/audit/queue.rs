@@ -74,7 +74,11 @@ impl Queue {
         state.bytes += line.len();
         let number = state.pushed;
         state.entries.push_back(Entry { number, line, waiting });
-        self.arrived.notify_one();
+        // The writer only waits for the first one, and each notification is a system call.
+        if state.entries.len() == 1 {
+            drop(state);
+            self.arrived.notify_one();
+        }
         Ok(number)
     }
 

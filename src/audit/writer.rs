@@ -11,6 +11,9 @@ use super::{Counters, Failure};
 /// Maximum size of a write(2). One takes a few milliseconds, and hundreds of records share its cost.
 const BATCH_BYTES: usize = 1024 * 1024;
 
+/// How long the writer sleeps after a write. Records that arrive meanwhile share the next write and its switches between threads.
+const PAUSE: Duration = Duration::from_micros(500);
+
 /// How often a failed write is retried while no new record arrives.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
@@ -41,6 +44,7 @@ impl<M: Medium> Writer<M> {
                 Taken::Closed => break,
             }
             self.write();
+            std::thread::sleep(PAUSE);
         }
         if !self.kept.is_empty() {
             self.write();

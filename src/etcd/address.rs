@@ -90,6 +90,19 @@ pub enum Fault {
 impl Address {
     /// Parses a URL. The port is optional here; [`Self::with_port`] requires it.
     pub fn read(text: &str) -> Result<Self, Fault> {
+        Self::read_usual(text).map_or_else(|| Self::read_any(text), Ok)
+    }
+
+    /// Parses a valid URL with a port, as nearly all are. A valid host and port leave no room for any other fault.
+    fn read_usual(text: &str) -> Option<Self> {
+        let secure = text.strip_prefix("https://");
+        let authority = secure.or_else(|| text.strip_prefix("http://"))?;
+        let colon = authority.bytes().rposition(|byte| byte == b':')?;
+        let (host, port) = (authority.get(..colon)?, authority.get(colon + 1..)?);
+        Some(Self { https: secure.is_some(), port: Some(read_port(port).ok()?), host: read_host(host).ok()? })
+    }
+
+    fn read_any(text: &str) -> Result<Self, Fault> {
         check_characters(text)?;
         let (scheme, rest) = text.split_once("://").ok_or(Fault::NoScheme)?;
         let https = read_scheme(scheme)?;
@@ -373,27 +386,43 @@ fn read_host(text: &str) -> Result<Host<String>, Fault> {
         let inside = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
         return inside.and_then(|ip| ip.parse().ok()).map(Host::Ipv6).ok_or_else(|| not_ipv6(text));
     }
-    let name = text.to_ascii_lowercase();
-    if ends_in_a_number(&name) {
-        return name.parse().map(Host::Ipv4).map_err(|_| Fault::NotIpv4(shown()));
+    if ends_in_a_number(text) {
+        return text.parse().map(Host::Ipv4).map_err(|_| Fault::NotIpv4(shown()));
     }
+    let name = text.to_ascii_lowercase();
     if is_host_name(&name) { Ok(Host::Domain(name)) } else { Err(Fault::NotName(shown())) }
 }
 
 /// Whether resolvers and the URL standard read a host as an IPv4 address, complete or not.
 fn ends_in_a_number(name: &str) -> bool {
-    let last = name.strip_suffix('.').unwrap_or(name).rsplit('.').next().unwrap_or_default();
-    last.starts_with("0x") || (!last.is_empty() && last.bytes().all(|b| b.is_ascii_digit()))
+    let last = name
+        .strip_suffix('.')
+        .unwrap_or(name)
+        .as_bytes()
+        .rsplit(|byte| *byte == b'.')
+        .next()
+        .unwrap_or_default();
+    matches!(last, [b'0', b'x' | b'X', ..]) || (!last.is_empty() && last.iter().all(u8::is_ascii_digit))
 }
 
 fn is_host_name(name: &str) -> bool {
     let name = name.strip_suffix('.').unwrap_or(name);
-    is_rfc1123_subdomain(name) && name.split('.').all(|label| label.len() <= LABEL_MAX)
+    is_rfc1123_subdomain(name)
+        && (name.len() <= LABEL_MAX || name.split('.').all(|label| label.len() <= LABEL_MAX))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn short_cut_reads_what_the_whole_parser_reads(
+            text in r"https?://(a|B\.c|10\.0\.0\.1|\[::1\])[a0.:/@?#, é\]-]{0,2}:[0-9+/]{1,5}",
+        ) {
+            assert_eq!(Address::read(&text), Address::read_any(&text));
+        }
+    }
 
     #[test]
     fn valid_urls_are_parsed() {

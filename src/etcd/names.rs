@@ -9,12 +9,11 @@ const SUBDOMAIN_MAX: usize = 253;
 
 /// Whether a name is an RFC 1123 label: 1 to 63 characters of `a-z 0-9 -`, alphanumeric at both ends.
 pub fn is_rfc1123_label(name: &str) -> bool {
-    name.len() <= LABEL_MAX && is_label_text(name)
+    name.len() <= LABEL_MAX && is_label_text(name.as_bytes())
 }
 
-fn is_label_text(name: &str) -> bool {
+fn is_label_text(bytes: &[u8]) -> bool {
     let alphanumeric = |byte: Option<&u8>| byte.is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-    let bytes = name.as_bytes();
     alphanumeric(bytes.first())
         && alphanumeric(bytes.last())
         && bytes.iter().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || *b == b'-')
@@ -28,7 +27,7 @@ pub fn is_dns1035_label(name: &str) -> bool {
 /// Whether a name is an RFC 1123 subdomain: labels joined with dots, 253 characters at most. A label may be longer than
 /// 63 characters, as in Kubernetes' own check.
 pub fn is_rfc1123_subdomain(name: &str) -> bool {
-    name.len() <= SUBDOMAIN_MAX && name.split('.').all(is_label_text)
+    name.len() <= SUBDOMAIN_MAX && name.as_bytes().split(|byte| *byte == b'.').all(is_label_text)
 }
 
 /// Whether a text is a valid key of a label or an annotation: a name of at most 63 characters of `A-Z a-z 0-9 - _ .`,

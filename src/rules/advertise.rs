@@ -1,12 +1,12 @@
 //! Rules about `spec.etcd.additionalAdvertisePeerURLs`: further peer URLs of the Etcd's own members.
 
+use super::hash::HashMap;
 use super::report::Report;
 use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
 use super::view::{ADVERTISED, View, items};
 use crate::etcd::{AdvertisedUrls, Field, Text};
-use std::collections::HashMap;
 
 /// Maximum number of entries, as in etcd-druid.
 pub(super) const ENTRIES_MAX: usize = 10;
@@ -18,7 +18,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
     if let Some(entries) = list.get().filter(|entries| entries.len() > ENTRIES_MAX) {
         report.too_many(ADVERTISED, entries.len(), ENTRIES_MAX, entries);
     }
-    let mut seen = HashMap::new();
+    let mut seen = HashMap::default();
     for (index, entry) in items(list) {
         check_member_name(view, &format!("{ADVERTISED}[{index}].memberName"), &entry.member_name, report);
         check_duplicate(&mut seen, index, entry, report);

@@ -3,6 +3,7 @@
 
 use super::change::{Change, first_missing};
 use super::druid_fields::ADDITIONAL_URLS;
+use super::hash::{HashMap, HashSet};
 use super::report::Report;
 use super::security::TlsUse;
 use super::size::replicas_changed;
@@ -10,7 +11,6 @@ use super::source_urls::by_address;
 use super::view::{ADVERTISED, BOOTSTRAP, UrlAt, View};
 use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT};
 use crate::text::quoted;
-use std::collections::{HashMap, HashSet};
 
 /// Rejects adding an existing cluster after the Etcd was created.
 pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {

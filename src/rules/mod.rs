@@ -21,6 +21,7 @@ mod end;
 mod entry;
 mod fields;
 mod freeze;
+mod hash;
 mod image;
 mod immutable;
 mod node;

@@ -1,5 +1,7 @@
 //! The rule about names of other things in a spec: an object, a key or an image must be able to have each.
 
+use std::fmt::Display;
+
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, View, items};
@@ -15,20 +17,21 @@ const KEY_MAX: usize = 253;
 /// Checks the names of classes, the volume, Secrets and images.
 pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(spec) = view.spec() else { return };
-    let mut check = |field: &str, value: &Field<Text<'_>>, is_valid: fn(&str) -> bool, detail: &str| {
-        if let Some(text) = value.text().filter(|text| !is_valid(text)) {
-            report.invalid(field, text, detail);
-        }
-    };
-    check("spec.storageClass", &spec.storage_class, is_name_or_empty, SUBDOMAIN);
-    check("spec.priorityClassName", &spec.priority_class_name, is_name_or_empty, SUBDOMAIN);
-    check("spec.serviceAccountName", &spec.service_account_name, is_name_or_empty, SUBDOMAIN);
+    let mut check =
+        |field: &dyn Display, value: &Field<Text<'_>>, is_valid: fn(&str) -> bool, detail: &str| {
+            if let Some(text) = value.text().filter(|text| !is_valid(text)) {
+                report.invalid(field, text, detail);
+            }
+        };
+    check(&"spec.storageClass", &spec.storage_class, is_name_or_empty, SUBDOMAIN);
+    check(&"spec.priorityClassName", &spec.priority_class_name, is_name_or_empty, SUBDOMAIN);
+    check(&"spec.serviceAccountName", &spec.service_account_name, is_name_or_empty, SUBDOMAIN);
     for (index, secret) in items(&spec.image_pull_secrets).map(|(index, secret)| (index, &secret.name)) {
-        check(&format!("spec.imagePullSecrets[{index}].name"), secret, is_rfc1123_subdomain, SUBDOMAIN);
+        check(&format_args!("spec.imagePullSecrets[{index}].name"), secret, is_rfc1123_subdomain, SUBDOMAIN);
     }
     let detail =
         "the pods' volume has this name, so it must be an RFC 1123 label; write 1 to 63 of a-z, 0-9 and -";
-    check("spec.volumeClaimTemplate", &spec.volume_claim_template, is_rfc1123_label, detail);
+    check(&"spec.volumeClaimTemplate", &spec.volume_claim_template, is_rfc1123_label, detail);
     let (etcd, backup) = (view.config(), view.backup());
     let images = [
         ("spec.etcd.image", etcd.map(|etcd| &etcd.image)),
@@ -37,12 +40,12 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
     for (field, image) in images.into_iter().filter_map(|(field, image)| Some((field, image?))) {
         let detail =
             "is no reference to an image; write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case";
-        check(field, image, is_image, detail);
+        check(&field, image, is_image, detail);
     }
     for (path, secret) in secrets(view) {
-        check(&format!("{path}.name"), &secret.name, is_name_or_empty, SUBDOMAIN);
+        check(&format_args!("{path}.name"), &secret.name, is_name_or_empty, SUBDOMAIN);
         let detail = "no key of a Secret can have this name; write A-Z a-z 0-9 - _ ., such as \"ca.crt\"";
-        check(&format!("{path}.dataKey"), &secret.data_key, is_key, detail);
+        check(&format_args!("{path}.dataKey"), &secret.data_key, is_key, detail);
     }
 }
 

@@ -1,6 +1,6 @@
 //! The reports of rules: violations and warnings.
 
-use crate::text::{escaped, quoted, shortened};
+use crate::text::{escaped, is_plain, quoted, shortened};
 use std::collections::HashMap;
 use std::fmt::{self, Display, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -99,6 +99,17 @@ impl Violation {
     }
 }
 
+/// Escapes a sentence, cuts it to `max` characters, and appends an id in brackets.
+fn with_id(sentence: &dyn Display, max: usize, id: &str) -> String {
+    let mut text = String::with_capacity(Warning::MAX);
+    // Writing to a string can't fail.
+    let _ = write!(text, "{sentence}");
+    if text.len() > max || !is_plain(&text) {
+        text = shortened(&escaped(&text), max);
+    }
+    text + " [" + id + "]"
+}
+
 /// Removes list indices from a field path, because a value may move within its list. Keeps the keys of maps.
 fn without_indices(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
@@ -190,7 +201,7 @@ impl Report {
             rule: self.rule,
             field: shortened(&escaped(&field.to_string()), MESSAGE_MAX),
             cause,
-            message: format!("{} [{}]", shortened(&escaped(&sentence), MESSAGE_MAX), self.rule),
+            message: with_id(&sentence, MESSAGE_MAX, self.rule),
             value,
             place: None,
             related: None,
@@ -332,8 +343,7 @@ impl Warning {
     /// Creates a warning of one line.
     pub fn new(id: &'static str, sentence: impl Display) -> Self {
         let room = Self::MAX - id.len() - " []".len();
-        let sentence = shortened(&escaped(&sentence.to_string()), room);
-        Self { id, text: format!("{sentence} [{id}]"), field: None }
+        Self { id, text: with_id(&sentence, room, id), field: None }
     }
 
     /// Sets the field that the warning is about.
@@ -346,7 +356,7 @@ impl Warning {
 /// Collects warnings.
 #[derive(Debug, Default)]
 pub struct WarningCollector {
-    id: &'static str,
+    pub(super) id: &'static str,
     /// Whether etcd-warden's controller runs the clusters.
     pub(super) has_controller: bool,
     /// The warnings so far.

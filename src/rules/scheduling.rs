@@ -1,8 +1,7 @@
 //! The rule about `spec.schedulingConstraints`: the API server must accept a pod with them. Other rules report wrong types
 //! and missing fields.
 
-use std::collections::HashSet;
-
+use super::hash::HashSet;
 use super::node::Node;
 use super::references::SUBDOMAIN;
 use super::report::Report;
@@ -30,7 +29,7 @@ pub(super) fn scheduling(view: &View<'_>, _: &Settings, report: &mut Report) {
             pod_term(&preferred.field("podAffinityTerm"), report);
         }
     }
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::default();
     for constraint in Node::new(SPREADS, constraints.topology_spread_constraints.value()).items() {
         let pair = (constraint.field("topologyKey").text(), constraint.field("whenUnsatisfiable").text());
         let detail = "another constraint has this topologyKey and whenUnsatisfiable; remove one of the two";

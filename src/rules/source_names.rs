@@ -1,10 +1,10 @@
 //! Rules about the names of source members.
 
+use super::hash::HashMap;
 use super::report::{Report, fingerprint};
 use super::settings::Settings;
 use super::view::{BOOTSTRAP, View};
 use crate::etcd::is_rfc1123_label;
-use std::collections::HashMap;
 
 fn field(member: usize) -> String {
     format!("{BOOTSTRAP}.members[{member}].name")
@@ -51,7 +51,7 @@ pub(super) fn bootstrap_member_name_default(view: &View<'_>, _: &Settings, repor
 
 /// Checks that no two source members have the same name.
 pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let mut seen = HashMap::new();
+    let mut seen = HashMap::default();
     for (index, name) in names(view).filter(|(_, name)| !name.is_empty()) {
         if let Some(first) = seen.get(name) {
             let detail = format!("members[{first}] already has this name; give each member its own name");

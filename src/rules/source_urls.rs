@@ -1,12 +1,12 @@
 //! Rules about the peer URLs and client endpoints of the source cluster. Both lists share the same checks.
 
+use super::hash::{HashMap, map_with_capacity};
 use super::own::OwnNames;
 use super::report::Report;
 use super::security::TlsUse;
 use super::settings::Settings;
 use super::view::{UrlAt, View};
 use crate::etcd::{Address, Place};
-use std::collections::HashMap;
 use std::fmt::Display;
 
 /// Checks that each peer URL has a scheme, a host and a port, and nothing else.
@@ -99,7 +99,7 @@ pub(super) fn unique<P: Display>(urls: &[UrlAt<'_, P>], report: &mut Report) {
     if urls.len() < 2 {
         return;
     }
-    let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = HashMap::with_capacity(urls.len());
+    let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = map_with_capacity(urls.len());
     for url in urls {
         let Ok(address) = &url.read else { continue };
         if let Some(first) = seen.get(&address.place()) {
@@ -138,7 +138,7 @@ fn has_own_name(view: &View<'_>, url: &UrlAt<'_>) -> bool {
 
 /// Returns the valid URLs by address. If several have the same address, the first one counts.
 pub(super) fn by_address<'u, 'a>(urls: &'u [UrlAt<'a>]) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
-    let mut places = HashMap::with_capacity(urls.len());
+    let mut places = map_with_capacity(urls.len());
     for url in urls {
         if let Ok(address) = &url.read {
             places.entry(address.place()).or_insert(url);

@@ -2,12 +2,12 @@
 
 use super::catalogue::{Check, RULES};
 use super::change::Change;
+use super::hash::HashSet;
 use super::report::{Report, Violation, Warning};
 use super::settings::Settings;
 use super::view::View;
 use super::{fields, warnings};
 use crate::etcd::fields::is_within;
-use std::collections::HashSet;
 
 /// The request to validate.
 #[derive(Clone, Copy, Debug)]
@@ -179,7 +179,7 @@ fn ratcheted(violation: &Violation) -> Warning {
 fn new_warnings(change: &Change<'_>) -> Vec<Warning> {
     let mut warnings = warnings::of_object(change.new, change.settings);
     if !warnings.is_empty() {
-        let before = warnings::of_object(change.old, change.settings);
+        let before = warnings::of_object_among(&warnings, change.old, change.settings);
         let before: HashSet<&str> = before.iter().map(|warning| warning.text.as_str()).collect();
         warnings.retain(|warning| !before.contains(warning.text.as_str()));
     }

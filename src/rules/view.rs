@@ -1,10 +1,10 @@
 //! An Etcd prepared for the rules: the parsed object, and values that are derived from it once.
 
+use super::hash::HashMap;
 use crate::etcd::{
     Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
     MemberNames, SourceMember, Spec, Status, Text, Tls, is_rfc1123_label,
 };
-use std::collections::HashMap;
 use std::fmt;
 
 /// Field path of the block that names the existing cluster.
@@ -205,7 +205,7 @@ impl<'a> View<'a> {
 
     /// Returns the peer URLs of the source members, by the member's index.
     pub(super) fn urls_by_member(&self) -> HashMap<usize, Vec<&UrlAt<'a>>> {
-        let mut members: HashMap<usize, Vec<&UrlAt<'a>>> = HashMap::new();
+        let mut members: HashMap<usize, Vec<&UrlAt<'a>>> = HashMap::default();
         for url in &self.peer_urls {
             members.entry(url.place.owner()).or_default().push(url);
         }
@@ -214,7 +214,7 @@ impl<'a> View<'a> {
 
     /// Returns the advertised URLs of the Etcd's own members, by the member's name.
     pub(super) fn urls_by_name(&self) -> HashMap<&'a str, Vec<&UrlAt<'a>>> {
-        let Some(config) = self.config() else { return HashMap::new() };
+        let Some(config) = self.config() else { return HashMap::default() };
         let entries: HashMap<usize, &str> = items(&config.additional_advertise_peer_urls)
             .filter_map(|(index, entry)| Some((index, entry.member_name.text()?)))
             .collect();

@@ -16,6 +16,11 @@ use prometheus_client::metrics::counter::Counter;
 /// The longest queue: some 10,000 lines of ordinary length, or seconds of the densest log.
 const QUEUE_BYTES: usize = 4 * 1024 * 1024;
 
+/// How long the writer sleeps once the queue is empty. Lines that arrive meanwhile wake no thread, and share their writes.
+const PAUSE: Duration = Duration::from_millis(5);
+/// Up to this size, a write to a pipe doesn't mix with those of the audit log.
+const BATCH_BYTES: usize = 4096;
+
 /// Passes lines to a thread that writes them.
 #[derive(Clone, Debug)]
 pub(super) struct Queue {
@@ -84,21 +89,36 @@ impl Queue {
 
 impl<W: Write> Writer<W> {
     fn run(mut self, entries: &Receiver<Entry>, report: impl Fn(u64)) {
-        for entry in entries {
-            match entry {
-                // The caller of `flush` may have given up.
-                Entry::Flush(done) => drop(done.send(())),
-                Entry::Text(text) => {
-                    let written = self.write(&text);
-                    let waiting = self.waiting.fetch_sub(text.len(), Ordering::SeqCst) - text.len();
-                    if written.is_err() {
-                        self.dropped.inc_by(lines(&text));
-                    } else if waiting == 0 {
-                        self.report(&report);
-                    }
+        let mut batch = Vec::new();
+        for first in entries {
+            for entry in std::iter::once(first).chain(entries.try_iter()) {
+                if !matches!(&entry, Entry::Text(text) if batch.len() + text.len() <= BATCH_BYTES) {
+                    self.write_batch(&mut batch, &report);
+                }
+                match entry {
+                    // The caller of `flush` may have given up.
+                    Entry::Flush(done) => drop(done.send(())),
+                    Entry::Text(text) => batch.extend(text),
                 }
             }
+            self.write_batch(&mut batch, &report);
+            thread::sleep(PAUSE);
         }
+    }
+
+    fn write_batch(&mut self, batch: &mut Vec<u8>, report: impl Fn(u64)) {
+        if batch.is_empty() {
+            return;
+        }
+        let mut rest = batch.as_slice();
+        let written = self.write(&mut rest);
+        let waiting = self.waiting.fetch_sub(batch.len(), Ordering::SeqCst) - batch.len();
+        if written.is_err() {
+            self.dropped.inc_by(lines(rest));
+        } else if waiting == 0 {
+            self.report(report);
+        }
+        batch.clear();
     }
 
     /// Reports dropped lines. The report is a line as well, and an empty queue has room for it.
@@ -110,19 +130,20 @@ impl<W: Write> Writer<W> {
         }
     }
 
-    fn write(&mut self, text: &[u8]) -> io::Result<()> {
+    /// Writes text, and leaves in `rest` what it couldn't write.
+    fn write(&mut self, rest: &mut &[u8]) -> io::Result<()> {
         if self.torn {
             self.file.write_all(b"\n")?;
             self.torn = false;
         }
-        let mut rest = text;
+        let text = *rest;
         while !rest.is_empty() {
             match self.file.write(rest) {
                 Ok(0) => return Err(io::ErrorKind::WriteZero.into()),
-                Ok(bytes) => rest = rest.get(bytes..).unwrap_or_default(),
+                Ok(bytes) => *rest = rest.get(bytes..).unwrap_or_default(),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) => {
-                    self.torn = rest.len() < text.len();
+                    self.torn = text.iter().nth_back(rest.len()).is_some_and(|last| *last != b'\n');
                     return Err(error);
                 }
             }

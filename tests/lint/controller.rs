@@ -3,7 +3,9 @@
 use super::program::{Run, folder, lint, project, write};
 
 fn manifest(spec: &str) -> String {
-    format!("apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {{replicas: 3, {spec}}}\n")
+    format!(
+        "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: main}}\nspec: {{replicas: 3, {spec}}}\n"
+    )
 }
 
 fn check(spec: &str, flags: &[&str]) -> Run {
@@ -23,8 +25,11 @@ fn flag_is_named_where_only_etcd_druid_objects() {
 
 #[test]
 fn what_the_controller_leaves_out_follows_its_flags() {
-    let volume = "volumes: [{name: a, hostPath: {path: /a}}], etcd: {volumeMounts: [{name: a, mountPath: /a}]}";
-    for (spec, flag) in [(volume, "--volume-types=hostPath"), ("serviceAccountName: other", "--service-accounts=other")] {
+    let volume =
+        "volumes: [{name: a, hostPath: {path: /a}}], etcd: {volumeMounts: [{name: a, mountPath: /a}]}";
+    for (spec, flag) in
+        [(volume, "--volume-types=hostPath"), ("serviceAccountName: other", "--service-accounts=other")]
+    {
         assert!(check(spec, &["--with-controller"]).out.contains("[not-allowed]"), "{spec}");
         assert_eq!(check(spec, &["--with-controller", flag]).status, 0, "{spec}");
     }
@@ -32,7 +37,10 @@ fn what_the_controller_leaves_out_follows_its_flags() {
 
 #[test]
 fn slips_in_a_switch_get_its_spelling() {
-    for (spec, advice) in [("security: {tls: {enabled: true}}", "tls: {}"), ("security: {tls: {}, authentication: }", "authentication: {}")] {
+    for (spec, advice) in [
+        ("security: {tls: {enabled: true}}", "tls: {}"),
+        ("security: {tls: {}, authentication: }", "authentication: {}"),
+    ] {
         let run = check(spec, &["--with-controller"]);
         assert!(run.status == 1 && run.out.contains(advice), "{run:?}");
     }

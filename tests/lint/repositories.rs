@@ -152,9 +152,14 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     git(folder.path(), &["mv", "apps/moved.yaml", "elsewhere.yaml"]);
     git(folder.path(), &["rm", "apps/removed.yaml"]);
     write(folder.path(), "apps/renamed.yaml", etcd("other", "3"));
-    let run = |more: &[&str]| lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "");
+    let run = |more: &[&str]| {
+        lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "")
+    };
     let all = run(&["apps"]);
-    assert_eq!(findings(&all), ["HEAD:apps/removed.yaml etcd-removed", "HEAD:apps/renamed.yaml etcd-removed"]);
+    assert_eq!(
+        findings(&all),
+        ["HEAD:apps/removed.yaml etcd-removed", "HEAD:apps/renamed.yaml etcd-removed"]
+    );
     assert!(all.status == 1 && all.out.contains(r#"is renamed to \"other\""#), "{all:?}");
     assert_eq!(run(&["apps/kept.yaml"]).status, 0);
     assert_eq!(run(&["--skip=etcd-removed", "apps"]).status, 0);

@@ -93,7 +93,7 @@ fn sign(text: &str) -> (bool, &str) {
 }
 
 fn scale(suffix: &str) -> Option<(u32, i32)> {
-    if let Some((_, base, exponent)) = SUFFIXES.iter().find(|(name, ..)| *name == suffix) {
+    if let Some((_, base, exponent)) = SUFFIXES.iter().find(|(name, ..)| name.bytes().eq(suffix.bytes())) {
         return Some((*base, *exponent));
     }
     let exponent = suffix.strip_prefix(['e', 'E'])?;

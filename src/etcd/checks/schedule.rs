@@ -45,6 +45,9 @@ impl CronField {
         // SAT-SUN is a weekend.
         let to = if to == 0 && from > 0 && self.names == WEEKDAYS { 7 } else { to };
         let step = step.map_or(Some(1), |step| step.parse().ok().filter(|step| *step > 0))?;
+        if step == 1 {
+            return Some(u64::MAX << from & u64::MAX >> (63 - to));
+        }
         Some((from..=to).step_by(step).fold(0, |numbers, number| numbers | 1 << number))
     }
 

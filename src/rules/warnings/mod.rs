@@ -352,6 +352,17 @@ pub(super) fn of_object(view: &View<'_>, settings: &Settings) -> Vec<Warning> {
     })
 }
 
+/// Returns those warnings about an object that have the id of one of `others`.
+pub(super) fn of_object_among(others: &[Warning], view: &View<'_>, settings: &Settings) -> Vec<Warning> {
+    collect_warnings(settings, |check, warnings| {
+        if let Object(function) = check
+            && others.iter().any(|other| other.id == warnings.id)
+        {
+            function(view, warnings);
+        }
+    })
+}
+
 /// Returns the warnings about a change.
 pub(super) fn of_change(change: &Change<'_>) -> Vec<Warning> {
     collect_warnings(change.settings, |check, warnings| {
