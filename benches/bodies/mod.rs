@@ -93,20 +93,21 @@ fn rejected(mut object: Value) -> Value {
 }
 
 /// Returns the review of a change that restarts the members.
-fn update(old: &Value) -> Value {
+fn update(mut old: Value) -> Value {
+    old["metadata"]["resourceVersion"] = json!("7");
     let mut new = old.clone();
     new["spec"]["etcd"]["metrics"] = json!("extensive");
-    reviews::update(old, &new)
+    reviews::update(&old, &new)
 }
 
 /// Returns the reviews of both manifests, with their names. A CREATE has 11 KB, and an UPDATE twice that.
 pub(crate) fn usual() -> Vec<(&'static str, String)> {
     let all = [
         ("rich-create", reviews::create(&rich())),
-        ("rich-update", update(&rich())),
+        ("rich-update", update(rich())),
         ("rich-rejected", rejected(rich())),
         ("plain-create", reviews::create(&plain())),
-        ("plain-update", update(&plain())),
+        ("plain-update", update(plain())),
         ("plain-rejected", rejected(plain())),
     ];
     all.map(|(name, review)| (name, review.to_string())).into()

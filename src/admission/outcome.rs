@@ -225,8 +225,11 @@ fn validate(
                 verdict.enforce();
             }
             let Verdict { violations, more_violations, warnings, .. } = verdict;
-            // Only `/validate`, which decides, returns these warnings, so that each is given once.
-            let warnings = if stage == Stage::Validate { warnings } else { Vec::new() };
+            // Only `/validate`, which decides, returns these warnings, so that each is given once. A value of the wrong type never gets
+            // there, and the API server's own message has no fix.
+            let mistyped =
+                violations.iter().filter(|violation| violation.rule == "type").map(Violation::as_advice);
+            let warnings = if stage == Stage::Validate { warnings } else { mistyped.collect() };
             Validated { violations, more_violations, warnings, mutation, rejection: None }
         }
         Err(why) => Validated::rejected_at(stage, Rejection::not_yet(&why)),

@@ -160,7 +160,8 @@ pub(crate) fn default_value<T: DeserializeOwned + Default>(default: &[Value]) ->
 pub(crate) fn object(properties: Vec<Property>) -> Value {
     let properties: Map<String, Value> =
         properties.into_iter().map(|(name, schema)| (name.to_owned(), schema)).collect();
-    json!({"type": "object", "properties": properties})
+    // `json!` would copy all that is nested.
+    Value::from_iter([("type", json!("object")), ("properties", properties.into())])
 }
 
 /// Adds a property to an object's schema.

@@ -199,12 +199,17 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
     if let (New, Some(minor)) = (spelling, minor.filter(|minor| *minor < V3_6)) {
         return Err(format!("etcd {minor} doesn't have it; remove it, or write an image of {V3_6} or newer"));
     }
+    let unit = match name {
+        HEARTBEAT | ELECTION => ", in milliseconds",
+        REQUEST_BYTES => ", in bytes",
+        _ => "",
+    };
     let explain = || {
         let suites = text(value).filter(|suites| name == CIPHERS && !suites.is_empty());
         suites
             .as_deref()
             .and_then(ciphers::explain_unknown)
-            .unwrap_or_else(|| format!("write {}", values.describe()))
+            .unwrap_or_else(|| format!("write {}{unit}", values.describe()))
     };
     Ok((values.read(value).ok_or_else(explain)?, *spelling))
 }
@@ -238,14 +243,14 @@ pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, St
         && found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name))
     {
         let why = format!(
-            "{ELECTION} ({election}) must be at least {HEARTBEATS} times {HEARTBEAT} ({heartbeat}); write ten times as much"
+            "{ELECTION} ({election}) must be at least {HEARTBEATS} times {HEARTBEAT} ({heartbeat}); write a longer timeout or a shorter interval"
         );
         found.push((if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT }, why));
     }
     if set().any(|(name, _)| name == CIPHERS)
         && settings.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3")
     {
-        found.push((CIPHERS, format!("those of TLS 1.3 can't be chosen; remove them, or {TLS_MINIMUM}")));
+        found.push((CIPHERS, format!("those of TLS 1.3 can't be chosen; remove {CIPHERS} or {TLS_MINIMUM}")));
     }
     found
 }

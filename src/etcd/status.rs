@@ -69,7 +69,7 @@ resource! {
         "binding" => binding: Binding?,
         /// Identifies the cluster and the passwords for which authentication was last enabled. It reveals no password.
         "authenticationRevision" => authentication_revision: Text<'a>?,
-        /// When that last changed.
+        /// When authenticationRevision last changed.
         "passwordsChangedAt" => passwords_changed_at: Time?,
         /// The values that autoscaling has put in force, and why.
         "autoscaling" => autoscaling: Autoscaled?,

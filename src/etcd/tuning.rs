@@ -85,7 +85,7 @@ owned! {
         "quota" => quota: Text<'a>?,
         /// The size of the volumes in force, if it is larger than the spec's.
         "storageCapacity" => storage_capacity: Text<'a>?,
-        /// Why these were last changed.
+        /// Why CPU or memory was last changed.
         "storageReason" => storage_reason: Text<'a>?,
         /// The request for CPU in force.
         "cpu" => cpu: Text<'a>?,
@@ -93,7 +93,7 @@ owned! {
         "memory" => memory: Text<'a>?,
         /// Why these were last changed.
         "computeReason" => compute_reason: Text<'a>?,
-        /// When they were changed, the last four times.
+        /// When CPU or memory was changed, the last four times.
         "computeChanges" => compute_changes: [Time],
         /// When one of them was last lowered.
         "loweredAt" => lowered_at: Time?,

@@ -26,6 +26,7 @@ pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
 pub(crate) use moves::{Moved, Moves};
 pub use own::{OWN, OwnRule};
+pub(crate) use removed::Removed;
 pub use stored::Stored;
 
 use crate::admission::VALUES_MAX;

@@ -44,6 +44,8 @@ pub(crate) struct Moved {
     pub(crate) origins: HashMap<PathBuf, Stored>,
     /// The files with Etcds that are nowhere any more.
     pub(crate) removed: BTreeMap<PathBuf, Removed>,
+    /// Each Etcd that has moved, with its former file and its present one.
+    pub(crate) ways: Vec<(Key, PathBuf, PathBuf)>,
 }
 
 /// Whether two keys may mean the same object. A manifest can leave out its namespace.
@@ -74,10 +76,12 @@ impl Moves {
     pub(crate) fn finish(self) -> Moved {
         let mut found: HashMap<PathBuf, Stored> = HashMap::new();
         let mut removed: BTreeMap<PathBuf, Removed> = BTreeMap::new();
+        let mut ways = Vec::new();
         for mut namesakes in self.0.into_values() {
             namesakes.pair();
             let Namesakes { mut gone, new, pairs } = namesakes;
             for (former, present) in pairs {
+                ways.push((former.key, former.file, present.file.clone()));
                 found.entry(present.file).or_default().objects.insert(present.key, former.object);
             }
             gone.sort_by(|one, other| one.file.cmp(&other.file));
@@ -97,7 +101,8 @@ impl Moves {
             }
         }
         removed.retain(|_, removed| !removed.gone.is_empty());
-        Moved { origins: found, removed }
+        ways.sort();
+        Moved { origins: found, removed, ways }
     }
 }
 

@@ -1,6 +1,7 @@
 //! Reports the Etcds that a change of files removes or renames.
 
 use std::collections::HashSet;
+use std::path::Path;
 
 use super::manifest::described;
 use super::select::{self, Subject};
@@ -19,12 +20,26 @@ pub(crate) struct Removed {
     pub(super) gone: HashSet<Key>,
     /// The Etcds that the file has instead, and that no file had.
     pub(super) added: Vec<Key>,
+    /// The file that has them after all, if that isn't among those to check.
+    elsewhere: Option<String>,
+}
+
+impl Removed {
+    pub(crate) fn by_move(key: &Key, to: &Path) -> Self {
+        Self { gone: [key.clone()].into(), added: Vec::new(), elsewhere: Some(to.display().to_string()) }
+    }
 }
 
 impl Lint {
     /// Returns a finding for each of them, at its place in the former text of the file.
     pub(crate) fn removed(&self, former: Source, removed: &Removed) -> Linted {
         let what = match (removed.gone.len(), removed.added.as_slice()) {
+            _ if let Some(file) = &removed.elsewhere => {
+                format!(
+                    "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
+                    quoted(file)
+                )
+            }
             (1, [(namespace, name)]) => format!(
                 "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
                 quoted(format!("{namespace}/{name}").trim_start_matches('/'))

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 
 /// Namespace and name of an object.
-pub(super) type Key = (String, String);
+pub(crate) type Key = (String, String);
 
 /// The stored objects that manifests replace.
 #[derive(Debug, Default)]

@@ -205,15 +205,19 @@ pub(super) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
     settings.controller_user.is_some() && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
 }
 
+/// Whether an Etcd is protected from deletion.
+pub(super) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
+    // A value such as "True" may have been stored before there was a rule about it.
+    view.annotation(DELETION_PROTECTION).map_or(settings.deletion_protection, |value| value != "false")
+}
+
 /// Rejects the deletion of a protected Etcd.
 pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    let annotation = view.annotation(DELETION_PROTECTION);
-    let by_server = settings.deletion_protection && annotation != Some("false");
-    // A value such as "True" may have been stored before there was a rule about it.
-    if view.is_terminating() || !(annotation.is_some_and(|value| value != "false") || by_server) {
+    if view.is_terminating() || !is_protected(view, settings) {
         return;
     }
-    let by = if by_server { "the server's --deletion-protection" } else { "its annotation" };
+    let by =
+        if settings.deletion_protection { "the server's --deletion-protection" } else { "its annotation" };
     report.forbidden(
         "metadata.name",
         format!(

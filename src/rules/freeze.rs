@@ -59,7 +59,7 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     else {
         return;
     };
-    if is_emptied(new) {
+    if is_emptied(new) || old == new {
         return;
     }
     if reports_edit_of(change, &new.members)

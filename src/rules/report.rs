@@ -92,6 +92,11 @@ impl Violation {
         self.message.rsplit_once(" [").map_or(&self.message, |(sentence, _)| sentence)
     }
 
+    /// Returns the warning that goes with the API server's own rejection.
+    pub(crate) fn as_advice(&self) -> Warning {
+        Warning::new(self.rule, format_args!("{}: {}", self.field, self.sentence())).at(&self.field)
+    }
+
     /// Returns the warning that is given if the violation doesn't reject the request.
     pub fn as_warning(&self) -> Warning {
         let sentence = format_args!("would be rejected: {}: {}", self.field, self.sentence());

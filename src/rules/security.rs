@@ -127,6 +127,12 @@ fn check_issuer_type(field: &str, issuer: &IssuerRef<'_>, report: &mut Report) {
             group,
             "is no API group; write one without a version, such as cert-manager.io",
         );
+    } else if group != CERT_MANAGER && strsim::levenshtein(group, CERT_MANAGER) <= 2 {
+        report.invalid(
+            format_args!("{ISSUED}.{field}.group"),
+            group,
+            format_args!("no issuer has this group; write {CERT_MANAGER}"),
+        );
     } else if group == CERT_MANAGER && !["", "Issuer", "ClusterIssuer"].contains(&kind) {
         let detail = "cert-manager has no such kind; write Issuer or ClusterIssuer, or the group of an external issuer";
         report.not_supported(format_args!("{ISSUED}.{field}.kind"), kind, detail);

@@ -21,8 +21,14 @@ pub(super) fn setting(view: &View<'_>, name: &str) -> Option<String> {
     settings::text(view.config()?.settings.value().get(name)?)
 }
 
+/// Returns the cipher suites, if TLS 1.2 is in use.
+pub(super) fn cipher_suites(view: &View<'_>) -> Option<String> {
+    setting(view, CIPHERS)
+        .filter(|_| setting(view, settings::TLS_MINIMUM).is_none_or(|least| least != "TLS1.3"))
+}
+
 fn check_http2(view: &View<'_>, report: &mut Report) {
-    let Some(suites) = setting(view, CIPHERS).filter(|_| view.client_tls().0 == Some(true)) else { return };
+    let Some(suites) = cipher_suites(view).filter(|_| view.client_tls().0 == Some(true)) else { return };
     if suites.split(',').all(|suite| SUITES.contains(&suite) && !OF_HTTP2.contains(&suite)) {
         let detail = format!(
             "etcd serves no client without a suite that HTTP/2 requires; add {}",

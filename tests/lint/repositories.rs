@@ -155,7 +155,7 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     let run = |more: &[&str]| {
         lint(folder.path(), &[&["--against=HEAD", "--deny=warnings", "--format=json"], more].concat(), "")
     };
-    let all = run(&["apps"]);
+    let all = run(&["."]);
     assert_eq!(
         findings(&all),
         ["HEAD:apps/removed.yaml etcd-removed", "HEAD:apps/renamed.yaml etcd-removed"]
@@ -163,4 +163,7 @@ fn removed_and_renamed_etcds_fail_with_deny_warnings() {
     assert!(all.status == 1 && all.out.contains(r#"is renamed to \"other\""#), "{all:?}");
     assert_eq!(run(&["apps/kept.yaml"]).status, 0);
     assert_eq!(run(&["--skip=etcd-removed", "apps"]).status, 0);
+    assert_eq!(findings(&run(&["apps"]))[2], "HEAD:apps/moved.yaml etcd-removed");
+    git(folder.path(), &["mv", "apps", "clusters"]);
+    assert_eq!(findings(&run(&["clusters"])), findings(&all));
 }

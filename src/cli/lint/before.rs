@@ -72,11 +72,11 @@ impl Before {
 
     /// Returns the findings in the stored objects that every file is compared with, or those about the Etcds that are gone from
     /// these paths.
-    pub(super) fn into_said(self, paths: &[PathBuf], lint: &Lint) -> Vec<Linted> {
+    pub(super) fn into_said(self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
         match self {
             Self::Nothing => Vec::new(),
             Self::Same(_, linted) => vec![linted],
-            Self::At(revision) => revision.removed(paths, lint),
+            Self::At(revision) => revision.removed(paths, inputs, lint),
         }
     }
 }

@@ -4,7 +4,7 @@ use super::files::{Input, is_manifest};
 use super::kustomize;
 use crate::diagnostics::Source;
 use crate::etcd::KIND;
-use crate::lint::{Lint, Linted, Moved, Moves, Stored};
+use crate::lint::{Lint, Linted, Moved, Moves, Removed, Stored};
 use crate::manifest;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
@@ -105,14 +105,44 @@ impl Revision {
         repository.moved(lint).origins.get(&file)
     }
 
-    /// Reports the Etcds that were in these files and folders, and are nowhere now.
-    pub(super) fn removed(&self, paths: &[PathBuf], lint: &Lint) -> Vec<Linted> {
-        let paths: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+    /// Reports the Etcds that were in these files and folders, and are in none of the inputs now.
+    pub(super) fn removed(&self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
+        let mut paths: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let checked: HashSet<PathBuf> = inputs
+            .iter()
+            .filter_map(|input| self.find(input))
+            .map(|(repository, file)| repository.root.join(file))
+            .collect();
         let mut found = Vec::new();
         for repository in &self.repositories {
-            for (file, removed) in &repository.moved(lint).removed {
-                let is_asked = repository.root.join(file).ancestors().any(|path| paths.contains(path));
-                if is_asked && !kustomize::is_patch(file, |file| repository.former_text(file)) {
+            let (moved, mut left) = (repository.moved(lint), Vec::new());
+            for (key, from, to) in &moved.ways {
+                if checked.contains(&repository.root.join(to)) {
+                    // A folder that is gone may be one of the given ones, by its former name.
+                    paths.extend(
+                        repository
+                            .root
+                            .join(from)
+                            .ancestors()
+                            .take_while(|path| !path.exists())
+                            .map(Path::to_owned),
+                    );
+                } else {
+                    left.push((from, Removed::by_move(key, to)));
+                }
+            }
+            let is_within = |file: &Path, must_exist: bool| {
+                repository
+                    .root
+                    .join(file)
+                    .ancestors()
+                    .any(|path| paths.contains(path) && (!must_exist || path.exists()))
+            };
+            let left =
+                left.iter().map(|(file, removed)| (*file, removed)).filter(|(file, _)| is_within(file, true));
+            for (file, removed) in moved.removed.iter().filter(|(file, _)| is_within(file, false)).chain(left)
+            {
+                if !kustomize::is_patch(file, |file| repository.former_text(file)) {
                     let text = repository.former_text(file).unwrap_or_default();
                     found.push(
                         lint.removed(Source::new(format!("{}:{}", self.name, file.display()), text), removed),

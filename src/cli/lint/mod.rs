@@ -200,10 +200,11 @@ fn validate(
     });
     let (files, of_files): (Vec<Linted>, Vec<Option<Linted>>) = validated.into_iter().unzip();
     // An Etcd in a file that can't be read would look removed.
-    let paths = if files.iter().any(|linted| linted.unreadable) { &[] } else { paths };
-    let before = before
-        .is_something()
-        .then(|| before.into_said(paths, lint).into_iter().chain(of_files.into_iter().flatten()).collect());
+    let (paths, inputs) =
+        if files.iter().any(|linted| linted.unreadable) { Default::default() } else { (paths, inputs) };
+    let before = before.is_something().then(|| {
+        before.into_said(paths, inputs, lint).into_iter().chain(of_files.into_iter().flatten()).collect()
+    });
     Found { files, before }
 }
 

@@ -63,10 +63,10 @@ fn convert(schema: &mut Value, path: &str, is_optional: bool) {
 
 /// Lets a key have no value, as templates often leave it. The API server takes it for absent.
 fn allow_null(keywords: &mut Map<String, Value>) {
-    for (keyword, null) in [("type", json!("null")), ("enum", Value::Null)] {
+    for (keyword, nothing) in [("type", json!("null")), ("enum", Value::Null)] {
         match keywords.get_mut(keyword) {
-            Some(Value::Array(allowed)) => allowed.push(null),
-            Some(only) => *only = json!([only, null]),
+            Some(Value::Array(allowed)) => allowed.push(nothing),
+            Some(only) => *only = json!([only, nothing]),
             None => {}
         }
     }

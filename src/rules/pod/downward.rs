@@ -44,6 +44,7 @@ pub(super) fn check(source: &Node<'_, '_>, fields: &[&str], report: &mut Report)
         _ => path.check_word(fields, report),
     }
     let reference = source.field("resourceFieldRef");
+    reference.given("containerName").check_word(&["etcd", "backup-restore"], report);
     let resource = reference.given("resource");
     resource.check_text(
         is_resource,
@@ -52,8 +53,12 @@ pub(super) fn check(source: &Node<'_, '_>, fields: &[&str], report: &mut Report)
     );
     let divisors = if resource.text().ends_with("cpu") { CPU_DIVISORS } else { BYTE_DIVISORS };
     let divisor = reference.field("divisor");
-    // Kubernetes writes an absent divisor as 0.
-    if divisors.iter().chain(&["0"]).all(|known| Quantity::read(known) != quantity(divisor.value)) {
+    // Kubernetes writes an absent divisor as 0, and takes 1024 for another one than 1Ki.
+    let is_spelling_of = |known: &&str| {
+        Quantity::read(known) == quantity(divisor.value)
+            && known.ends_with('i') == divisor.text().ends_with('i')
+    };
+    if !divisors.iter().chain(&["0"]).any(is_spelling_of) {
         divisor.check_word(divisors, report);
         divisor.check_number(1..=1, "is no unit; write one such as \"1\" or \"1Mi\"", report);
     }

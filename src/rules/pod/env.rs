@@ -61,7 +61,7 @@ fn check_memory_limit(limit: &Node<'_, '_>, report: &mut Report) {
         return;
     }
     let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
-    let example = if go_bytes(&meant).is_some() { &meant } else { "1500MiB" };
+    let example = if go_bytes(&meant).is_some() { &meant } else { "1536MiB" };
     report.invalid(limit.path, text, format_args!(
         "Go can't read this size, and etcd would exit at once; write a whole number with B, KiB, MiB, GiB or TiB, such as \"{example}\""
     ));

@@ -32,14 +32,23 @@ fn named<'p, 'v>(list: &'p Node<'_, 'v>) -> impl Iterator<Item = Node<'p, 'v>> {
 /// Checks an entry against its schema, of which the CRD has only the name.
 fn check_shape(entry: &Node<'_, '_>, shape: &Shape, settings: &Settings, report: &mut Report) {
     shape.find_misfits(entry.value, &entry.path, &mut |path, misfit| match misfit {
+        Misfit::Type(wrong) if wrong.expected == "a string" && !wrong.shown.contains('…') => {
+            report.type_invalid(path, &wrong.shown, format_args!("is read as {}; write it in quotes", wrong.found));
+        }
         Misfit::Type(wrong) => report_type(path, &wrong, report),
         Misfit::Missing | Misfit::Empty => _ = report.required(path, MISSING),
         // etcd-druid may know the fields of a later Kubernetes.
         Misfit::Unknown(..) if settings.controller_user.is_none() => {}
         Misfit::Unknown(name, known) => {
             let meant = nearest(name, known.iter().map(|(known, _)| *known));
-            let fix =
-                meant.map_or_else(|| "remove it".to_owned(), |meant| format!("write {}", quoted(meant)));
+            let has_it = |shape: &Shape| matches!(shape, Shape::Object { fields, .. } if fields.iter().any(|(field, _)| *field == name));
+            let parents = known.iter().filter(|(_, shape)| has_it(shape)).map(|(parent, _)| parent);
+            let fix = match (&parents.collect::<Vec<_>>()[..], meant) {
+                ([parent], _) => format!("write it below {parent}"),
+                (_, Some(meant)) => format!("write {}", quoted(meant)),
+                ([], None) => "remove it".to_owned(),
+                (_, None) => "write it one level deeper".to_owned(),
+            };
             report.forbidden(
                 format_args!("{path}.{name}"),
                 format_args!("the controller knows no such field; {fix}"),

@@ -4,6 +4,7 @@ use std::fmt::Display;
 
 use super::super::change::Change;
 use super::super::embedded::{MOUNTS, VARIABLES, nodes};
+use super::super::end::is_protected;
 use super::super::report::WarningCollector;
 use super::super::view::View;
 use super::{QUOTA, REPLICAS, STORE};
@@ -80,7 +81,9 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
     {
         for list in nodes(lists, view) {
             let entries = list.items().filter(|entry| !entry.field(key).text().is_empty());
-            entries.filter_map(|entry| reserved(entry.value)).for_each(|why| warn(&list.path, why));
+            entries
+                .filter_map(|entry| Some((entry.path, reserved(entry.value)?)))
+                .for_each(|(path, why)| warn(&path, why));
         }
     }
 }
@@ -114,6 +117,9 @@ pub(super) fn client_access_changed(change: &Change<'_>, warnings: &mut WarningC
 
 pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
     announce(Effect::ProtectionLowered, change, warnings);
+    if is_protected(change.old, change.settings) && !is_protected(change.new, change.settings) {
+        warnings.at("metadata.annotations", "the Etcd loses its deletion protection");
+    }
 }
 
 pub(super) fn peer_ca_changed(change: &Change<'_>, warnings: &mut WarningCollector) {

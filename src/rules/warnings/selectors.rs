@@ -27,12 +27,30 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
         ("app.kubernetes.io/component", "etcd-statefulset"),
         ("app.kubernetes.io/managed-by", "etcd-warden"),
     ]);
-    if terms.peek().is_some() && !terms.any(|term| may_match(&term["labelSelector"], &labels)) {
+    let selects_members =
+        |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
+    let together = items_of(&constraints.affinity.value()["podAffinity"][REQUIRED]);
+    if view.replicas() > Some(1)
+        && together
+            .iter()
+            .any(|term| term["topologyKey"] == "kubernetes.io/hostname" && selects_members(term))
+    {
+        warnings.at(AFFINITY, "podAffinity puts all members on one node; did you mean podAntiAffinity?");
+    }
+    if terms.peek().is_some() && !terms.any(selects_members) {
         warnings.at(if spreads.is_empty() { AFFINITY } else { SPREADS }, format_args!(
             "no labelSelector in spec.schedulingConstraints matches the members, so nothing keeps them apart; select {PART_OF}: {}",
             view.name()
         ));
     }
+}
+
+fn may_include(term: &Value, namespace: &str) -> bool {
+    let listed = items_of(&term["namespaces"]);
+    listed.is_empty()
+        || namespace.is_empty()
+        || term["namespaceSelector"].is_object()
+        || listed.iter().any(|name| name == namespace)
 }
 
 fn may_match(selector: &Value, labels: &BTreeMap<&str, &str>) -> bool {

@@ -2,11 +2,12 @@
 
 use super::super::druid_fields::druid_schedules;
 use super::super::embedded::{RESOURCES, VARIABLES, nodes, volumes};
+use super::super::node::Node;
 use super::super::pod::go_bytes;
 use super::super::report::WarningCollector;
 use super::super::resources::{Size, visit_sizes};
 use super::super::security::SECURITY;
-use super::super::tuning::{SETTINGS, setting};
+use super::super::tuning::{SETTINGS, cipher_suites, setting};
 use super::super::view::View;
 use super::object::{capacity, quota};
 use super::{QUOTA, REPLICAS, STORE, store};
@@ -48,6 +49,7 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
     unlikely_resources(view, warnings);
     unlikely_settings(view, warnings);
     unlikely_extras(view, warnings);
+    unlikely_schedules(view, warnings);
     privileged_ports(view, warnings);
 }
 
@@ -103,7 +105,7 @@ fn unlikely_settings(view: &View<'_>, warnings: &mut WarningCollector) {
         );
     }
     let has_ecdsa_keys = view.client_tls().1.starts_with(SECURITY);
-    if has_ecdsa_keys && setting(view, CIPHERS).is_some_and(|suites| !suites.contains("ECDSA")) {
+    if has_ecdsa_keys && cipher_suites(view).is_some_and(|suites| !suites.contains("ECDSA")) {
         warnings.at(
             format_args!("{SETTINGS}[{CIPHERS}]"),
             format_args!("no cipher suite fits the members' ECDSA certificates, so only clients with TLS 1.3 can connect; add {}", OF_HTTP2[0]),
@@ -145,16 +147,8 @@ fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
             );
         }
         for source in ["secret", "configMap", "projected", "downwardAPI"].map(|kind| volume.field(kind)) {
-            let mode = source.field("defaultMode");
-            if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
-                warnings.at(
-                    mode.path,
-                    format_args!(
-                        "{} {number} is decimal, and means 0{number:o}; did you mean 0{number}?",
-                        mode.path
-                    ),
-                );
-            }
+            decimal_mode(&source.field("defaultMode"), warnings);
+            source.field("items").items().for_each(|item| decimal_mode(&item.field("mode"), warnings));
         }
     }
 }
@@ -179,11 +173,34 @@ fn privileged_ports(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
-pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
+fn decimal_mode(mode: &Node<'_, '_>, warnings: &mut WarningCollector) {
+    if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
+        warnings.at(
+            mode.path,
+            format_args!("{} {number} is decimal, and means 0{number:o}; did you mean 0{number}?", mode.path),
+        );
+    }
+}
+
+fn schedules<'a>(view: &View<'a>) -> impl Iterator<Item = (&'static str, &'a str)> + use<'a> {
     let verification = view.backup().and_then(|backup| backup.verification_schedule.text());
-    for (field, text) in
-        druid_schedules(view).chain(verification.map(|text| ("spec.backup.verificationSchedule", text)))
-    {
+    druid_schedules(view).chain(verification.map(|text| ("spec.backup.verificationSchedule", text)))
+}
+
+fn unlikely_schedules(view: &View<'_>, warnings: &mut WarningCollector) {
+    for (field, text) in schedules(view).filter(|(_, text)| text.starts_with("* ") && *text != "* * * * *") {
+        warnings.at(
+            field,
+            format_args!(
+                "{field} {} is due every minute of its hours; did you mean 0 as the minute?",
+                quoted(text)
+            ),
+        );
+    }
+}
+
+pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
+    for (field, text) in schedules(view) {
         if Schedule::read(text).is_some_and(|schedule| !schedule.is_ever_due()) {
             warnings.at(field, format_args!("{field} {}: this time never comes", quoted(text)));
         }

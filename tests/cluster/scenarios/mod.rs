@@ -6,6 +6,7 @@ mod argo_cd;
 mod authorities;
 mod autoscaling;
 mod backups;
+mod bare_keys;
 mod beds;
 mod beside_druid;
 mod bitnami;

@@ -33,7 +33,7 @@ impl Runner {
     }
 
     pub fn run(&mut self, spec: &Value) -> Outcome {
-        self.create("v1", "pods", &pod_as_written(spec))?;
+        self.create("v1", "pods", &without_empty_fields(pod_as_written(spec)))?;
         let answer = self.api.post(&format!("{}?dryRun=All", etcds_in(NAMESPACE)), &manifest(spec));
         let mut stored = if answer.is_ok() { answer.body } else { return Err(answer.message().to_owned()) };
         stored["metadata"]["uid"] = json!("5d1c");
@@ -144,4 +144,17 @@ impl Runner {
 fn pod_as_written(spec: &Value) -> Value {
     let containers = ["etcd", "backup"].map(|name| json!({"name": name, "image": "a", "env": spec[name]["env"], "volumeMounts": spec[name]["volumeMounts"]}));
     json!({"metadata": {"name": "main-0"}, "spec": {"serviceAccountName": "main", "containers": containers, "volumes": spec["volumes"]}})
+}
+
+/// The controller takes an empty string in these types for absent.
+fn without_empty_fields(value: Value) -> Value {
+    match value {
+        Value::Array(items) => items.into_iter().map(without_empty_fields).collect(),
+        Value::Object(fields) => fields
+            .into_iter()
+            .filter(|(_, value)| value != "")
+            .map(|(name, value)| (name, without_empty_fields(value)))
+            .collect(),
+        other => other,
+    }
 }

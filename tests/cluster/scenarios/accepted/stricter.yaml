@@ -1,3 +1,19 @@
 # What admission rejects on purpose, although the API server stores it and etcd starts: by rule, a part of each message.
 # The rule's page gives the reasons.
-{}
+auto-compaction: [below 1000000h]
+bounds: [is below spec.etcd.quota, is above "16Ti"]
+enums: [spec.etcd.metrics, spec.etcd.backendBboltFreelistType]
+env: [is no name of a variable, containerName, knows no such field]
+etcd-settings: [spec.healthCheck]
+maintenance: ["@every"]
+member-name-prefix: [RFC 1123 label, makes the member name]
+numbers: [spec.etcd.snapshotCount]
+ports: [spec.backup.port has it]
+quantities: [is less than a megabyte, is above "16Ti"]
+references: [spec.imagePullSecrets]
+replicas-range: [at most 99 members]
+resources: [too little to start]
+schedules: ["@every"]
+scheduling: [no node matches it, 'topologyKey": Invalid value']
+security: [has another purpose, has no such kind]
+volumes: [can have this name, knows this medium, has this path, knows no such field, secretRef, iscsi.lun, containerName, clusterTrustBundle]
