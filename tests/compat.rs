@@ -31,6 +31,9 @@ mod tests {
     const MEMBER: MemberId = MemberId(0x8e9e_05c5_2164_694d);
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
+    /// What else a release's folder may contain. `controller::tests::released` and `tests/backup/released.rs` read it.
+    const READ_ELSEWHERE: [&str; 3] = ["README.md", "controller", "timelines.tar.gz"];
+
     fn folder() -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")
     }
@@ -321,6 +324,9 @@ mod tests {
         for release in fs::read_dir(folder()).unwrap().map(|entry| entry.unwrap().path()) {
             for file in fs::read_dir(&release).unwrap().map(|entry| entry.unwrap().path()) {
                 let name = file.file_name().unwrap().to_str().unwrap().to_owned();
+                if READ_ELSEWHERE.contains(&name.as_str()) {
+                    continue;
+                }
                 let content = fs::read_to_string(&file).unwrap();
                 read(&name, content.trim_end()).unwrap_or_else(|fault| panic!("{}: {fault}", file.display()));
                 // Readers must ignore fields that a later release adds.

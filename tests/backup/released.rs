@@ -12,8 +12,33 @@ use serde_json::Value;
 
 use super::client::Client;
 use super::cluster::Cluster;
+use super::etcds::etcd;
 use super::exact::{put, recovered_revision, start_backup};
-use super::program::{count_fulls, succeed};
+use super::program::{command, count_fulls, succeed};
+
+/// Stores of a cluster that was rewound. The README in its folder describes them.
+const TIMELINES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/b04934c/timelines.tar.gz");
+
+fn unpack(archive: &Path, directory: &Path) {
+    assert!(
+        Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(directory).status().unwrap().success()
+    );
+}
+
+/// Checks that a cluster has the keys that `etcdctl get` printed to a file, one lease and one user.
+#[track_caller]
+fn assert_contains(cluster: &Cluster, printed: &Path) {
+    let found = Client::new(cluster.client(0)).read();
+    let expected: Value = serde_json::from_slice(&fs::read(printed).unwrap()).unwrap();
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let keys = expected["kvs"].as_array().unwrap().iter().map(|kv| {
+        (
+            text(&kv["key"]),
+            (text(&kv["value"]), kv["lease"].as_i64().unwrap_or(0), kv["mod_revision"].as_i64().unwrap()),
+        )
+    });
+    assert_eq!((found.keys, found.leases.len(), found.users.len()), (keys.collect(), 1, 1));
+}
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
@@ -24,16 +49,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
     for (archive, name) in archives.iter().flat_map(|archive| [(archive, "plain"), (archive, "encrypted")]) {
         let mut cluster = Cluster::start("3.5", 1);
         let directory = cluster.directory().to_owned();
-        assert!(
-            Command::new("tar")
-                .arg("-xzf")
-                .arg(archive)
-                .arg("-C")
-                .arg(&directory)
-                .status()
-                .unwrap()
-                .success()
-        );
+        unpack(archive, &directory);
         let [store, key, data] =
             [name, "key", "recovered"].map(|name| directory.join(name).to_str().unwrap().to_owned());
         let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
@@ -44,17 +60,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
         assert!(said.contains("had the cluster's hash"), "{said}");
         succeed(&cluster, &[&["restore", &store, &data, "--keep-revisions"], &flags[..]].concat());
         cluster.replace_by(Path::new(&data));
-        let found = Client::new(cluster.client(0)).read();
-        let expected: Value =
-            serde_json::from_slice(&fs::read(directory.join("expected.json")).unwrap()).unwrap();
-        let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let keys = expected["kvs"].as_array().unwrap().iter().map(|kv| {
-            (
-                text(&kv["key"]),
-                (text(&kv["value"]), kv["lease"].as_i64().unwrap_or(0), kv["mod_revision"].as_i64().unwrap()),
-            )
-        });
-        assert_eq!((found.keys, found.leases.len(), found.users.len()), (keys.collect(), 1, 1));
+        assert_contains(&cluster, &directory.join("expected.json"));
 
         cluster.recover_in_place(&directory.join("data"));
         cluster.until_writable();
@@ -63,5 +69,63 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);
         assert_eq!(count_fulls(Path::new(&store)), 1, "the WAL goes on without another snapshot");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn timelines_of_b04934c_are_recovered_and_continued() {
+    for name in ["plain", "encrypted"] {
+        let mut cluster = Cluster::start("3.5", 1);
+        let directory = cluster.directory().to_owned();
+        unpack(Path::new(TIMELINES), &directory);
+        let path = |name: &str| directory.join(name).to_str().unwrap().to_owned();
+        let (store, key) = (path(name), path("key"));
+        let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
+        let run = |cluster: &Cluster, arguments: &[&str]| succeed(cluster, &[arguments, &flags].concat());
+        let listed: Value = serde_json::from_str(&run(&cluster, &["list", &store, "--output=json"])).unwrap();
+        assert_eq!(listed["timelines"].as_array().unwrap().len(), 2, "{listed}");
+        let id = listed["timelines"][0]["cluster"].as_str().unwrap();
+        for timeline in ["1", "2"] {
+            let chosen = [&store, "--cluster", id, "--timeline", timeline];
+            let said = run(&cluster, &[&["verify"], &chosen[..], &["--scratch-dir", &path(".")]].concat());
+            assert!(said.contains("had the cluster's hash"), "{said}");
+            let data = path(&format!("recovered-{timeline}"));
+            run(&cluster, &[&["restore"], &chosen[..], &[&data, "--keep-revisions"]].concat());
+            cluster.replace_by(Path::new(&data));
+            assert_contains(&cluster, &directory.join(format!("expected-{timeline}.json")));
+        }
+
+        cluster.recover_in_place(&directory.join("data"));
+        cluster.until_writable();
+        let fulls = count_fulls(Path::new(&store));
+        // The snapshots grow older, and must be neither renewed nor deleted for that.
+        let backup =
+            start_backup(&cluster, &store, &[&flags[..], &["--full-every=876000h", "--keep-all"]].concat());
+        let last = put(&cluster);
+        backup.stop();
+        assert_eq!(recovered_revision(&cluster, &store, &flags), last);
+        assert_eq!(count_fulls(Path::new(&store)), fulls, "the WAL goes on without another snapshot");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn json_keys_of_backup_commands_stay() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack(Path::new(TIMELINES), directory.path());
+    let lines = include_str!("../released.txt").lines();
+    let lines: Vec<&str> = lines.filter_map(|line| line.strip_prefix("backup-json ")).collect();
+    assert!(!lines.is_empty());
+    for line in lines {
+        let (paths, arguments): (Vec<_>, Vec<_>) = line.split(' ').partition(|word| word.starts_with('.'));
+        let mut backup = command(&[&etcd("3.5"), &etcd("3.6")]);
+        backup.current_dir(&directory).args(&arguments).args(["./plain", "--output=json"]);
+        let output = backup.output().unwrap();
+        let printed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
+        for path in paths {
+            let pointer = path.replace('.', "/").replace('*', "0");
+            assert!(printed.pointer(&pointer).is_some(), "{arguments:?} lacks {path}: {printed}");
+        }
     }
 }

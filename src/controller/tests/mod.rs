@@ -10,6 +10,7 @@ mod gate;
 mod operations;
 mod ops_task;
 mod recommendations;
+mod released;
 mod rollout;
 mod security;
 mod status;
