@@ -3,10 +3,11 @@
 use std::path::Path;
 use std::time::Duration;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::security::{until_password_is, value};
 use crate::harness::installed::with_image;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, Writer, eventually, spec};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, Writer, eventually, secure, spec};
 
 const SOON: Duration = Duration::from_mins(3);
 
@@ -48,8 +49,8 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
     writer.nothing_is_lost_by(&etcds[1], 0);
 }
 
-/// Runs clusters with the image and the manifests of a commit, and upgrades as the manual says while a client writes.
-fn upgrade_from(commit: &str) {
+/// Starts a bed with the image and the manifests of a commit.
+fn install_release(commit: &str) -> Installed {
     let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("target");
     let image = target.join(format!("image/{commit}.tar"));
     assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());
@@ -59,6 +60,12 @@ fn upgrade_from(commit: &str) {
     installed.bed.kubectl(&["apply", "--kustomize", &format!("{manifests}/crd")]).ok();
     installed.apply_again();
     installed.validates();
+    installed
+}
+
+/// Runs clusters with the release of a commit, and upgrades as the manual says while a client writes.
+fn upgrade_from(commit: &str) {
+    let installed = install_release(commit);
     let shop = installed.namespace();
     let etcds = [("alone", 1), ("main", 3)]
         .map(|(name, size)| (Etcd::create(&shop, name, &spec(size, IMAGE_3_6)), size));
@@ -97,6 +104,46 @@ fn upgrade_from_d6dac4c_keeps_every_write() {
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn upgrade_from_85aef08_keeps_every_write() {
     upgrade_from("85aef08");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_b04934c_keeps_every_write() {
+    upgrade_from("b04934c");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_b04934c_keeps_cas_and_passwords() {
+    let installed = install_release("b04934c");
+    let shop = installed.namespace();
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
+    main.until_ready();
+    has_agents_of(&main, 3, "etcd-warden:b04934c").unwrap();
+    let password = value(&shop, "main-root", "password");
+    until_password_is(&main, &password);
+    let read_secrets = || {
+        ["ca", "peer-tls", "server-tls", "agent-tls", "root", "token-key", "binding"].map(|name| {
+            let secret = shop.kubectl(&["get", "secret", &format!("main-{name}"), "--output=json"]).ok();
+            (name, serde_json::from_str::<Value>(&secret).unwrap()["data"].take())
+        })
+    };
+    let (secrets, members) = (read_secrets(), main.members(0));
+    let writer = Writer::of(&main, 1);
+    writer.until_more_than(20);
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    eventually(2 * SOON, "main has this release's agents", || {
+        has_agents_of(&main, 3, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
+    });
+    main.until_ready();
+    main.until("TLSReady", "True", "");
+    main.until("AuthenticationReady", "True", "");
+    until_password_is(&main, &password);
+    assert_eq!((read_secrets(), main.members(0)), (secrets, members));
+    writer.until_more_than(writer.count() + 5);
+    writer.nothing_is_lost_by(&main, 0);
 }
 
 /// Runs the controller and the admission server of a release, and gives its agents to the members.
