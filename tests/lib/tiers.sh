@@ -19,6 +19,7 @@ rustdoc    | extras   |                       |                     | documentat
 alerts     | extras   |                       |                     | Prometheus alerts
 browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
 install    | release  | git curl              |                     | cargo install from the package and from Git
+semver     | release  | git                   |                     | that the library's API breaks no user of the last release
 macos      | extras   | rustup                |                     | that program and tests compile for macOS
 fuzz       | extras   | nightly               |                     | a minute of fuzzing"
 
@@ -72,7 +73,7 @@ tier_lints() {
 tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-  shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,fuzz} tests/lib/* tests/{alerts,browser}/run \
+  shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/lib/* tests/{alerts,browser}/run \
     tests/json-schema tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
   tests/json-schema
   actionlint .github/workflows/*.yml
@@ -121,5 +122,6 @@ tier_browser() {
   ((${#words[@]})) || tests/browser/run
   run_tests 1 prepare_beds
 }
+tier_semver() { tests/semver; }
 tier_macos() { tests/macos; }
 tier_fuzz() { tests/fuzz; }
