@@ -31,14 +31,9 @@ pub fn tail(text: &str) -> String {
     format!("…{}", escaped.get(from..).unwrap_or_default())
 }
 
-/// Whether each byte passes a test. Without an early exit, the compiler tests many at once.
-pub(crate) fn has_only(text: &str, test: impl Fn(u8) -> bool) -> bool {
-    text.bytes().fold(true, |all, byte| all & test(byte))
-}
-
-/// Whether a text is printable ASCII.
+/// Whether a text is printable ASCII. Without an early exit, the compiler tests many bytes at once.
 pub(crate) fn is_plain(text: &str) -> bool {
-    has_only(text, |byte| matches!(byte, b' '..=b'~'))
+    text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
 }
 
 /// Escapes control, bidirectional and line-breaking characters.

@@ -560,7 +560,7 @@ spec:
                       An existing cluster that this Etcd joins, instead of creating a new one. You
                       can only set it when you create the Etcd, and can't change it until the join is
                       complete (condition BootstrappedWithExistingCluster). Changing it can remove members
-                      or restart members.
+                      or lock clients out.
                     properties:
                       clientEndpoints:
                         description: "URLs at which the existing cluster answers clients, such as \"https://main-client.source.svc:2379\": 1 to 10. With https if clients use TLS, otherwise with http."
@@ -2173,7 +2173,7 @@ spec:
                 description: The values that autoscaling has put in force, and why.
                 properties:
                   computeChanges:
-                    description: When they were changed, the last four times.
+                    description: When CPU or memory was changed, the last four times.
                     items:
                       format: date-time
                       type: string
@@ -2208,7 +2208,7 @@ spec:
                     description: The size of the volumes in force, if it is larger than the spec's.
                     type: string
                   storageReason:
-                    description: Why these were last changed.
+                    description: Why CPU or memory was last changed.
                     type: string
                 type: object
               binding:
@@ -2561,7 +2561,7 @@ spec:
                   type: string
                 type: array
               passwordsChangedAt:
-                description: When that last changed.
+                description: When authenticationRevision last changed.
                 format: date-time
                 type: string
               peerUrlTLSEnabled:

@@ -98,7 +98,7 @@ resource! {
         /// An existing cluster that this Etcd joins, instead of creating a new one. You can only set it when
         /// you create the Etcd, and can't change it until the join is complete (condition
         /// BootstrappedWithExistingCluster).
-        #[effect(MembersLeave)]
+        #[effect(MembersLeave, ClientAccess)]
         "bootstrapWithExistingCluster" => bootstrap_with_existing_cluster: Bootstrap<'a>?,
         /// Lets etcd also offer its API as JSON.
         #[effect(Restart, ClientAccess)]

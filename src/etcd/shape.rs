@@ -77,7 +77,7 @@ impl Shape {
                     match &value[name] {
                         Value::Null => visit(&Path::Field(path, name), Misfit::Missing),
                         field if field == "" || field.as_array().is_some_and(Vec::is_empty) => {
-                            visit(&Path::Field(path, name), Misfit::Empty)
+                            visit(&Path::Field(path, name), Misfit::Empty);
                         }
                         _ => {}
                     }
@@ -90,7 +90,7 @@ impl Shape {
                 }
             }
             _ if let Some(expected) = self.expected(value) => {
-                visit(path, Misfit::Type(Wrong::new(expected, &outline(value))))
+                visit(path, Misfit::Type(Wrong::new(expected, &outline(value))));
             }
             _ => {}
         }

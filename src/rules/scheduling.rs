@@ -85,7 +85,7 @@ fn requirement(requirement: &Node<'_, '_>, operators: &[&str], report: &mut Repo
             values.forbid_if(count != 1, "this operator needs one number; write exactly one", report);
             let is_number = |text: &str| text.parse::<i64>().is_ok() || !is_label_value(text);
             values.items().for_each(|value| {
-                value.check_text(is_number, "no node matches it; write a whole number", report)
+                value.check_text(is_number, "no node matches it; write a whole number", report);
             });
         }
         _ => {}

@@ -200,7 +200,7 @@ pub(super) fn maintenance(view: &View<'_>, _: &Settings, report: &mut Report) {
             Ok(schedule) if schedule.is_ever_due() => {}
             Ok(_) => _ = report.invalid(SCHEDULE, text, CRON),
             Err(_) if text.contains("TZ=") => {
-                _ = report.invalid(SCHEDULE, text, "has a time zone; write that in timeZone")
+                report.invalid(SCHEDULE, text, "has a time zone; write that in timeZone");
             }
             Err(fault) => _ = report.invalid(SCHEDULE, text, format_args!("{fault}; {CRON}")),
         }

@@ -237,6 +237,10 @@ groups:
   values:
     sharedConfig.autoCompactionMode: [periodic, revision]
 
+- with: {etcd.authSecretRef: {name: root}}
+  values:
+    etcd.bootstrapWithExistingCluster: [{members: [*second], clientEndpoints: ["http://10.0.0.2:2379"]}]
+
 - with: {replaceVolumes: true}
   values:
     storageClass: [fast, slow]

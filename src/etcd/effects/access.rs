@@ -117,6 +117,14 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     }
 }
 
+/// The controller takes charge of the users once the cluster is the Etcd's alone.
+pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
+    if edit.values(PASSWORD).iter().all(Value::is_object) {
+        let sentence = "authentication is enabled when the source has left, if it was off: clients without a user are then locked out";
+        effects.add(ClientAccess, super::BOOTSTRAP, sentence);
+    }
+}
+
 fn find_for_clients(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
     let signers = edit.specs.map(|spec| CLIENTS.signer(spec, cluster.name));
@@ -213,9 +221,9 @@ fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
 fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     let signers = edit.specs.map(|spec| PEERS.signer(spec, cluster.name));
     let field = PEERS.cause(&signers);
-    let [had_tls, has_tls] = signers.each_ref().map(|signer| *signer != Signer::None);
-    if cluster.has_members && cluster.is_shared && had_tls != has_tls {
-        let state = if had_tls { "encrypted" } else { "unencrypted" };
+    let [was_encrypted, has_tls] = signers.each_ref().map(|signer| *signer != Signer::None);
+    if cluster.has_members && cluster.is_shared && was_encrypted != has_tls {
+        let state = if was_encrypted { "encrypted" } else { "unencrypted" };
         return effects.add_ineffective(
             field,
             &format!("the peers stay {state} while the cluster has members of others"),
@@ -235,7 +243,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
         )),
         _ => {}
     }
-    if had_tls && skips_names == Some(true) {
+    if was_encrypted && skips_names == Some(true) {
         effects.add(ProtectionLowered, field, "members accept a peer's certificate whatever names it has");
     }
 }

@@ -92,7 +92,12 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
     if cluster.has_members && 0 < after && after < before {
         effects.leaving_members = after..before;
     }
+    let ends_sharing = find_leaving_sources(edit, cluster, &mut effects);
+    let cluster = &Cluster { is_shared: cluster.is_shared && !ends_sharing, ..cluster.clone() };
     if cluster.has_controller {
+        if ends_sharing {
+            access::find_after_sources(edit, &mut effects);
+        }
         pods::find(edit, cluster, &mut effects);
         find_registered(edit, &mut effects);
         access::find(edit, cluster, &mut effects);
@@ -100,7 +105,6 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
         find_downgrade(edit, &mut effects);
     }
     backups::find(edit, cluster, &mut effects);
-    find_leaving_sources(edit, cluster, &mut effects);
     if !cluster.has_controller || before == 0 || after == 0 {
         effects.restart.clear();
         effects.resize.clear();
@@ -111,15 +115,17 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
     effects
 }
 
-fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
+/// Returns whether the last of them leaves.
+fn find_leaving_sources(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) -> bool {
     let unlisted = |block: &Value| {
         let listed = items_of(&block["members"]).iter().filter_map(|member| member["name"].as_str());
         leaving_sources(cluster.sources.iter().copied(), listed)
     };
-    let Some([old, new]) = edit.change(BOOTSTRAP, unlisted) else { return };
+    let Some([old, new]) = edit.change(BOOTSTRAP, unlisted) else { return false };
     let left: HashSet<&str> = old.into_iter().collect();
     effects.leaving_sources =
         new.iter().copied().filter(|name| !left.contains(name)).map(str::to_owned).collect();
+    new.len() == cluster.sources.len()
 }
 
 /// Returns the source members that must leave: the join has recorded them, and the spec no longer lists their names.

@@ -20,7 +20,7 @@ pub(super) fn check(ephemeral: &Node<'_, '_>, report: &mut Report) {
     spec.require("accessModes", MISSING, report);
     let modes = spec.field("accessModes");
     modes.items().for_each(|mode| {
-        mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", ONE_POD], report)
+        mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", ONE_POD], report);
     });
     let is_mixed =
         modes.items().any(|mode| mode.text() == ONE_POD) && modes.items().any(|mode| mode.text() != ONE_POD);

@@ -52,7 +52,7 @@ pub(super) fn check(source: &Node<'_, '_>, fields: &[&str], report: &mut Report)
         report,
     );
     let divisors = if resource.text().ends_with("cpu") { CPU_DIVISORS } else { BYTE_DIVISORS };
-    let divisor = reference.field("divisor");
+    let divisor = reference.given("divisor");
     // Kubernetes writes an absent divisor as 0, and takes 1024 for another one than 1Ki.
     let is_spelling_of = |known: &&str| {
         Quantity::read(known) == quantity(divisor.value)

@@ -399,8 +399,8 @@ fn collect_warnings(
     settings: &Settings,
     mut run_check: impl FnMut(WarningCheck, &mut WarningCollector),
 ) -> Vec<Warning> {
-    let mut collector = WarningCollector::default();
-    collector.has_controller = settings.controller_user.is_some();
+    let mut collector =
+        WarningCollector { has_controller: settings.controller_user.is_some(), ..Default::default() };
     for rule in WARNINGS.iter().filter(|rule| applies(rule.id, settings)) {
         collector.begin(rule.id);
         run_check(rule.check, &mut collector);

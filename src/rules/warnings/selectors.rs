@@ -29,7 +29,7 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     ]);
     let selects_members =
         |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
-    let together = items_of(&constraints.affinity.value()["podAffinity"][REQUIRED]);
+    let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
     if view.replicas() > Some(1)
         && together
             .iter()

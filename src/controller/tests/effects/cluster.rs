@@ -85,10 +85,18 @@ impl Cluster {
         } = decided;
         assert_eq!(stop, None, "no StatefulSet runs the source members");
         self.world.etcd.status = status;
-        secrets.into_iter().for_each(|secret| issuers::store(&mut self.world, secret));
-        certificates.into_iter().for_each(|certificate| issuers::issue(&mut self.world, certificate));
-        steps.into_iter().for_each(|step| self.take(step));
-        requests.into_iter().for_each(|request| self.answer(request));
+        for secret in secrets {
+            issuers::store(&mut self.world, secret);
+        }
+        for certificate in certificates {
+            issuers::issue(&mut self.world, certificate);
+        }
+        for step in steps {
+            self.take(step);
+        }
+        for request in requests {
+            self.answer(request);
+        }
         for write in volumes {
             match write {
                 VolumeWrite::RenewStatefulSet { object, .. } => self.apply(Kind::StatefulSet, "main", object),
@@ -97,7 +105,7 @@ impl Cluster {
         }
         match verification {
             Some(JobWrite::Apply(job, _)) => {
-                self.world.more.verification.insert(job)["metadata"]["uid"] = "job".into()
+                self.world.more.verification.insert(job)["metadata"]["uid"] = "job".into();
             }
             Some(JobWrite::Delete(_)) => self.world.more.verification = None,
             None => {}

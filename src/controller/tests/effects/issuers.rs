@@ -16,7 +16,12 @@ fn secret(name: &str, values: &[(&str, &str)]) -> Secret {
 }
 
 /// Returns a Secret with a certificate of the CA that has this name.
-fn signed(name: &str, issuer: &str, hosts: impl Iterator<Item = String>, now: Timestamp) -> Secret {
+pub(in crate::controller) fn signed(
+    name: &str,
+    issuer: &str,
+    hosts: impl Iterator<Item = String>,
+    now: Timestamp,
+) -> Secret {
     static ISSUERS: Mutex<BTreeMap<String, Authority>> = Mutex::new(BTreeMap::new());
     let create = || Authority::create(issuer, "", None, now, LIFE).unwrap();
     let ca = ISSUERS.lock().unwrap().entry(issuer.to_owned()).or_insert_with(create).clone();

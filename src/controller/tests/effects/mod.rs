@@ -2,7 +2,7 @@
 
 mod cluster;
 mod declarations;
-mod issuers;
+pub(super) mod issuers;
 mod outcome;
 #[path = "../../../../tests/support/spec_values.rs"]
 mod spec_values;
@@ -84,9 +84,9 @@ impl Trial {
         println!("{old} -> {new}");
         let mut after = before.clone();
         // Admission doesn't see the PVCs, so it has to announce the worst case.
-        let frees_size =
-            |spec: &Value| spec["replaceVolumes"] != true || spec["autoscaling"]["storage"].is_object();
-        if frees_size(old) && !frees_size(new) {
+        let ends_growth =
+            old["autoscaling"]["storage"].is_object() && new["autoscaling"]["storage"].is_null();
+        if new["replaceVolumes"] == true && (old["replaceVolumes"] != true || ends_growth) {
             after.set_volumes("1Ti");
         }
         (after.world.etcd.spec, after.world.etcd.generation) = (etcd(new).spec, 3);
@@ -100,8 +100,15 @@ impl Trial {
                 .flat_map(|warning| [&warning.text, " "])
                 .collect()
         };
-        // These changes take effect later: when members are busy, or trust both CAs.
-        let is_due_later = |id| id == "restart" && said(id).contains("may be") || after.refuses_peer_ca();
+        // These changes take effect later: when members are busy or trust both CAs, or when the source has left.
+        let is_shared = before.members.iter().any(|name| name.starts_with("src"));
+        let is_about_users =
+            |id| ["authentication is", "password"].iter().any(|word| said(id).contains(word));
+        let is_due_later = |id| {
+            id == "restart" && said(id).contains("may be")
+                || after.refuses_peer_ca()
+                || is_shared && (is_about_users(id) || !said("downgrade").is_empty())
+        };
         let mut faults: Vec<String> = outcome
             .iter()
             .filter_map(|(id, is_deserved)| match (is_deserved, said(id).is_empty()) {

@@ -106,7 +106,7 @@ impl Cluster {
 
     /// Returns the rest of the containers' argument that begins with `start`.
     fn flag(&self, start: &str) -> Option<&str> {
-        let containers = self.template()["spec"]["containers"].as_array().unwrap().iter();
+        let containers = self.template()["spec"]["containers"].as_array()?.iter();
         let lists = containers
             .flat_map(|container| [&container["command"], &container["args"]])
             .filter_map(Value::as_array);

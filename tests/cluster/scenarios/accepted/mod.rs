@@ -17,7 +17,7 @@ use std::path::Path;
 use etcd_warden::etcd::settings;
 use serde_json::{Value, json};
 
-use crate::harness::api::{Api, ETCDS};
+use crate::harness::api::{Answer, Api, ETCDS};
 use crate::harness::{Bed, Dice, Installed, Warden, is_long};
 use crate::seed::seed;
 use crate::support::process::spawn_controller;
@@ -58,10 +58,17 @@ struct Trial {
 }
 
 impl Trial {
+    fn review(&self, samples: &[&Sample]) -> Answer {
+        self.api.post(
+            &format!("{}?dryRun=All", etcds_in(&self.namespace)),
+            &manifest(&spec_with(samples.iter().copied())),
+        )
+    }
+
     /// Returns whether admission accepts an Etcd with these values.
     fn check(&mut self, samples: &[&Sample]) -> bool {
         let spec = spec_with(samples.iter().copied());
-        let answer = self.api.post(&format!("{}?dryRun=All", etcds_in(&self.namespace)), &manifest(&spec));
+        let answer = self.review(samples);
         assert!(answer.is_ok() || answer.code == 422, "{}", answer.message());
         self.counts[usize::from(answer.is_ok())] += 1;
         let causes = answer.body["details"]["causes"].as_array().into_iter().flatten();
@@ -146,7 +153,8 @@ fn every_accepted_etcd_runs() {
     }
     for _ in 0..if is_long() { 500 } else { 40 } {
         let mixed: Vec<&Sample> = (0..6).map(|_| *dice.pick(&accepted).unwrap()).collect();
-        if trial.check(&mixed) {
+        // Rules about several fields reject what fails only in a whole cluster, such as a join with the wrong scheme.
+        if trial.review(&mixed).is_ok() && trial.check(&mixed) {
             trial.check_verification(&mixed);
         }
     }
