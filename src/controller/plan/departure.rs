@@ -61,6 +61,7 @@ impl<'a> DeparturePlan<'a> {
             Self::RequestEviction(_, request) => {
                 format!("{} is removed once all others are healthy: {why}", request.name)
             }
+            Self::Stop(member, _) => format!("{member} isn't stopped yet: {why}"),
             _ => voter_waits(why),
         })
     }

@@ -10,11 +10,12 @@ use super::proposal::{Cost, Disruption, Priority, Proposal};
 use super::resize::is_being_resized;
 use super::step::{MergePatch, PodRequest, Step};
 use crate::controller::observe::absence::{Absence, Cause, absences};
+use crate::controller::observe::membership::listed;
 use crate::controller::observe::succession::JOIN;
 use crate::controller::observe::{Neighbour, Observed};
 use crate::controller::render::Hold;
 use crate::member::format::encode;
-use crate::member::{Action, ActionRequest, TASK_REQUEST, TaskRequest};
+use crate::member::{Action, ActionRequest, TASK_REQUEST, TaskRequest, quorum};
 
 /// How long evictions are held back for a member that is expected to return. After that, the budget counts it as failed.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
@@ -90,7 +91,7 @@ impl<'g> Gate<'g> {
 
         if let Some((first, proposal)) = first {
             let wait = match self.open_neighbour().filter(|_| takes_voter) {
-                _ if is_busy => Some("the last change is carried out first".to_owned()),
+                _ if is_busy => Some(self.why_busy()),
                 _ if hold != present => Some("the PodDisruptionBudget is changed first".to_owned()),
                 Some(etcd) => {
                     Some(format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet"))
@@ -106,6 +107,12 @@ impl<'g> Gate<'g> {
             }
         }
         Verdict { answers, ..verdict }
+    }
+
+    fn why_busy(&self) -> String {
+        let failure = self.observed.failures.iter().find(|problem| problem.code.hinders_others());
+        let cause = failure.map(|problem| format!(", and fails: {}", problem.message)).unwrap_or_default();
+        format!("the last change is carried out first{cause}")
     }
 
     /// Grants the only proposal of an Etcd that is being deleted, whose budget may be gone already.
@@ -132,7 +139,24 @@ impl<'g> Gate<'g> {
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
         };
-        self.absences.iter().find(blocks).map_or(Ok(()), |absence| Err(absence.why.clone()))
+        self.absences.iter().find(blocks).map_or(Ok(()), |absence| Err(absence.why.clone()))?;
+        if let Disruption::Stop(member, _) = &proposal.disruption {
+            self.check_quorum_without(member)?;
+        }
+        Ok(())
+    }
+
+    /// A member that is stopped for good stays a voter until the others have agreed on its removal.
+    fn check_quorum_without(&self, member: &str) -> Result<(), String> {
+        let voters = || listed(self.observed).unwrap_or_default().iter().filter(|listed| !listed.learner);
+        let (all, remaining) =
+            (voters().count(), voters().filter(|voter| !voter.unhealthy && voter.name != member).count());
+        if remaining >= quorum(all) {
+            return Ok(());
+        }
+        Err(format!(
+            "{remaining} of {all} voters would be no quorum: raise spec.replicas until {member} has left"
+        ))
     }
 
     /// Returns the hold that the budget should have.

@@ -1,6 +1,7 @@
 //! Tests how members leave a cluster that goes on: when fewer are wanted, and at the end of a migration.
 
 use super::*;
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
 use crate::member::{Eviction, EvictionRequest};
 
 /// Returns an Etcd of three members of which the spec wants one, and whose members know that.
@@ -286,4 +287,22 @@ fn listed_source_members_stay() {
         World::new(&joining()).etcd.spec.etcd.bootstrap_with_existing_cluster.clone();
     assert_eq!(world.settle(), []);
     assert_eq!(scaling(&world).1, "NoScaleOperation");
+}
+
+#[test]
+fn source_member_is_stopped_only_if_a_quorum_remains() {
+    for (members, is_stopped) in [(&["main-0", "src-0"][..], false), (&["main-0", "main-1", "src-0"], true)] {
+        let mut spec = joining();
+        spec["replicas"] = json!(members.len() - 1);
+        let mut world = World::running(&spec);
+        world.record("9");
+        world.pods.iter_mut().for_each(|pod| of(pod).members = list(members));
+        world.settle();
+        world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+        let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
+        world.more.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+        assert_eq!(world.settle(), []);
+        assert_eq!(world.reconcile().stop.is_some(), is_stopped, "{members:?}");
+        assert_eq!(scaling(&world).2.contains("raise spec.replicas"), !is_stopped, "{:?}", scaling(&world));
+    }
 }
