@@ -232,8 +232,8 @@ fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
             .is_none()
             .then_some(". If the source has --peer-auto-tls, give that flag instead");
         notes.push(format!(
-            "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for {pods}, \
-             with serverAuth and clientAuth{}",
+            "create the Secret {secret} with the source's peer CA in ca.crt, and with tls.crt and tls.key from that CA: for \
+             {name}-0.{name}-peer.{namespace}.svc and each further pod by its name, with serverAuth and clientAuth{}",
             unknown.unwrap_or_default()
         ));
     }

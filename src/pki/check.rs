@@ -15,7 +15,7 @@ use rustls::{CertificateError, Error, InconsistentKeys, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 
-use super::validity;
+use super::{inspect, validity};
 
 /// What is wrong with a certificate, in words that follow its name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -71,6 +71,12 @@ impl Pair<'_> {
             ))
         });
         checked.reduce(|first, other| if other.is_ok() { other } else { first }).unwrap_or(Ok(()))
+    }
+
+    /// Returns its subject alternative names.
+    pub(crate) fn hosts(self) -> Vec<String> {
+        let own = CertificateDer::from_pem_slice(self.certificate).ok();
+        own.and_then(|own| Some(inspect::alternative_names(&inspect::parse(&own)?))).unwrap_or_default()
     }
 
     /// Returns the certificate and the rest of its chain, if it has this key and is valid now.

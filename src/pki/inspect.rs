@@ -44,11 +44,12 @@ pub fn validity(certificate: &[u8]) -> Option<Validity> {
 /// names (DNS, address, URI, e-mail).
 pub fn names(certificate: &[u8]) -> Vec<String> {
     let Some(certificate) = parse(certificate) else { return Vec::new() };
-    let mut names = common_names(&certificate);
-    if let Ok(Some(alternative)) = certificate.subject_alternative_name() {
-        names.extend(alternative.value.general_names.iter().filter_map(general_name));
-    }
-    names
+    [common_names(&certificate), alternative_names(&certificate)].concat()
+}
+
+pub(super) fn alternative_names(certificate: &X509Certificate<'_>) -> Vec<String> {
+    let extension = certificate.subject_alternative_name().ok().flatten();
+    extension.iter().flat_map(|all| &all.value.general_names).filter_map(general_name).collect()
 }
 
 /// Returns the name of the issuer of the first certificate in PEM, as DER. It is empty if there is none.

@@ -41,6 +41,17 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
     names
 }
 
+/// Whether etcd can match none of a certificate's hosts with the address of the pod that has this name. It compares a wildcard
+/// only with the reverse lookup, which also has the cluster's domain.
+fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
+    let service = pod.split_once('.').map_or(pod, |(_, service)| service);
+    let is_too_short = |host: &str| host.strip_prefix("*.").is_some_and(|domain| service.starts_with(domain));
+    !hosts.is_empty()
+        && hosts
+            .iter()
+            .all(|host| is_too_short(host) || ["localhost", "127.0.0.1", "::1"].contains(&host.as_str()))
+}
+
 /// The Secrets of an Etcd.
 #[derive(Clone, Copy)]
 pub(in crate::controller) struct Secrets<'a> {
@@ -95,6 +106,18 @@ impl<'a> Secrets<'a> {
                 Port::Clients => vec![config.host(ordinal)],
             };
             server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
+        }
+        let has_peers = config.replicas > 1 || self.facts.sources() > 0;
+        if port == Port::Peers
+            && has_peers
+            && !names.skips_san_verification
+            && matches_no_pod(&server.hosts(), &config.host(0))
+        {
+            return Err(format!(
+                "the Secret {} has a wildcard certificate that etcd rejects from a peer: add the name of each pod, such as {}",
+                names.server,
+                config.host(0)
+            ));
         }
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.pair(client, names)?.check_client(now).map_err(|flaw| explained(client, flaw))

@@ -3,6 +3,7 @@
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
+use super::effects::issuers::signed;
 use super::{Kind, Step, World};
 use crate::controller::observe::security::DORMANT;
 use crate::controller::secret::Secret;
@@ -104,4 +105,28 @@ fn only_new_clusters_get_the_default_spread() {
     set.object["spec"]["template"]["spec"]["affinity"].take();
     world.make();
     assert_eq!(affinity(&world), "null");
+}
+
+#[test]
+fn peers_get_no_certificate_that_etcd_would_reject() {
+    const WILDCARD: &str = "*.main-peer.shop.svc";
+    for (other_name, skips_names, is_used) in [
+        ("localhost", false, false),
+        ("*.main-peer.shop", false, false),
+        ("localhost", true, true),
+        ("*.main-peer.shop.svc.cluster.local", false, true),
+        ("main-peer.shop.svc", false, true),
+    ] {
+        let mut world = super::at_rest(&super::three());
+        let secret = signed("peer", "ca", [WILDCARD, other_name].map(str::to_owned).into_iter(), world.now);
+        world.more.secrets = Some(vec![secret]);
+        let tls = json!({"tlsCASecretRef": {"name": "peer"}, "serverTLSSecretRef": {"name": "peer"}, "skipClientSANVerification": skips_names});
+        world.etcd.spec.etcd.peer_url_tls = serde_json::from_value(tls).unwrap();
+        assert_eq!(!world.decide().steps.is_empty(), is_used, "{other_name}");
+        assert_eq!(
+            world.condition("TLSReady").2.contains("add the name of each pod"),
+            !is_used,
+            "{other_name}"
+        );
+    }
 }
