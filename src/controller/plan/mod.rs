@@ -168,7 +168,16 @@ impl<'a> Plan<'a> {
             let name = ClusterRecord::name(&observed.etcd.name);
             problems.push(Problem::new(ProblemCode::Record, format!("ConfigMap {name}: {why}")));
         }
-        let is_applied = steps.is_empty() && !problems.iter().any(|problem| problem.code.hinders_others());
+        let dispensable = objects::take_dispensable(observed, &mut steps);
+        let is_excused = |code| {
+            dispensable
+                .iter()
+                .any(|step| matches!(step, Step::Apply { kind, .. } if code == ProblemCode::Sync(*kind)))
+        };
+        let is_hindered =
+            problems.iter().any(|problem| problem.code.hinders_others() && !is_excused(problem.code));
+        let is_usable = steps.is_empty() && !is_hindered;
+        let is_applied = is_usable && dispensable.is_empty();
         let applies_set = |step: &Step| matches!(step, Step::Apply { kind: Kind::StatefulSet, .. });
         let is_set_current = config.is_some() && !steps.iter().any(applies_set);
 
@@ -179,7 +188,7 @@ impl<'a> Plan<'a> {
         }
 
         let bootstrap = match &config {
-            Some(config) if is_applied => bootstrap::plan(observed, config),
+            Some(config) if is_usable => bootstrap::plan(observed, config),
             _ => BootstrapPlan::Waits(Vec::new()),
         };
         steps.extend(bootstrap.steps());
@@ -204,7 +213,8 @@ impl<'a> Plan<'a> {
             is_applied,
             is_set_current,
         };
-        plan.disrupt(observed, gate, config.as_ref());
+        plan.disrupt(observed, gate, config.as_ref(), is_hindered);
+        plan.steps.extend(dispensable);
         // It hinders nothing else, and nothing else hinders it.
         plan.steps.extend(plan.growth.steps(observed));
         let snapshot = observed.snapshot_first.as_ref().filter(|first| !first.is_requested);
@@ -217,10 +227,16 @@ impl<'a> Plan<'a> {
 
     /// Lets the gate choose among the proposals of all planners. None is granted while something else is to be done: a member
     /// that leaves reads the present configuration first, and a pod is created from the present template.
-    fn disrupt(&mut self, observed: &Observed<'a>, gate: &Gate<'_>, config: Option<&Config>) {
+    fn disrupt(
+        &mut self,
+        observed: &Observed<'a>,
+        gate: &Gate<'_>,
+        config: Option<&Config>,
+        is_hindered: bool,
+    ) {
         if let RolloutPlan::Replace(pod, _) | RolloutPlan::Resize(pod, _) | RolloutPlan::Mark(pod, _) =
             self.rollout
-            && self.problems.iter().any(|problem| problem.code.hinders_others())
+            && is_hindered
         {
             let why = format!("{} is updated once all objects are as they should be", pod.name);
             self.rollout = RolloutPlan::Waits(why);

@@ -11,6 +11,7 @@ use crate::controller::render::{
     Hold, MANAGED_BY, MANAGER, PART_OF, POD_HASH, RenderInputs, Rendered, can_restore, members_service,
     render_for, selector, source_endpoints,
 };
+use crate::etcd::raw::at;
 
 /// Renders the objects of an Etcd. The budget keeps its hold on evictions, which only the gate changes.
 pub(super) fn wanted(observed: &Observed<'_>) -> Result<Vec<Rendered>, Problem> {
@@ -126,6 +127,25 @@ pub(super) fn apply(
         steps.retain(|step| !matches!(step, Step::Apply { kind: Kind::StatefulSet, uid: None, .. }));
     }
     steps
+}
+
+/// Takes out the updates that the API server has rejected, and that no disruption needs: those of labels and annotations, and
+/// any of a Service during a recovery.
+pub(super) fn take_dispensable(observed: &Observed<'_>, steps: &mut Vec<Step>) -> Vec<Step> {
+    let is_dispensable = |step: &mut Step| {
+        let Step::Apply { kind, name, object, .. } = step else { return false };
+        let is_rejected = observed.failures.iter().any(|problem| problem.code == ProblemCode::Sync(*kind));
+        let Some(live) = observed.object(*kind, name).filter(|_| is_rejected) else { return false };
+        let mut content = object.as_object().into_iter().flatten().filter(|(field, _)| *field != "metadata");
+        match kind {
+            Kind::ConfigMap | Kind::StatefulSet | Kind::PodDisruptionBudget => false,
+            Kind::Service if super::operation::wants_succession(observed.etcd) => true,
+            Kind::Service | Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => {
+                content.all(|(field, wanted)| difference(wanted, at(&live.object, field)).is_none())
+            }
+        }
+    };
+    steps.extract_if(.., is_dispensable).collect()
 }
 
 fn foreign(observed: &Observed<'_>, live: &LiveObject) -> Problem {

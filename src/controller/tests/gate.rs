@@ -120,3 +120,18 @@ fn remedies_of_a_full_database_wait_for_no_joiner() {
         assert_eq!(is_restart(&world.settle()), restarts);
     }
 }
+
+#[test]
+fn restart_waits_only_for_a_rejected_write_that_it_needs() {
+    for (field, restarts) in [("/metadata/labels", true), ("/spec/ports", false)] {
+        let mut world = restart_is_requested();
+        let service = world.objects.iter_mut().find(|object| object.name == "main-client").unwrap();
+        service.object.pointer_mut(field).unwrap().take();
+        world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+        let Decision { status, mut steps, .. } = world.decide();
+        assert!(matches!(steps.pop(), Some(Step::Apply { kind: Kind::Service, .. })), "it is tried again");
+        assert_eq!(is_restart(&steps), restarts, "{field}");
+        assert_eq!(status.operations[0].message.contains("denied by a policy"), !restarts, "{status:?}");
+        assert_eq!(status.last_errors.len(), 1);
+    }
+}

@@ -74,3 +74,11 @@ fn way_back_needs_the_copies_of_a_quorum() {
         assert!(chosen.is_some() || world.operation("it").1.contains("--from main-1"));
     }
 }
+
+#[test]
+fn rejected_update_of_a_service_blocks_no_recovery() {
+    let mut world = without_quorum();
+    world.etcd.spec.etcd.client_service.traffic_distribution = Some("PreferClose".to_owned());
+    world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
+    assert_eq!(inspect(&mut world, [Some((2, 90)), None, None]).as_deref(), Some("main-0"));
+}

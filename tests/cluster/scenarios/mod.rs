@@ -42,6 +42,7 @@ mod passwords;
 mod platform;
 mod production;
 mod quick_start;
+mod quorum;
 mod recorded;
 mod releases;
 mod removal;

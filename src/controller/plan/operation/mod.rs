@@ -109,6 +109,12 @@ impl Request {
     }
 }
 
+/// Whether a recovery, a restore or a revert is pending or in progress.
+pub(super) fn wants_succession(etcd: &Etcd) -> bool {
+    let mut active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    active.any(|operation| Request::of(operation).read().is_ok_and(|kind| kind.is_succession()))
+}
+
 /// Checks that an operation can still be cancelled. The error says why not.
 pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
     Request::of(operation).read().ok().and_then(|kind| kind.committed(operation)).map_or(Ok(()), Err)
