@@ -64,7 +64,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
 
         cluster.recover_in_place(&directory.join("data"));
         cluster.until_writable();
-        let backup = start_backup(&cluster, &store, &flags);
+        let backup = start_backup(&cluster, &store, &[&flags[..], &["--full-every=876000h"]].concat());
         let last = put(&cluster);
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);

@@ -6,7 +6,7 @@
 tier_table="\
 basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
-scripts    |          | npm                   |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
+scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
