@@ -53,6 +53,36 @@ mod tests {
     }
 
     #[test]
+    fn parts_of_the_controller_import_only_those_above_them() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/controller");
+        let rows = include_str!("../src/controller/mod.rs")
+            .lines()
+            .filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
+        let order: Vec<&str> = rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+        let mut upward = Vec::new();
+        for file in WalkDir::new(&root).into_iter().map(Result::unwrap) {
+            let Some(path) = file.path().strip_prefix(&root).unwrap().to_str().unwrap().strip_suffix(".rs")
+            else {
+                continue;
+            };
+            let parts: Vec<&str> = path.split('/').filter(|part| *part != "mod").collect();
+            if parts.is_empty() || parts.contains(&"tests") || parts == ["sample"] {
+                continue;
+            }
+            let allowed = &order[..=order.iter().position(|module| *module == parts[0]).expect(path)];
+            let text = fs::read_to_string(file.path()).unwrap();
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let code = code.replace(&"super::".repeat(parts.len()), "crate::controller::");
+            let named =
+                code.split("crate::controller::").skip(1).filter_map(|rest| rest.split([':', ';']).next());
+            upward.extend(
+                named.filter(|module| !allowed.contains(module)).map(|module| format!("{path}: {module}")),
+            );
+        }
+        assert!(upward.is_empty(), "{upward:#?}");
+    }
+
+    #[test]
     fn modules_depend_only_on_those_above_them() {
         let mut above = BTreeSet::new();
         for (module, named) in documented() {

@@ -125,6 +125,9 @@ spec:
                       newVolume:
                         description: Whether it joins only after you have deleted its PVC and its pod.
                         type: boolean
+                      deleteVolume:
+                        description: Whether the controller deletes its PVC and its pod, once it is out of the cluster.
+                        type: boolean
                   restore:
                     description: Replaces the cluster by one that begins with its backup. The present data is set aside.
                     type: object

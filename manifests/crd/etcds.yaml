@@ -2615,7 +2615,7 @@ spec:
                     description: What it waits for.
                     type: string
                   revision:
-                    description: Revision of the StatefulSet that it waits with.
+                    description: Identifies the pod template that it waits with.
                     type: string
                   state:
                     description: Waiting, Running, or Stalled if a member hasn't returned.

@@ -211,3 +211,34 @@ metadata:
 spec:
   policyName: etcd-warden-secrets
   validationActions: [Deny]
+---
+# RBAC can't limit a verb to dry runs.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-warden-dry-runs
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: by-the-controller
+    expression: "request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden-controller'"
+  validations:
+  - expression: "request.?dryRun.orValue(false)"
+    message: "the controller creates pods only as a dry run"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-warden-dry-runs
+spec:
+  policyName: etcd-warden-dry-runs
+  validationActions: [Deny]

@@ -111,10 +111,15 @@ rules:
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
-# `patch` is for requests to members, and `delete` for rolling changes. `get` is there since members get it.
+# `patch` is for requests to members, and `delete` for rolling changes. `get` is there since members get it. `create` is for
+# the dry run of a successor, before a pod is deleted. The policy etcd-warden-dry-runs allows nothing else.
 - apiGroups: [""]
   resources: [pods]
-  verbs: [get, list, watch, patch, delete]
+  verbs: [get, list, watch, create, patch, delete]
+# That successor must fit into its namespace, and so must what autoscaling requests.
+- apiGroups: [""]
+  resources: [resourcequotas]
+  verbs: [list]
 # CPU and memory change while a member runs.
 - apiGroups: [""]
   resources: [pods/resize]

@@ -9,6 +9,7 @@ use crate::member::{MemberId, TlsFiles, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
+use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::promotion::PromotionCheck;
 use crate::agent::membership::stall::Stall;
 use crate::agent::membership::{preflight, reach};
@@ -75,6 +76,9 @@ impl Agent {
             meter: Meter::default(),
             task: None,
             is_unconfirmed: facts.controller_view.is_err(),
+            has_fitting_list: false,
+            is_without_quorum: false,
+            handshakes: Handshakes::default(),
         };
         let next = Box::pin(self.supervise(facts, run, stop)).await;
         self.context.local.runs(None);

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{Authentication, Config, Eviction, EvictionRequest, MemberId, Role, WaitReason};
-
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::etcd::observe::Seen;
+use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Authorities;
+use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::leave;
 use crate::agent::membership::promotion::{PromotionCheck, View, not_reached};
 use crate::agent::membership::stall::{Stage, Stall};
@@ -23,8 +23,8 @@ use crate::agent::run::{Agent, Next, pace};
 use crate::agent::tasks::Running;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::volume::v2_store::Watched;
-use crate::etcd_client::List;
-use crate::etcd_client::{Fault, Kind};
+use crate::etcd_client::{Fault, Kind, List};
+use crate::member::{Authentication, Config, Eviction, EvictionRequest, MemberId, Role, Scheme, WaitReason};
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Longest time between two checks of an etcd that is not a settled voter.
@@ -75,6 +75,11 @@ pub(super) struct Run {
     pub(super) task: Option<Running>,
     /// Whether the API server has yet to confirm that its cluster is the present one.
     pub(super) is_unconfirmed: bool,
+    /// Whether its own member list is known to fit the spec.
+    pub(super) has_fitting_list: bool,
+    /// Whether it has waited in vain for an election.
+    pub(super) is_without_quorum: bool,
+    pub(super) handshakes: Handshakes,
 }
 
 /// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
@@ -216,9 +221,16 @@ impl Agent {
         if self.report_certificates(facts, &run.authorities) {
             return Ok(Outcome::Stop);
         }
-        let has_leader = matches!(&status, Some(Ok(status)) if status.leader != 0);
-        if !has_leader && self.was_registered(facts).await {
-            return self.restart_with_peer_scheme(&mut run.record);
+        let has_leader = match &status {
+            Some(Ok(status)) => status.leader != 0,
+            Some(Err(fault)) if fault.kind == Kind::Authentication => {
+                self.context.local.serves().await.is_ok()
+            }
+            _ => false,
+        };
+        run.is_without_quorum &= !has_leader;
+        if !has_leader && let Some(outcome) = self.check_own_list(facts, run).await? {
+            return Ok(outcome);
         }
         let status = match status {
             Some(Ok(status)) => status,
@@ -249,7 +261,7 @@ impl Agent {
                 return Ok(Outcome::Again(BUSY));
             }
         }
-        let outcome = self.supervise_voter(facts, &mut run.record, &status).await?;
+        let outcome = self.supervise_voter(facts, run, &status).await?;
         let is_busy = evicts || run.task.is_some() || self.volume_task.is_running();
         Ok(match outcome {
             Outcome::Again(_) if self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN => {
@@ -258,6 +270,30 @@ impl Agent {
             _ if is_busy => Outcome::Again(BUSY),
             outcome => outcome,
         })
+    }
+
+    /// Compares the member list of an etcd that has no leader with its listener, and with the spec.
+    async fn check_own_list(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Option<Outcome>> {
+        let is_switching = facts.config.endpoints.peer_scheme != self.peer_scheme;
+        // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
+        let is_unproved =
+            facts.live().is_none() && !run.has_fitting_list && run.started.elapsed() > REACHED_WITHIN;
+        if !is_switching && !is_unproved {
+            return Ok(None);
+        }
+        let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
+        let Ok(own) = peer::ask(&self.context.mounted, &url).await else { return Ok(None) };
+        if let Some(scheme) = self.missed_scheme(facts, &own.members) {
+            return self.restart_with_peer_scheme(&mut run.record, scheme).map(Some);
+        }
+        let config =
+            self.context.api.config().await.map_or_else(|_| facts.config.clone(), |(config, _)| config);
+        let Some(why) = self.missing_in_spec(&config, &own.members) else {
+            run.has_fitting_list = true;
+            return Ok(None);
+        };
+        self.report_wait(Some(&Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: {why}")))).await;
+        Ok(Some(Outcome::Again(BUSY)))
     }
 
     /// Whether etcd was started without the API server, as a member of a cluster that another one has succeeded.
@@ -332,14 +368,13 @@ impl Agent {
     async fn supervise_voter(
         &mut self,
         facts: &Facts,
-        record: &mut Record,
+        run: &mut Run,
         status: &StatusResponse,
     ) -> io::Result<Outcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
         // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
-        let waiting = self.reporter.as_mut().and_then(|reporter| reporter.report().waiting.as_ref());
-        if status.leader == 0 && waiting.is_some_and(|waiting| waiting.message.starts_with(NO_QUORUM)) {
+        if status.leader == 0 && run.is_without_quorum {
             let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));
             self.report_wait(Some(&blocked)).await;
             return Ok(Outcome::Again(BUSY / 2));
@@ -355,6 +390,8 @@ impl Agent {
             Err(fault) if fault.kind == Kind::Authentication => self.context.local.list_without_user().await,
             Err(fault) => Err(fault),
         };
+        run.is_without_quorum = list.is_err();
+        let mut awaits_handshake = false;
         if let Ok(list) = &list {
             self.check_authentication(&endpoint).await;
             match self.register_peer_scheme(facts, own, &endpoint, list).await {
@@ -363,7 +400,7 @@ impl Agent {
                     if role == Role::Leader {
                         self.hand_over(own, &facts.config).await;
                     }
-                    return self.restart_with_peer_scheme(record);
+                    return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme);
                 }
                 Err(fault) => {
                     let message =
@@ -375,14 +412,21 @@ impl Agent {
             if let (Ok(alarms), Some(reporter)) = (endpoint.alarms().await, &mut self.reporter) {
                 reporter.report().alarms = alarms;
             }
+            if let (Scheme::Https, Some(reporter)) = (self.peer_scheme, &mut self.reporter) {
+                reporter.security().handshake =
+                    run.handshakes.check(&self.context.mounted, &run.child, own, list).await;
+                awaits_handshake =
+                    reporter.security().handshake.is_some() && run.started.elapsed() < RESOLVED_WITHIN;
+            }
         }
-        Ok(self.report_voter(role, list).await)
+        let outcome = self.report_voter(role, list).await;
+        Ok(if awaits_handshake { Outcome::Again(BUSY) } else { outcome })
     }
 
     /// Records the scheme that the member is registered with now, for a start without a member list.
-    fn restart_with_peer_scheme(&self, record: &mut Record) -> io::Result<Outcome> {
+    fn restart_with_peer_scheme(&self, record: &mut Record, scheme: Scheme) -> io::Result<Outcome> {
         if let Some(config) = &mut record.config {
-            config.set_peer_scheme(self.peer_scheme);
+            config.set_peer_scheme(scheme);
         }
         self.context.volume.record().write(record).map(|()| Outcome::Stop)
     }

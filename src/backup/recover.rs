@@ -4,8 +4,9 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
+use super::base::read_description;
 use super::catalog::Catalog;
-use super::cursor::{AHEAD, Cursor, Database, Wal};
+use super::cursor::{AHEAD, Cursor, Database, Wal, parts_until};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
 use super::history::History;
@@ -17,6 +18,7 @@ use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{Prefetch, Store, StoreError};
 use super::timeline::{Period, Target, Timeline, Unrecoverable};
 use super::tools::Tools;
+use crate::etcd::Minor;
 use crate::member::ClusterId;
 use crate::pb::backuppb::Mark;
 
@@ -182,6 +184,21 @@ impl Prepared {
         };
         let last = read_last_revision(store, history, full).await?;
         if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
+    }
+
+    /// Returns the earliest minor of etcd that can recover the moment, by its snapshot and its last part.
+    pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
+        let Source::Wal { history, fulls, last } = &self.source else { return None };
+        let (directory, full) = (history.directory(), fulls.first()?);
+        // The recovery has its own way with an object that can't be read.
+        let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.description.etcd);
+        let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
+        first.max(
+            read_part(store, directory, &part)
+                .await
+                .ok()
+                .and_then(|content| Minor::of_version(&content.header.etcd)),
+        )
     }
 
     /// Recovers the moment in `scratch`, an empty directory.

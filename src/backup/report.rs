@@ -43,7 +43,7 @@ pub async fn run(pod: OwnPod, mut states: watch::Receiver<State>) {
         let mut state = states.borrow_and_update().clone();
         lasts_at = state.fault.as_ref().map(|_| lasts_at.unwrap_or_else(|| Instant::now() + LASTING));
         let early = lasts_at.filter(|at| Instant::now() < *at);
-        state.fault = state.fault.filter(|_| early.is_none());
+        state.fault = state.fault.filter(|fault| early.is_none() || BackupReport::is_notice(fault));
         if matters(&reported, &state) {
             match write(&pod, &state).await {
                 Ok(()) => reported = state,

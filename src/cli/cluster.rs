@@ -9,17 +9,18 @@ use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use crate::admission::Stored;
-use crate::controller::{self, Controller, render};
-use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
-use crate::kubernetes::{self, Cluster, ConnectError, Etcds};
-use crate::lease::{self, Elector, KubernetesLease, Timing};
-use crate::pki::managed::{self, Access, Keeper, Leaf, Leaves, Status};
-use crate::server::{Attached, CertificateHandle, Shutdown, Work};
-use crate::telemetry;
-
 use super::readiness::{Authority, Cache, LeaseAccess, Watching};
 use super::values::duration;
+use crate::admission::Stored;
+use crate::controller::{Controller, render};
+use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
+use crate::etcd::checks::Quantity;
+use crate::kubernetes::{Cluster, ConnectError, Etcds};
+use crate::lease::{Elector, KubernetesLease, Timing};
+use crate::pki::managed;
+use crate::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
+use crate::server::{Attached, CertificateHandle, Shutdown, Work};
+use crate::{controller, kubernetes, lease, telemetry};
 
 const CLUSTER: &str = "Cluster";
 const SELF_MANAGED: &str = "Self-managed certificates";
@@ -87,6 +88,10 @@ pub(super) struct ControllerArgs {
     #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
     #[arg(long, env = "ETCD_WARDEN_MEMBER_USER", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "fixed", value_parser = ["fixed", "assigned"], hide_possible_values = true)]
     member_user: String,
+    /// CPU and memory of the members' init container, for a LimitRange, such as cpu=100m,memory=64Mi
+    #[allow(clippy::doc_markdown, reason = "the help shows this text unchanged")]
+    #[arg(long, env = "ETCD_WARDEN_INIT_RESOURCES", hide_env = true, value_name = "SIZES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = resource)]
+    init_resources: Vec<(String, String)>,
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
     #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
     concurrent_upgrades: std::num::NonZeroUsize,
@@ -308,6 +313,7 @@ impl BackgroundTasks {
                     allowances: args.allowed.allowances(),
                     pull_secrets: args.image_pull_secrets.clone(),
                     assigns_users: args.member_user == "assigned",
+                    init_resources: args.init_resources.iter().cloned().collect(),
                 },
                 concurrent_upgrades: Some(args.concurrent_upgrades),
                 ..render::Installation::default()
@@ -362,4 +368,15 @@ fn identity() -> String {
         bytes = since.as_micros().to_be_bytes()[8..].try_into().unwrap_or(bytes);
     }
     format!("{host}_{:016x}", u64::from_be_bytes(bytes))
+}
+
+fn resource(text: &str) -> Result<(String, String), String> {
+    match text.trim().split_once('=') {
+        Some((name @ ("cpu" | "memory"), size))
+            if Quantity::read(size).is_some_and(Quantity::is_positive) =>
+        {
+            Ok((name.to_owned(), size.to_owned()))
+        }
+        _ => Err("write cpu or memory with a quantity, such as cpu=100m,memory=64Mi".to_owned()),
+    }
 }

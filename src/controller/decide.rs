@@ -1,128 +1,169 @@
-//! The decision about an Etcd, as one pure function: facts in; status, steps and events out.
+//! The decision about an Etcd, as one function: inputs in; status, writes and events out. Only new keys are random.
 
+use std::time::Duration;
+
+use jiff::SignedDuration;
 use serde_json::Value;
 
-use super::observe::{Facts, MoreFacts, Observed};
-use super::plan::{JobWrite, MergePatch, Plan, PodRequest, Step, VolumeWrite};
-use super::render::Installation;
-use super::secret::Secret;
-use super::status::{EtcdEvent, events, status};
-use crate::etcd::{Operation, OwnedStatus};
+use super::change;
+use super::change::takeover;
+use super::change::takeover::State;
+use super::change::verification::is_verifying;
+use super::etcd::Etcd;
+use super::observe::trial::trial_pod;
+use super::observe::{Inputs, Observed};
+use super::plan::{Mechanism, Plan, Progress, Risk, Write};
+use super::status::{AUTHENTICATION_READY, TLS_READY};
+use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
+use crate::etcd::{Operation, OwnedCondition, OwnedStatus};
 
-/// What the controller writes.
+/// How soon an Etcd is reconciled again during a takeover. Objects of etcd-druid aren't watched.
+const AT_WORK: Duration = Duration::from_secs(1);
+/// The same after a write, or for something that no watch brings.
+const SOON: Duration = Duration::from_secs(5);
+/// While it waits, perhaps for a deadline or for members of another Etcd.
+const WAITING: Duration = Duration::from_secs(15);
+/// If it has Secrets, which aren't watched.
+const SECRETS: Duration = Duration::from_secs(45);
+/// While it waits for its upgrade. Thousands may do so.
+const TURN: Duration = Duration::from_mins(1);
+/// While it is etcd-druid's.
+const LEFT_ALONE: Duration = Duration::from_mins(2);
+/// While a new Etcd only waits for its pods, which are watched. Thousands may do so for long.
+const STARTING: Duration = Duration::from_mins(5);
+/// If nothing is to be done.
+const IDLE: Duration = Duration::from_mins(10);
+
+/// What the controller does about an Etcd.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Decision {
-    /// The status. It is written before the steps are taken, since it records an attempt to bootstrap.
-    pub status: OwnedStatus,
-    /// The writes, in their order.
-    pub steps: Vec<Step>,
-    /// The events.
-    pub events: Vec<EtcdEvent>,
-}
-
-impl Decision {
-    /// Whether something in it can't be taken back, such as a new attempt to bootstrap. It is then decided again, by a fresh
-    /// read of everything.
-    pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
-        // A watch may not have brought the last request of an operation yet.
-        let stays = |before: &Operation| {
-            let mut same = self.status.operations.iter().filter(|after| after.id == before.id);
-            same.any(|after| after.is_active() && after.stage == before.stage)
-        };
-        let moves_on = |operation: &Operation| operation.is_active() && !stays(operation);
-        self.status.bootstrap_attempt != before.bootstrap_attempt
-            || before.operations.iter().any(moves_on)
-            || self.steps.iter().any(Step::is_irreversible)
-    }
-}
-
-/// A [`Decision`], with the writes that it has no place for.
-#[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
-pub struct Reconciliation {
-    /// The status, the steps and the events.
-    pub decision: Decision,
-    /// The writes after the steps.
-    pub requests: Vec<PodRequest>,
-    /// The writes after those, by which members get other volumes.
-    pub volumes: Vec<VolumeWrite>,
-    /// Whether time alone can change the decision soon.
-    pub has_deadline: bool,
-    /// The Secrets that are written before the steps, in this order. A failure keeps the later ones from being written.
-    pub secrets: Vec<Secret>,
-    /// The Certificates of cert-manager that are applied.
-    pub(super) certificates: Vec<Value>,
-    /// Whether the pods get other TLS settings or credentials.
-    pub(super) changes_security: bool,
-    pub(super) verification: Option<JobWrite>,
-    /// The write by which a source's member is stopped.
-    pub(super) stop: Option<MergePatch>,
-}
-
-impl Reconciliation {
-    /// Whether it must be the only such one, in all Etcds, from its fresh read to its last write.
-    pub fn is_disruptive(&self) -> bool {
-        self.decision.steps.iter().any(Step::is_disruptive)
-            || self.requests.iter().any(PodRequest::is_disruptive)
-            || self.stop.is_some()
-    }
-
-    /// Whether it must be decided by a fresh read of everything.
-    pub fn is_irreversible(&self, before: &OwnedStatus) -> bool {
-        self.is_disruptive()
-            || !self.volumes.is_empty()
-            || self.changes_security
-            || self.decision.is_irreversible(before)
-    }
-}
-
-/// Decides what is to be done about an Etcd, without its `EtcdOpsTasks`.
-pub fn decide(facts: &Facts<'_>) -> Decision {
-    reconcile(facts, &MoreFacts::default()).decision
+pub(super) struct Outcome {
+    /// The Etcd as it was read.
+    pub(super) etcd: Etcd,
+    /// It is written first, since it records stages and attempts to bootstrap.
+    pub(super) status: OwnedStatus,
+    pub(super) writes: Vec<Write>,
+    pub(super) events: Vec<EtcdEvent>,
+    pub(super) progress: Vec<(Mechanism, Progress)>,
+    /// The highest of all that is written.
+    pub(super) risk: Risk,
+    /// The templates that the decision counts on without a trial, each with its pod. It isn't carried out before they are tried.
+    pub(super) untried: Vec<(Value, Value)>,
+    /// When time alone may change the decision.
+    pub(super) again: Duration,
 }
 
 /// Decides what is to be done about an Etcd.
-pub fn reconcile(facts: &Facts<'_>, more: &MoreFacts) -> Reconciliation {
-    reconcile_for(&Installation::default(), facts, more)
+pub(super) fn decide(inputs: Inputs) -> Outcome {
+    let mut observed = Observed::new(inputs);
+    takeover::shape(&mut observed);
+    if let Some((state, plan)) = takeover::next(&observed) {
+        let status = takeover_status(&observed, &plan, state);
+        let news = status
+            .condition(takeover::TAKEN_OVER)
+            .filter(|now| observed.etcd.status.condition(&now.kind) != Some(now));
+        let events =
+            Vec::from_iter(news.map(|news| EtcdEvent::new(&news.reason, "Takeover", news.message.clone())));
+        if takeover_phase(state).is_some() || !events.is_empty() {
+            let again = match state {
+                State::ManagedByDruid => LEFT_ALONE,
+                State::ChecksFailed => WAITING,
+                _ => AT_WORK,
+            };
+            let outcome = Outcome::of(observed, plan, status, events, again);
+            // The direction in a watch's copy of the Etcd may be the former one.
+            let least = if outcome.writes.is_empty() { Risk::Reversible } else { Risk::Irreversible };
+            return Outcome { risk: outcome.risk.max(least), ..outcome };
+        }
+    }
+    if observed.etcd.is_terminating && !observed.etcd.has_finalizer() {
+        let status = observed.etcd.status.clone();
+        return Outcome::of(observed, Plan::default(), status, Vec::new(), IDLE);
+    }
+    change::shape(&mut observed);
+    let mut plan = change::plan(&observed);
+    let status = status(&observed, &plan);
+    // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
+    if !observed.etcd.has_finalizer() {
+        plan = Plan::default();
+        plan.write([Write::AddFinalizer]);
+    }
+    let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
+    Outcome::of(observed, plan, status, events, again)
 }
 
-/// Decides what an installation does about an Etcd.
-pub(super) fn reconcile_for(
-    installation: &Installation,
-    facts: &Facts<'_>,
-    more: &MoreFacts,
-) -> Reconciliation {
-    if facts.etcd.is_terminating && !facts.etcd.has_finalizer() {
-        let decision = Decision { status: facts.etcd.status.clone(), steps: Vec::new(), events: Vec::new() };
-        let (requests, volumes, secrets, certificates) = Default::default();
-        return Reconciliation {
-            decision,
-            requests,
-            volumes,
-            has_deadline: false,
-            secrets,
-            certificates,
-            changes_security: false,
-            verification: None,
-            stop: None,
-        };
-    }
-    Observed::with(facts, more, installation, |observed| {
-        let plan = Plan::new(observed);
-        let status = status(observed, &plan);
-        let events = events(observed, &status, &plan);
-        let has_deadline =
-            plan.holds_evictions || plan.verification.is_running || plan.operations.active().next().is_some();
-        Reconciliation {
-            decision: Decision { status, steps: plan.steps, events },
-            requests: plan.requests,
-            volumes: plan.operations.volumes,
-            has_deadline,
-            secrets: plan.secrets.writes,
-            certificates: plan.secrets.certificates,
-            changes_security: observed.security.is_changed,
-            verification: plan.verification.write,
-            stop: plan.stop,
+impl Outcome {
+    fn of(
+        observed: Observed,
+        plan: Plan,
+        status: OwnedStatus,
+        events: Vec<EtcdEvent>,
+        again: Duration,
+    ) -> Self {
+        let is_final = observed.security.is_changed || moves_on(&observed.etcd.status, &status);
+        let risk = plan
+            .writes()
+            .iter()
+            .map(Write::risk)
+            .fold(if is_final { Risk::Irreversible } else { Risk::Reversible }, Risk::max);
+        let untried = untried(&observed, &plan, risk);
+        let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
+        Self {
+            etcd: observed.into_etcd(),
+            status,
+            writes: plan.into_writes(),
+            events,
+            progress,
+            risk,
+            untried,
+            again,
         }
-    })
+    }
+}
+
+/// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought the last request yet.
+pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
+    let stays = |before: &Operation| {
+        after.active_operations().any(|after| after.id == before.id && after.stage == before.stage)
+    };
+    after.bootstrap_attempt != before.bootstrap_attempt || !before.active_operations().all(stays)
+}
+
+/// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
+fn untried(observed: &Observed, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
+    let may_delete = risk > Risk::Reversible
+        && [Mechanism::Takeover, Mechanism::Rollout, Mechanism::Operation].iter().any(|it| plan.is_open(*it));
+    let is_late =
+        |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
+    let created = observed.stateful_set().and_then(|set| set.object.pointer("/status/replicas")?.as_u64());
+    let is_short = observed.revision().is_some() && created < Some(observed.target.pods.into());
+    let lacks_pod = (0..observed.target.pods).any(|ordinal| observed.pod(ordinal).is_none())
+        && (observed.has_members || is_short && observed.etcd.status.condition("Ready").is_some_and(is_late));
+    let is_needed =
+        !observed.etcd.is_terminating && (observed.next_template.is_some() || may_delete || lacks_pod);
+    let Some(set) = observed.stateful_set().filter(|_| is_needed) else { return Vec::new() };
+    let all = observed.next_template.iter().chain(observed.template());
+    let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
+    untried.map(|template| (template.clone(), trial_pod(&observed.etcd, set, template))).collect()
+}
+
+fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
+    let of_mechanisms = plan.open().map(|(mechanism, progress)| match mechanism {
+        Mechanism::Bootstrap | Mechanism::Return | Mechanism::Rollout if !observed.has_members => STARTING,
+        Mechanism::Upgrade => TURN,
+        // A person has to change the spec or the storage class.
+        Mechanism::Growth if progress.is_stalled() => LEFT_ALONE,
+        Mechanism::Verification => IDLE,
+        _ => WAITING,
+    });
+    let secured = [TLS_READY, AUTHENTICATION_READY].into_iter().filter_map(|kind| status.condition(kind));
+    let others = [
+        (plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. })), SOON),
+        // Another Etcd that joins the same cluster changes nothing that belongs to this one.
+        (observed.is_joining(), SOON),
+        (plan.holds_evictions || is_verifying(observed) || !plan.problems.is_empty(), WAITING),
+        (status.condition("AllMembersReady").is_some_and(OwnedCondition::is_bad), WAITING),
+    ];
+    let others = others.into_iter().filter_map(|(applies, time)| applies.then_some(time));
+    let secured = secured.map(|condition| if condition.is_bad() { SOON } else { SECRETS });
+    of_mechanisms.chain(others).chain(secured).fold(IDLE, Duration::min)
 }

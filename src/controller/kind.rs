@@ -87,6 +87,20 @@ impl Kind {
     }
 }
 
+/// Any resource that the controller reads or writes by name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Resource {
+    Object(Kind),
+    Pod,
+    Claim,
+    Secret,
+    Quota,
+    Job,
+    Certificate,
+    Etcd,
+    Task,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

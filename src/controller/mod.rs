@@ -1,21 +1,24 @@
 //! The controller: runs the cluster of each admitted `Etcd`, and reports in its status what is so.
 //!
-//! A reconciliation goes one way: `observe` → `plan` → `status`, all pure, and then `apply`.
+//! A module imports only those above it. All but `reconcile` and `apply` are free of I/O.
 //!
 //! | module | what is in it |
 //! |---|---|
-//! | `etcd`, `spec`, `status` | an Etcd in full, owned |
-//! | `observe` | the facts about an Etcd, and what follows from them |
-//! | `plan` | which steps are taken next, and who waits for what: planners, operations, and the gate |
-//! | `decide` | the three together: facts in; status, steps and events out |
-//! | `ops_task` | an `EtcdOpsTask`: the request for an operation, and its history |
-//! | `takeover` | an Etcd of etcd-druid: it is left alone, taken over in place, or handed back |
-//! | `apply` | watches, and decisions as requests |
-//! | `kind`, `render`, `diff` | the objects of an Etcd: one file a kind, and whether an existing one is as rendered |
-//! | `secret` | a Secret, with its values hidden |
-//! | `problem` | what failed, as a type |
+//! | `etcd`, `kind`, `secret`, `ops_task` | an Etcd, the kinds of its objects, a Secret, and an `EtcdOpsTask` |
+//! | `problem`, `safeguard` | what failed, and the checks that the model switches off |
+//! | `render`, `diff` | the objects of a target, and whether an existing one is as rendered |
+//! | `observe` | the inputs of a decision, and what follows from them |
+//! | `plan` | writes, progress, and the gate |
+//! | `change` | the mechanisms that change a cluster |
+//! | `status` | conditions, phase and events |
+//! | `decide` | inputs in; status, writes and events out |
+//! | `reconcile` | when inputs are read again, pods are tried, and writes are sent |
+//! | `apply` | watches, and requests to the API server |
+//! | `compat` | released names, as adapters |
 
 mod apply;
+mod change;
+mod compat;
 mod decide;
 mod diff;
 mod etcd;
@@ -24,29 +27,33 @@ mod observe;
 mod ops_task;
 mod plan;
 mod problem;
+mod reconcile;
 pub mod render;
+mod safeguard;
 #[cfg(test)]
 mod sample;
 mod secret;
 pub mod status;
-pub(crate) mod takeover;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use apply::inventory;
+pub(crate) use apply::preview_takeover;
 pub use apply::{Controller, Health, Metrics, etcds};
-pub use decide::{Decision, Reconciliation, decide, reconcile};
+pub use change::operation::operation_kinds;
+pub(crate) use change::{operation, takeover};
+pub use compat::{
+    Decision, Facts, MoreFacts, PodRequest, Reconciliation, Step, VolumeWrite, decide, reconcile,
+};
 pub use etcd::{Etcd, Unreadable};
 pub use kind::Kind;
+pub(crate) use observe::node::{how_to_fence, lost_node};
 pub use observe::{
-    Claim, ClaimFacts, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Neighbour, Pod, PodFacts,
-    RelatedEtcd, ReportState, SEE_STATUS, clusters,
+    Claim, ClaimFacts, HeldPermit, LiveObject, Neighbour, Pod, PodFacts, RelatedEtcd, ReportState,
+    SEE_STATUS, clusters,
 };
-pub use ops_task::OpsTask;
+pub use ops_task::{KnownTask, OpsTask};
 pub(crate) use ops_task::{TASKS, ops_tasks};
-pub(crate) use plan::operation;
-pub use plan::operation::operation_kinds;
-pub use plan::{PodRequest, Step, VersionedRef, VolumeWrite};
+pub use plan::VersionedRef;
 pub use problem::{Problem, ProblemCode};
 pub use secret::Secret;
 pub(crate) use status::recommendations;

@@ -66,7 +66,7 @@ impl ProblemCode {
         matches!(self, Self::ResizeUnsupported | Self::GrowVolume(_))
     }
 
-    /// Whether other changes wait until it is solved.
+    /// Whether the spec counts as not applied until it is solved.
     pub(super) const fn hinders_others(self) -> bool {
         !matches!(self, Self::ResizePod | Self::ForeignOptionalObject | Self::CreateOpsTask)
             && !self.is_shown_elsewhere()

@@ -3,6 +3,10 @@
 use super::fields::owned;
 use super::scalar::Text;
 use super::schema::{Count, Time};
+use crate::text::{escaped, shortened};
+
+/// Longest message of an operation, in characters.
+pub(crate) const MESSAGE_MAX: usize = 600;
 
 owned! {
     /// One of `status.operations`.
@@ -114,6 +118,35 @@ impl State {
     }
 }
 
+/// A stage of an operation. It is stored by its name. The file of each kind of operation explains its stages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+pub(crate) enum Stage {
+    Cancel,
+    ClearAlarm,
+    Compact,
+    Compare,
+    Defragment,
+    Discard,
+    Enable,
+    Inspect,
+    Issue,
+    Join,
+    Lead,
+    Overlap,
+    Prepare,
+    Remove,
+    Renew,
+    Replace,
+    Restart,
+    Retire,
+    Snapshot,
+    Spare,
+    Start,
+    Stop,
+    Switch,
+    Sync,
+}
+
 /// What has requested an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Source {
@@ -151,6 +184,26 @@ impl Operation {
         self.source == source.name()
     }
 
+    /// Sets its message.
+    pub(crate) fn say(&mut self, message: &str) {
+        self.message = escaped(&shortened(message, MESSAGE_MAX));
+    }
+
+    /// Returns a text in its parameters. The controller adds there what a later stage needs.
+    pub(crate) fn parameter(&self, name: &str) -> Option<String> {
+        Some(
+            serde_json::from_str::<serde_json::Value>(&self.parameters).ok()?.get(name)?.as_str()?.to_owned(),
+        )
+    }
+
+    pub(crate) fn stage(&self) -> Option<Stage> {
+        self.stage.as_ref()?.parse().ok()
+    }
+
+    pub(crate) fn is_at(&self, stages: &[Stage]) -> bool {
+        self.stage().is_some_and(|stage| stages.contains(&stage))
+    }
+
     /// Names it in requests to members, which do nothing twice for one occasion.
     pub(crate) fn occasion(&self) -> String {
         self.task.as_ref().map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
@@ -162,7 +215,7 @@ impl Operation {
     }
 
     /// Returns what members have done in a stage.
-    pub(crate) fn results_of(&self, stage: &str) -> impl Iterator<Item = &OperationResult> {
-        self.results.iter().filter(move |result| result.stage == stage)
+    pub(crate) fn results_of(&self, stage: Stage) -> impl Iterator<Item = &OperationResult> {
+        self.results.iter().filter(move |result| result.stage.parse() == Ok(stage))
     }
 }

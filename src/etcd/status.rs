@@ -208,6 +208,11 @@ impl Status<'_> {
         self.conditions_of(SCALE_OPERATION_COMPLETE).next().is_some()
     }
 
+    /// Whether the cluster is etcd-druid's, or on its way from or to it.
+    pub(crate) fn is_not_taken_over(&self) -> bool {
+        self.conditions_of("TakenOver").any(|(_, condition)| condition.status.text() == Some("False"))
+    }
+
     /// Returns the number of members in the status.
     pub fn member_count(&self) -> usize {
         self.members.get().map_or(0, Vec::len)
@@ -215,7 +220,7 @@ impl Status<'_> {
 }
 
 /// Conditions that are good when they are `False`.
-const GOOD_WHEN_FALSE: [&str; 2] = ["ClusterIDMismatch", "Reconciling"];
+const GOOD_WHEN_FALSE: [&str; 3] = ["ClusterIDMismatch", "Reconciling", "Stalled"];
 
 impl OwnedCondition {
     /// Whether its status is known, and not the good one.
@@ -234,6 +239,17 @@ impl OwnedStatus {
     /// Whether a condition is `True`.
     pub fn is_true(&self, kind: &str) -> bool {
         self.condition(kind).is_some_and(|condition| condition.status == "True")
+    }
+
+    /// Lists the operations that are queued or running.
+    pub(crate) fn active_operations(&self) -> impl Iterator<Item = &Operation> {
+        self.operations.iter().filter(|operation| operation.is_active())
+    }
+
+    /// Returns the operation of a kind that is queued or running, or else the last one.
+    pub(crate) fn latest_operation(&self, kind: &str) -> Option<&Operation> {
+        let all = || self.operations.iter().filter(|operation| operation.kind == kind);
+        all().find(|operation| operation.is_active()).or_else(|| all().next_back())
     }
 
     /// Whether every pod is as the spec wants it. It may still wait for the agent of a later etcd-warden.

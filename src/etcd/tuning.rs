@@ -113,7 +113,7 @@ owned! {
         "message" => message: Text<'a>,
         /// Generation of the spec when it began to wait. A change of the spec doesn't wait.
         "generation" => generation: Int64,
-        /// Revision of the StatefulSet that it waits with.
+        /// Identifies the pod template that it waits with.
         "revision" => revision: Text<'a>?,
     }
 }

@@ -38,9 +38,14 @@ impl BackupReport {
         )
     }
 
+    /// Whether it is that fault. Its first words are part of the format.
+    pub(crate) fn is_notice(fault: &str) -> bool {
+        fault.starts_with(OVERSHADOWS)
+    }
+
     /// Returns that fault, if it has it.
     pub(crate) fn notice(&self) -> Option<&str> {
-        self.fault.as_deref().filter(|fault| fault.starts_with(OVERSHADOWS))
+        self.fault.as_deref().filter(|fault| Self::is_notice(fault))
     }
 
     /// Returns any other one.

@@ -64,6 +64,9 @@ pub struct SecurityReport {
     /// Whether the cluster demands a user. `None` if the agent doesn't know, or needs none.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "known")]
     pub authentication: Option<Authentication>,
+    /// With which voter a peer handshake has yet to succeed in both directions, since etcd has started with TLS for peers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) handshake: Option<String>,
 }
 
 /// Whether a cluster demands a user.

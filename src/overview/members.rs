@@ -140,7 +140,7 @@ fn own(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     Member {
         of: Of::Own,
         id: id.or_else(|| recorded.and_then(|recorded| recorded.id.clone())),
-        role: report.and_then(|report| report.role),
+        role: pod.and_then(|pod| pod.role_among(pods)),
         ready: Some(pod.is_some_and(Pod::proves_quorum)),
         etcd_version: report.and_then(|report| report.etcd_version.clone()),
         trouble: trouble(etcd, ordinal, pod),

@@ -152,7 +152,7 @@ impl Overview {
 /// Returns the recommendations in the status. A controller of an earlier release writes none: then those that the reports show.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
     if etcd.status.recommendations.is_empty() {
-        return controller::recommendations(etcd, pods, &controller::MoreFacts::default(), Timestamp::now());
+        return controller::recommendations(etcd, pods, Timestamp::now());
     }
     etcd.status.recommendations.clone()
 }

@@ -73,12 +73,13 @@ fn with_operations(
     };
     let parts = [
         head(overview),
+        titled("next step", advice(overview, recommendations, true)),
         members(overview, ages),
         titled("operations", all.iter().map(|one| operation(one, ages))),
         titled("former data, for etcd-warden revert or discard", former.iter().map(kept)),
         conditions(overview, ages),
         errors(overview, ages),
-        advice(overview, recommendations),
+        titled("advice", advice(overview, recommendations, false)),
         events(overview, ages),
     ];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
@@ -182,7 +183,12 @@ fn row(member: &Member) -> [String; 6] {
 /// Returns the lines below a member's row. They contain its name, because a new line may be shown alone.
 fn details(member: &Member, ages: Ages) -> Vec<Line> {
     let waiting = member.waiting.as_ref().map(|waiting| {
-        format!("{} waits since {}: {}", member.name, since(&waiting.since, ages), clean(&waiting.message))
+        let since = if waiting.since.is_empty() {
+            String::new()
+        } else {
+            format!(" since {}", since(&waiting.since, ages))
+        };
+        format!("{} waits{since}: {}", member.name, clean(&waiting.message))
     });
     let progress = member.progress.map(|behind| format!("{} is at {}", member.name, progress(behind)));
     let details = [member.trouble.as_deref().map(clean), waiting, progress];
@@ -277,13 +283,25 @@ fn errors(overview: &Overview, ages: Ages) -> Vec<Line> {
     titled("errors", errors)
 }
 
-fn advice(overview: &Overview, recommendations: &[Recommendation]) -> Vec<Line> {
-    let lines = overview.advice.iter().enumerate().flat_map(|(at, text)| {
-        let command =
-            recommendations.get(at).map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
-        std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command)
-    });
-    titled("advice", lines)
+/// Lists the advice about a disaster, or all other advice.
+fn advice(
+    overview: &Overview,
+    recommendations: &[Recommendation],
+    about_disaster: bool,
+) -> impl Iterator<Item = Line> {
+    let is_about_disaster = |at: usize| {
+        recommendations.get(at).is_some_and(|it| ["QuorumLost", "NodeLost"].contains(&it.kind.as_str()))
+    };
+    overview
+        .advice
+        .iter()
+        .enumerate()
+        .filter(move |(at, _)| is_about_disaster(*at) == about_disaster)
+        .flat_map(|(at, text)| {
+            let command =
+                recommendations.get(at).map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
+            std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command)
+        })
 }
 
 fn events(overview: &Overview, ages: Ages) -> Vec<Line> {

@@ -387,6 +387,15 @@ pub const RULES: &[Rule] = &[
         &[Frozen(immutable::volume_claim_template_immutable)],
         "`volumeClaimTemplate` can't be changed, added or removed.",
     ),
+    beyond_crd(
+        rule!(
+            "takeover-frozen",
+            Life,
+            &[Changed(super::takeover::takeover_frozen)],
+            "`replicas`, ports, TLS and authentication can't change during a takeover.",
+        ),
+        "CEL can't read finalizers",
+    ),
     rule!(
         "name",
         Rest,

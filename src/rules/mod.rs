@@ -42,6 +42,7 @@ mod source;
 mod source_names;
 mod source_urls;
 mod status;
+mod takeover;
 mod tuning;
 mod validate;
 mod view;

@@ -6,6 +6,7 @@
 tier_table="\
 basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
+model      |          |                       |                     | the model, with more runs than its short form
 scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
@@ -54,6 +55,11 @@ tier_basic() {
   (($(getconf _NPROCESSORS_ONLN) >= 4)) || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
   cargo test --locked --no-fail-fast --color never -- ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/basic"
   ((${#words[@]})) || check_tiers_add_up
+}
+
+tier_model() {
+  ETCD_WARDEN_DEEP=1 cargo test --locked --color never --lib -- model::searches 2>&1 | tee "$results/model"
+  (($(count_passed "$results/model") > 0))
 }
 
 list_features() { cargo tree --locked --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }

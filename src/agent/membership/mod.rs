@@ -9,6 +9,7 @@
 //! | `promotion` | whether a learner may be promoted |
 //! | `stall` | whether a join makes progress |
 //! | `peer_scheme` | switches this member between `http` and `https` |
+//! | `handshake` | proves that peers accept each other's certificates |
 //! | `leave` | removes this member, and chooses the next leader |
 
 pub mod first_start;
@@ -20,3 +21,5 @@ pub mod promotion;
 pub mod reach;
 pub(super) mod restore;
 pub mod stall;
+
+pub(super) mod handshake;

@@ -4,11 +4,14 @@
 //! new URL once it has a quorum, and restarts etcd. If it is interrupted in between, its own connections still carry both
 //! directions.
 
+use std::collections::BTreeSet;
+
 use crate::agent::decide::entry::{is_of, places};
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::etcd::peer;
+use crate::agent::etcd::peer::PeerMember;
+use crate::agent::membership::handshake::dial;
 use crate::agent::run::Agent;
-use crate::etcd_client::{Endpoint, Fault, List};
+use crate::etcd_client::{Endpoint, Fault, Kind, List};
 use crate::member::{Config, MemberId, Scheme};
 
 /// Returns the scheme of the pod's own URL among those of its entry.
@@ -61,20 +64,56 @@ impl Agent {
         if let Some(entry) =
             entry.filter(|entry| registered(facts, &entry.peer_urls).is_some_and(|scheme| scheme != wanted))
         {
+            // An evicted member gets the new template without the controller. It must not follow one that rejects it.
+            let switched = list
+                .members
+                .iter()
+                .filter(|other| other.peer_urls.iter().all(|url| Scheme::of(url) == Scheme::Https));
+            for other in switched.filter(|_| wanted == Scheme::Https) {
+                match dial(&self.context.mounted, &other.peer_urls).await {
+                    Err(fault) if fault.kind == Kind::Certificate => return Err(fault),
+                    _ => {}
+                }
+            }
             endpoint.update(own, entry.peer_urls.iter().map(|url| wanted.applied_to(url)).collect()).await?;
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
         Ok(facts.config.endpoints.peer_scheme != wanted)
     }
 
-    /// Whether an etcd without a quorum has the wanted scheme in its member list, and not yet in its listener.
-    pub(in crate::agent) async fn was_registered(&self, facts: &Facts) -> bool {
-        if facts.config.endpoints.peer_scheme == self.peer_scheme {
-            return false;
+    /// Says what the spec lacks for the cluster in a member's data, if that has no quorum: its Etcd may have been created again.
+    pub(in crate::agent) fn missing_in_spec(
+        &self,
+        config: &Config,
+        members: &[PeerMember],
+    ) -> Option<String> {
+        let voters = members.iter().filter(|member| !member.learner);
+        let ordinal = |name: &str| {
+            name.rsplit('-').next()?.parse::<u32>().ok().filter(|ordinal| config.member(*ordinal) == name)
+        };
+        let last = voters.clone().filter_map(|voter| ordinal(&voter.name)).max();
+        let names: BTreeSet<&str> = voters.clone().map(|voter| voter.name.as_str()).collect();
+        if let Some(last) = last.filter(|last| *last >= config.replicas) {
+            let names = Vec::from_iter(names).join(", ");
+            return Some(format!(
+                "its data lists the voters {names}: set spec.replicas to {}, and scale in once they have a quorum",
+                last + 1
+            ));
         }
-        let url = facts.config.peer_urls(facts.ordinal).swap_remove(0);
-        let members = peer::ask(&self.context.mounted, &url).await.map(|own| own.members).unwrap_or_default();
-        members.iter().any(|member| registered(facts, &member.peer_urls) == Some(self.peer_scheme))
+        let needs_tls =
+            voters.flat_map(|voter| &voter.peer_urls).any(|url| !self.can_listen(Scheme::of(url)));
+        needs_tls.then(|| {
+            "its data lists peers with https: give the spec the TLS settings that the cluster had".to_owned()
+        })
+    }
+
+    /// Returns the scheme that an etcd without a quorum has in its member list, if its listener has yet to get it.
+    pub(in crate::agent) fn missed_scheme(&self, facts: &Facts, members: &[PeerMember]) -> Option<Scheme> {
+        let scheme = members.iter().find_map(|member| registered(facts, &member.peer_urls))?;
+        // The list of a running cluster is newer than this member's own.
+        let is_current = scheme == self.peer_scheme || facts.live().is_none();
+        (scheme != facts.config.endpoints.peer_scheme && is_current && self.can_listen(scheme))
+            .then_some(scheme)
     }
 }
 

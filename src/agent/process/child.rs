@@ -139,6 +139,10 @@ impl Child {
         members.filter(|member| !lines.streams.is_reached_by(member.id)).map(Member::title).collect()
     }
 
+    pub(crate) fn is_reached_by(&self, member: crate::member::MemberId) -> bool {
+        self.lines.lock().unwrap_or_else(PoisonError::into_inner).streams.is_reached_by(member)
+    }
+
     /// Returns the last message about a peer connection that was rejected by this member or by the peer.
     pub fn rejected(&self) -> Option<String> {
         self.lines.lock().unwrap_or_else(PoisonError::into_inner).rejected()

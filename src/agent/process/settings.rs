@@ -119,6 +119,19 @@ impl Settings<'_> {
                 if modes.peers.is_automatic { automatic } else { transport(self.tls.1, self.peer_extras()?) };
             file.insert("peer-transport-security".to_owned(), peers);
         }
+        // A member on its way back to plain needs a quorum for that, which peers that reject each other's addresses don't have.
+        if modes.peers.is_plain
+            && !modes.peers.is_automatic
+            && self.config.endpoints.peer_scheme == Scheme::Https
+        {
+            if self.release.minor.can_skip_client_san_verification() {
+                let skip = Map::from_iter([("skip-client-san-verification".to_owned(), json!(true))]);
+                file.insert("peer-transport-security".to_owned(), transport(self.tls.1, skip));
+            } else {
+                // 3.5 has no key for it, and reads the file into its own structure.
+                file.insert("PeerTLSInfo".to_owned(), json!({"SkipClientSANVerify": true}));
+            }
+        }
         if let Some(key) = mounted.token_key() {
             let token = format!("jwt,sign-method=HS256,priv-key={},ttl={TOKEN_LIFE}", key.display());
             file.insert("auth-token".to_owned(), token.into());

@@ -147,7 +147,7 @@ impl Session {
         }
         let timeline = catalog.current(cluster);
         let history = catalog.find(timeline.directory());
-        link.report(history);
+        link.report(&catalog, timeline.directory());
         link.check_rival(&catalog, cluster)?;
         let is_working = link.shipper.state.borrow().is_working;
         let (place, last) =

@@ -21,7 +21,6 @@ use crate::backup::snapshot::{self, Check, now_in_seconds};
 use crate::backup::store::Mounted;
 use crate::backup::timeline::Target;
 use crate::etcd_client::Fault;
-use crate::member::BackupReport;
 
 /// Time until a requested snapshot is tried again.
 const AGAIN: Duration = Duration::from_secs(15);
@@ -74,8 +73,6 @@ pub(super) struct Chores {
     snapshot_fault: Option<String>,
     /// Why the last request to the store has failed.
     store_fault: Option<String>,
-    /// Says that this cluster began empty over another one's backups.
-    notice: Option<String>,
 }
 
 /// The hashes that `verify` compares.
@@ -115,7 +112,6 @@ impl Chores {
             handed_over: Timestamp::now(),
             snapshot_fault: None,
             store_fault: None,
-            notice: None,
         }
     }
 
@@ -152,7 +148,10 @@ impl Chores {
 
     /// Returns what keeps snapshots from being taken, or else the newest state from being recovered.
     pub(super) fn fault(&self) -> Option<String> {
-        self.store_fault.clone().or_else(|| self.snapshot_fault.clone()).or_else(|| self.notice.clone())
+        self.store_fault
+            .clone()
+            .or_else(|| self.snapshot_fault.clone())
+            .or_else(|| self.link.notice.borrow().clone())
     }
 
     /// Whether the WAL is to be uploaded before it is due.
@@ -180,10 +179,6 @@ impl Chores {
                 return;
             }
         };
-        // The first one shows whether this cluster began empty.
-        if self.taken.is_none() {
-            self.listed_next = Instant::now();
-        }
         let begun = self.begun.take();
         self.requests.full_is_stored(&self.link, begun, &full);
         (self.taken, self.snapshot_fault, self.wanted_wal) = (Some(full.taken), None, Some(full.taken));
@@ -237,14 +232,7 @@ impl Chores {
         let objects: usize = catalog.histories.iter().map(|history| history.sizes.len()).sum();
         self.listed_next += LISTINGS.1.saturating_mul(objects.try_into().unwrap_or(u32::MAX));
         let history = catalog.find(self.place.timeline.directory());
-        self.link.report(history);
-        let hidden = history.and_then(|history| catalog.overshadowed_by(history));
-        let notice =
-            hidden.map(|other| BackupReport::overshadows(other.id.cluster, other.end().unwrap_or_default()));
-        if let Some(notice) = notice.as_ref().filter(|_| self.notice.is_none()) {
-            tracing::warn!("{notice}");
-        }
-        self.notice = notice;
+        self.link.report(&catalog, self.place.timeline.directory());
         let fulls = history.map(|history| choose_fulls(history, Target::Latest));
         if let Some(Err(refusal)) = &fulls {
             tracing::warn!(%refusal, "the store has lost an object, so a full snapshot is due");

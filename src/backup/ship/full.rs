@@ -38,7 +38,7 @@ impl Link {
     async fn expire(&self, Place { timeline, .. }: Place, full: &Full) -> Result<(), ShipError> {
         let (store, directory) = (self.store(), timeline.directory());
         let catalog = Catalog::read(store).await?;
-        self.report(catalog.find(directory));
+        self.report(&catalog, directory);
         for other in catalog.select(None).into_iter().filter(|other| other.directory() != directory) {
             let is_earlier = other.id.cluster == timeline.cluster && other.id.number < timeline.number;
             // Only a timeline that was replaced ever expires.
@@ -55,7 +55,7 @@ impl Link {
             tracing::info!(objects = expired.len(), "deletes expired backups");
             drop(catalog);
             store.delete(expired).await?;
-            self.report(Catalog::read(store).await?.find(directory));
+            self.report(&Catalog::read(store).await?, directory);
         }
         Ok(())
     }

@@ -34,7 +34,8 @@ use tokio_util::sync::CancellationToken;
 
 use self::observer::Observer;
 use self::upload::Upload;
-use super::history::{History, TimelineId};
+use super::catalog::Catalog;
+use super::history::TimelineId;
 use super::retention::Retention;
 use super::snapshot::SnapshotError;
 use super::store::{Mounted, Store, StoreError};
@@ -43,7 +44,7 @@ use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 use crate::kubernetes::Backoff;
-use crate::member::{ClusterId, TaskResult};
+use crate::member::{BackupReport, ClusterId, TaskResult};
 
 /// Shortest time until a full snapshot is taken again after a failure.
 const BETWEEN_FULLS: Duration = Duration::from_mins(5);
@@ -279,6 +280,8 @@ struct Link {
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
+    /// Says that this cluster began empty over another one's backups.
+    notice: watch::Sender<Option<String>>,
 }
 
 impl Link {
@@ -288,6 +291,7 @@ impl Link {
             shipper: shipper.clone(),
             wal,
             bookmark: watch::Sender::default(),
+            notice: watch::Sender::default(),
             observer: observer.handle(),
         }
     }
@@ -297,9 +301,17 @@ impl Link {
     }
 
     /// Reports what can be recovered.
-    fn report(&self, history: Option<&History>) {
+    fn report(&self, catalog: &Catalog, directory: ClusterId) {
+        let history = catalog.find(directory);
+        let hidden = history.and_then(|history| catalog.overshadowed_by(history));
+        let notice =
+            hidden.map(|other| BackupReport::overshadows(other.id.cluster, other.end().unwrap_or_default()));
+        if let (None, Some(notice)) = (self.notice.send_replace(notice.clone()), &notice) {
+            tracing::warn!("{notice}");
+        }
         let newest = history.and_then(|history| history.periods().pop());
         self.shipper.state.send_modify(|state| {
+            state.fault = notice.or_else(|| state.fault.take());
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);
             state.verified = history.and_then(|history| history.timeline.verified());

@@ -192,6 +192,13 @@ pub(super) fn google(
     // Certificates are those of the system.
     let options = client(&Credentials::default(), endpoint)?;
     let mut builder = match credentials.get(SERVICE_ACCOUNT) {
+        Some(key)
+            if serde_json::from_str::<serde_json::Value>(key)
+                .is_ok_and(|key| key.get("type").is_some_and(|kind| kind == "external_account")) =>
+        {
+            return Err(StoreError::Credentials("Google credentials of the type external_account aren't supported: use a service account's key, or \
+                 GKE's workload identity".to_owned()));
+        }
         Some(key) => GoogleCloudStorageBuilder::new().with_service_account_key(key),
         None => GoogleCloudStorageBuilder::from_env(),
     };

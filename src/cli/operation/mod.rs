@@ -17,6 +17,7 @@ use super::which::{EtcdArgs, Named};
 use super::{Failure, run_until_done};
 use crate::controller::Etcd;
 use crate::controller::operation::Request;
+use crate::controller::render::claim_name;
 use crate::member::ClusterId;
 
 const REQUEST: &str = "Request";
@@ -115,16 +116,19 @@ Examples:
     /// Let a member leave, and join again with a fresh copy of the data
     #[command(after_help = "\
 Examples:
-  etcd-warden replace-member main main-1 -n shop                after the alarm CORRUPT
-  etcd-warden replace-member main main-1 -n shop --new-volume   for a bad disk")]
+  etcd-warden replace-member main main-1 -n shop                   after the alarm CORRUPT
+  etcd-warden replace-member main main-1 -n shop --delete-volume   for a lost node")]
     ReplaceMember {
         #[command(flatten)]
-        common: Common,
+        confirmed: Confirmed,
         /// Member to replace, such as main-1
         member: String,
         /// Removes the member, and then waits until you delete its PVC and its pod
         #[arg(long, help_heading = REQUEST)]
         new_volume: bool,
+        /// Removes the member, and deletes its PVC and its pod. Asks first
+        #[arg(long, help_heading = REQUEST)]
+        delete_volume: bool,
     },
     /// Replace the CAs of a cluster, and all certificates
     #[command(after_help = "\
@@ -232,8 +236,11 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
             (common, "compact", revision.map_or_else(|| json!({}), |revision| json!({"revision": revision})))
         }
         Command::Lead { common, member } => (common, "lead", json!({"member": member})),
-        Command::ReplaceMember { common, member, new_volume } => {
-            (common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
+        Command::ReplaceMember { confirmed, member, delete_volume: true, .. } => {
+            return run_until_done(replace_with_volume(&confirmed, &member));
+        }
+        Command::ReplaceMember { confirmed, member, new_volume, .. } => {
+            (confirmed.common, "replaceMember", json!({"member": member, "newVolume": new_volume}))
         }
         Command::RotateCa { common, overlap } => {
             (common, "rotateCA", json!({"overlapSeconds": overlap.as_secs()}))
@@ -258,4 +265,24 @@ pub(super) fn run(command: Command) -> Result<(), Failure> {
         let (named, etcd) = common.connect().await?;
         submit::submit(&named, &etcd, &common, &Request::new(kind, parameters)).await
     })
+}
+
+async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Failure> {
+    let (named, etcd) = flags.common.connect().await?;
+    // An earlier CRD drops the second parameter. The operation then waits for a person to delete the PVC.
+    let request =
+        Request::new("replaceMember", json!({"member": member, "newVolume": true, "deleteVolume": true}));
+    submit::admit(&etcd, &request)?;
+    if !etcd.status.is_true("Ready") {
+        return Err(Failure::Failed(format!(
+            "{0} has no quorum, so the volume of {member} may have data that no other member has: see etcd-warden status {0} -n {1}",
+            etcd.name, etcd.namespace
+        )));
+    }
+    let claim = claim_name(&etcd, &format!("{}-{}", etcd.name, etcd.ordinal(member).unwrap_or_default()));
+    let warning = format!(
+        "The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the cluster.\n",
+        etcd.namespace
+    );
+    submit::submit_confirmed(&named, &etcd, flags, &request, &warning).await
 }

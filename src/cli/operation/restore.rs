@@ -12,6 +12,7 @@ use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::which::Named;
 use crate::controller::Etcd;
 use crate::controller::operation::Request;
+use crate::etcd::Minor;
 
 /// The flags of `restore`.
 #[derive(Debug, clap::Args)]
@@ -66,13 +67,21 @@ async fn check(named: &Named, etcd: &Etcd, moment: Moment) -> Result<Option<Prep
     let Some(store) = named.store(etcd).await? else { return Ok(None) };
     let checked = async {
         let prepared = Prepared::read(&store, moment, false).await?;
-        prepared.check_revision(&store).await.map(|()| Some(prepared))
+        prepared.check_revision(&store).await.map(|()| prepared)
     };
-    checked.await.map_err(|error| {
+    let prepared = checked.await.map_err(|error| {
         Failure::Failed(format!(
             "{error}\nNothing was changed. If only this machine can't reach the store, add --unchecked"
         ))
-    })
+    })?;
+    let runs = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
+    match prepared.least_minor(&store).await.zip(runs) {
+        Some((written, runs)) if runs < written => Err(Failure::Failed(format!(
+            "that backup is of etcd {written}, and etcd {runs} can't replay it. Nothing was changed.\nName an image of etcd \
+             {written} in spec.etcd.image, restore, and then downgrade again"
+        ))),
+        _ => Ok(Some(prepared)),
+    }
 }
 
 fn shown(moment: Moment) -> String {

@@ -5,15 +5,15 @@ use kube::api::{Patch, PatchParams, PostParams};
 use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
-use super::Common;
 use super::watch::{Submitted, watch, with_all_operations};
+use super::{Common, Confirmed};
 use crate::cli::Failure;
-use crate::cli::output::print_as_is;
+use crate::cli::output::{confirm, print_as_is};
 use crate::cli::which::{Named, failed};
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
 use crate::etcd::Operation;
-use crate::etcd::operation::State;
+use crate::etcd::operation::{Stage, State};
 use crate::kubernetes::{CallError, Target};
 use crate::text::escaped;
 
@@ -32,7 +32,7 @@ pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
 }
 
 /// Also checks that the API server would accept the request.
-pub(super) async fn check(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
+async fn check(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
     admit(etcd, request)?;
     store(named, request, true).await.map(drop)
 }
@@ -51,6 +51,22 @@ async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submit
         },
         Err(error) => Err(failed(error)),
     }
+}
+
+/// Prints a warning, asks, and requests the operation.
+pub(super) async fn submit_confirmed(
+    named: &Named,
+    etcd: &Etcd,
+    flags: &Confirmed,
+    request: &Request,
+    warning: &str,
+) -> Result<(), Failure> {
+    check(named, etcd, request).await?;
+    print_as_is(warning.as_bytes())?;
+    if !flags.yes && !flags.common.dry_run {
+        confirm(&named.name)?;
+    }
+    submit(named, etcd, &flags.common, request).await
 }
 
 pub(super) async fn submit(
@@ -95,9 +111,7 @@ async fn same_operation(named: &Named, request: &Request) -> Result<Option<Opera
     let (etcd, _) = with_all_operations(named).await?;
     // A new cluster that has lost its quorum again needs another one.
     let is_lost = |operation: &Operation| {
-        operation.cluster_id.is_some()
-            && operation.stage.as_deref() == Some("Join")
-            && !etcd.status.is_true("Ready")
+        operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
     };
     let is_same = |operation: &&Operation| {
         operation.kind == request.kind

@@ -1,20 +1,22 @@
 //! `recover`, `revert` and `discard`, and what they share with `restore`: they say what is given up, and ask.
 
+use std::collections::BTreeSet;
+
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::{Value, json};
 
 use super::Confirmed;
-use super::submit::{admit, check, submit};
+use super::submit::{admit, submit_confirmed};
 use crate::backup::moment::Moment;
 use crate::backup::recover::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::cli::output::{confirm, print_as_is};
+use crate::cli::output::print_as_is;
 use crate::cli::which::{Named, failed};
-use crate::controller::Etcd;
 use crate::controller::operation::Request;
 use crate::controller::render::backup_store;
+use crate::controller::{Etcd, how_to_fence, lost_node};
 use crate::etcd::FormerCluster;
 use crate::member::{ClusterId, MEMBER_REPORT, Report, Volume};
 use crate::text::escaped;
@@ -34,7 +36,7 @@ pub(super) fn with_member(mut parameters: Value, member: Option<&str>) -> Value 
     parameters
 }
 
-/// Prints a warning, asks, and requests the operation.
+/// Requests the operation after a confirmation, and says how to take it back.
 pub(super) async fn request(
     named: &Named,
     etcd: &Etcd,
@@ -42,12 +44,7 @@ pub(super) async fn request(
     request: &Request,
     warning: &str,
 ) -> Result<(), Failure> {
-    check(named, etcd, request).await?;
-    print_as_is(warning.as_bytes())?;
-    if !flags.yes && !flags.common.dry_run {
-        confirm(&named.name)?;
-    }
-    submit(named, etcd, &flags.common, request).await?;
+    submit_confirmed(named, etcd, flags, request, warning).await?;
     if flags.common.dry_run || flags.common.wait.no_wait || request.kind == "discard" {
         return Ok(());
     }
@@ -72,14 +69,25 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let recovery = Request::new("recover", with_member(json!({}), from));
     admit(&etcd, &recovery)?;
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
+    let mut lost_nodes = BTreeSet::new();
     for ordinal in 0..etcd.spec.replicas {
-        let (member, has) = (etcd.member(ordinal), survivor(&named, ordinal).await?);
+        let (member, pod) = (etcd.member(ordinal), read_pod(&named, ordinal).await?);
+        let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
+        let has =
+            lost.map_or_else(|| survivor(pod.as_ref()), |node| format!("its node {node} doesn't answer"));
+        lost_nodes.extend(lost.map(str::to_owned));
         if from == Some(&member) && has == EMPTY {
             return Err(Failure::Failed(format!(
                 "{member} has no readable data, since {EMPTY}: leave --from out"
             )));
         }
         lines.push(format!("  {member}: {has}"));
+    }
+    if !lost_nodes.is_empty() {
+        let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
+        lines.push(format!("Nothing was changed: {fence}"));
+        lines.push("Then run this command again.".to_owned());
+        return Err(Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n")));
     }
     lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
     lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
@@ -91,18 +99,20 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     request(&named, &etcd, flags, &recovery, &warning).await
 }
 
-/// Says what a member has, by its last report.
-async fn survivor(named: &Named, ordinal: u32) -> Result<String, Failure> {
+async fn read_pod(named: &Named, ordinal: u32) -> Result<Option<Pod>, Failure> {
     let (pods, name) = (
         Api::<Pod>::namespaced(named.cluster.client.clone(), &named.namespace),
         format!("{}-{ordinal}", named.name),
     );
     let target = crate::kubernetes::Target::in_namespace("get", "pods", &named.namespace, &name);
-    let Some(pod) = target.call(pods.get_opt(&name)).await.map_err(failed)? else {
-        return Ok("has no pod".to_owned());
-    };
+    target.call(pods.get_opt(&name)).await.map_err(failed)
+}
+
+/// Says what a member has, by its last report.
+fn survivor(pod: Option<&Pod>) -> String {
+    let Some(pod) = pod else { return "has no pod".to_owned() };
     let report = pod.metadata.annotations.as_ref().and_then(|all| Report::read(all.get(MEMBER_REPORT)?).ok());
-    Ok(match report.map(|report| (report.volume, report.committed)) {
+    match report.map(|report| (report.volume, report.committed)) {
         None => "has not reported".to_owned(),
         Some((Volume::Empty, _)) => EMPTY.to_owned(),
         Some((Volume::Unreadable(why), _)) => format!("its data can't be read: {why}"),
@@ -110,7 +120,7 @@ async fn survivor(named: &Named, ordinal: u32) -> Result<String, Failure> {
             format!("data of cluster {cluster}, up to entry {index} or later")
         }
         Some((Volume::Data { cluster, .. }, None)) => format!("data of cluster {cluster}"),
-    })
+    }
 }
 
 /// Says how far the backup goes. A recovery doesn't depend on it.

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
 use k8s_openapi::api::admissionregistration::v1::ValidatingWebhookConfiguration;
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::{Patch, PatchParams};
@@ -16,9 +15,9 @@ use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::tunnel::Tunnel;
 use crate::cli::which::{Named, failed, tell};
-use crate::controller::render::{Installation, Settings};
-use crate::controller::takeover::{Check, DRUID_FINALIZER, State, TAKEN_OVER, Takeover};
-use crate::controller::{Etcd, inventory};
+use crate::controller::render::backup_store;
+use crate::controller::takeover::{Check, DRUID_FINALIZER, State, TAKEN_OVER};
+use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
 use crate::etcd::{Minor, Release};
 use crate::etcd_client::Clients;
@@ -101,21 +100,19 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     let mut wanted = etcd.clone();
     wanted.spec.etcd.image = Some(image.clone());
     wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
-    let inventory = inventory(&named.cluster.client, &wanted).await.map_err(failed)?;
-    let (settings, installation) = (Settings::default(), Installation::default());
-    let takeover = Takeover {
-        etcd: &wanted,
-        inventory: &inventory,
-        settings: &settings,
-        installation: &installation,
-        now: Timestamp::now(),
-    };
-    let mut checks = takeover.checks();
+    let preview = preview_takeover(&named.cluster.client, &wanted).await.map_err(failed)?;
+    let mut checks = preview.forward;
     checks.insert(1, ("its webhook is gone", webhook(named).await?));
+    if backup_store(&wanted).is_ok_and(|store| store.secret.is_some()) {
+        checks.push((
+            "the store's credentials can be used",
+            named.store(&wanted).await.err().map(|error| error.to_string()),
+        ));
+    }
     checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
     checks.extend(
         found
-            .zip(takeover.config().ok())
+            .zip(preview.config)
             .into_iter()
             .flat_map(|(found, config)| checks_of_cluster(found, &config, &image)),
     );
@@ -316,23 +313,15 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     let (named, etcd) = common.connect().await?;
     let (name, namespace) = (&etcd.name, &etcd.namespace);
     if matches!(State::of(&etcd), None | Some(State::InProgress | State::Complete | State::HandBackWaits)) {
-        let inventory = inventory(&named.cluster.client, &etcd).await.map_err(failed)?;
-        let (settings, installation) = (Settings::default(), Installation::default());
-        let takeover = Takeover {
-            etcd: &etcd,
-            inventory: &inventory,
-            settings: &settings,
-            installation: &installation,
-            now: Timestamp::now(),
-        };
+        let preview = preview_takeover(&named.cluster.client, &etcd).await.map_err(failed)?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
         let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
-            "its images have etcd 3.5, and spec.etcd.image names none: go back to 3.5, or give --image"
+            "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and spec.etcd.image names none: go back to 3.5, or give --image"
                 .to_owned()
         });
         let stranger = (!etcd.has_finalizer()).then(|| "the controller hasn't seen this Etcd".to_owned());
         let own = [("etcd-warden runs it", stranger), ("etcd-druid has its minor", later)];
-        print_checks(&[&own[..], &takeover.checks_of_way_back()].concat())?;
+        print_checks(&[&own[..], &preview.back].concat())?;
     }
     let change = json!({"metadata": {"uid": etcd.uid, "annotations": {HAND_BACK: "true", TAKEOVER: null}}});
     if !request(common, &named, &change, &STEPS_BACK).await? {

@@ -1,166 +1,219 @@
-//! Collects the facts about an Etcd: from the watches, or by a fresh read.
+//! Collects the inputs about an Etcd: from the watches, or by a fresh read.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod as KubernetesPod};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::ListParams;
-use kube::core::{DynamicObject, TypeMeta};
 use kube::{Api, ResourceExt as _};
 use serde::Deserialize as _;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::cache::{Key, Name};
-use super::reconciler::{ReconcileError, Reconciler};
-use super::related_etcds::{Current, Related};
-use super::secrets::read_secrets;
-use super::watches::{etcds, pods};
+use super::client::Namespaced;
+use super::related_etcds::Current;
+use super::watches::{WITH_HOST_PATH, Watches};
+use crate::controller::change::takeover::may_concern;
+use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::etcd::Etcd;
-use crate::controller::kind::Kind;
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::replacement::spare_member;
 use crate::controller::observe::source_set::{SourceSet, leaving, place};
-use crate::controller::observe::{
-    Claim, ClaimFacts, Facts, KnownTask, LiveObject, MoreFacts, Pod, PodFacts, RelatedEtcd, clusters,
-    spare_member,
-};
+use crate::controller::observe::{Claim, ClaimFacts, Inputs, LiveObject, Pod, PodFacts, clusters};
 use crate::controller::ops_task::OpsTask;
-use crate::controller::problem::Problem;
-use crate::controller::render::{Frozen, Settings, claim_name, current_revision, names, selector};
+use crate::controller::render::{
+    Destination, Frozen, Installation, claim_name, names, selector, verification_name,
+};
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use crate::kubernetes::{CallError, Target};
-use crate::member::{ClusterId, Config, MEMBER_REPORT, SecurityReport, SeenStarts};
+use crate::member::{ClusterId, Config, MEMBER_REPORT};
 
-/// The facts, owned.
-pub(super) struct Collected {
-    objects: Vec<LiveObject>,
-    pods: Vec<Pod>,
-    related_etcds: Vec<RelatedEtcd>,
-    last_reports: Vec<(String, SeenStarts)>,
-    namespace_ends: bool,
-    definition_ends: bool,
-    ops_tasks: Option<BTreeMap<String, KnownTask>>,
-    pub(super) more: MoreFacts,
+pub(super) struct Collector<'a> {
+    pub(super) api: Namespaced<'a>,
+    pub(super) watches: &'a Watches,
+    /// Whether everything is read from the API server.
+    pub(super) is_fresh: bool,
 }
 
-impl Collected {
-    pub(super) fn facts<'a>(
-        &'a self,
-        etcd: &'a Etcd,
-        settings: &'a Settings,
-        failures: &'a [Problem],
-    ) -> Facts<'a> {
-        let Self {
-            objects,
-            pods,
-            related_etcds,
-            last_reports,
-            namespace_ends,
-            definition_ends,
-            ops_tasks,
-            ..
-        } = self;
-        Facts {
-            etcd,
-            objects,
-            pods,
-            last_reports,
-            namespace_ends: *namespace_ends,
-            definition_ends: *definition_ends,
-            ops_tasks: ops_tasks.as_ref(),
-            related_etcds,
-            settings,
-            failures,
-            now: Timestamp::now(),
+impl Collector<'_> {
+    pub(super) async fn collect(&self, etcd: Etcd, installation: &Installation) -> Result<Inputs, CallError> {
+        let mut inputs = Inputs { etcd, installation: installation.clone(), ..Inputs::default() };
+        self.objects(&mut inputs).await?;
+        self.pods(&mut inputs).await?;
+        self.claims(&mut inputs).await?;
+        self.others(&mut inputs).await?;
+        self.secrets(&mut inputs).await?;
+        self.platform(&mut inputs).await?;
+        let (etcd, tasks) = (&inputs.etcd, &self.watches.ops_tasks);
+        inputs.last_reports = self.watches.last_reports.of(&etcd.namespace, &etcd.name);
+        // Few Etcds have the CronJob, so they aren't watched.
+        if etcd.spec.backup.verification_schedule.is_some()
+            || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
+        {
+            match self.api.get(Resource::Job, &verification_name(&etcd.name)).await {
+                Ok(job) => inputs.verification = job.map(|job| json!(job)),
+                Err(error) => inputs.verification_fault = Some(error.to_string()),
+            }
         }
+        let own = Key::Etcd((etcd.namespace.clone(), etcd.name.clone()));
+        inputs.set_tasks(tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect()));
+        Ok(Inputs { now: Timestamp::now(), ..inputs })
     }
-}
 
-impl Reconciler {
-    /// Collects the facts about an Etcd. `is_fresh` reads everything from the API server.
-    pub(super) async fn collect(&self, etcd: &Etcd, is_fresh: bool) -> Result<Collected, ReconcileError> {
-        let mut objects = Vec::new();
-        for (kind, name) in names(&etcd.name) {
-            objects.extend(self.object(etcd, kind, &name, is_fresh).await?);
+    /// The watches don't have objects without the controller's label, which may still be in the way.
+    async fn objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        if may_concern(&inputs.etcd) {
+            return self.api.inventory(inputs).await;
         }
-        let set =
-            objects.iter().find(|object| object.kind == Kind::StatefulSet && object.belongs_to(&etcd.uid));
-        let mut more = MoreFacts::default();
-        let mut pods = self.pods(etcd, set, is_fresh, &mut more).await?;
+        for (kind, name) in names(&inputs.etcd.name) {
+            let found = match self.watches.object(kind, self.api.namespace, &name).filter(|_| !self.is_fresh)
+            {
+                None => self.api.get(Resource::Object(kind), &name).await?,
+                known => known,
+            };
+            inputs.objects.extend(found.map(|object| LiveObject::read(kind, object)));
+        }
+        Ok(())
+    }
+
+    async fn pods(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        let etcd = &inputs.etcd;
+        let all = match &inputs.inventory {
+            Some(inventory) => inventory.pods.clone(),
+            None if self.is_fresh => self.api.list(Resource::Pod, &selector(&etcd.name)).await?,
+            None => self.watches.pods.find(&Key::Etcd((etcd.namespace.clone(), etcd.name.clone()))),
+        };
+        for whole in all {
+            let (Ok(typed), set) = (KubernetesPod::deserialize(&whole), inputs.stateful_set()) else {
+                continue;
+            };
+            let Some(mut pod) = Pod::read(&typed, etcd, set.map_or("", |set| &set.uid)) else { continue };
+            let is_outdated =
+                set.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
+            // What is being deleted isn't updated.
+            pod.outdated = (is_outdated && !etcd.is_terminating).then(|| whole.clone());
+            let report = typed.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
+            inputs.details.insert(pod.name.clone(), PodFacts::read(&typed, whole, report));
+            inputs.pods.push(pod);
+        }
+        inputs.pods.sort_by_key(|pod| pod.ordinal);
+        Ok(())
+    }
+
+    /// The watch doesn't have a claim that a person has created, without the controller's label.
+    async fn claims(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        let etcd = &inputs.etcd;
+        let ordinals = inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd));
         // What is being deleted doesn't grow.
-        if !etcd.is_terminating {
-            for pod in &mut pods {
-                pod.claim = self.claim(etcd, &pod.name, is_fresh, &mut more).await?;
-            }
-            if let Some(ordinal) = spare_member(etcd) {
-                self.claim(etcd, &format!("{}-{ordinal}", etcd.name), is_fresh, &mut more).await?;
-            }
+        let pods: Vec<String> = ordinals
+            .filter(|_| !etcd.is_terminating)
+            .map(|ordinal| format!("{}-{ordinal}", etcd.name))
+            .collect();
+        for pod in pods {
+            let name = claim_name(etcd, &pod);
+            let found: Option<PersistentVolumeClaim> =
+                match self.watches.claims.get(&etcd.namespace, &name).filter(|_| !self.is_fresh) {
+                    None => {
+                        self.api.get(Resource::Claim, &name).await?.and_then(|found| found.try_parse().ok())
+                    }
+                    known => known,
+                };
+            let read = |found: PersistentVolumeClaim| {
+                Some((pod, ClaimFacts::new(Claim::read(&found)?, found.spec?.storage_class_name)))
+            };
+            inputs.claims.extend(found.and_then(read));
         }
-        for member in leaving(etcd) {
+        for pod in &mut inputs.pods {
+            pod.claim = inputs.claims.get(&pod.name).map(|found| found.claim.clone());
+        }
+        Ok(())
+    }
+
+    /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other Etcds.
+    async fn others(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        for member in leaving(&inputs.etcd) {
             let Some((namespace, name, ordinal)) = place(member) else { continue };
-            let set = self.read(Kind::StatefulSet, &namespace, &name).await?;
-            more.source_sets.extend(set.map(|set| SourceSet {
+            let api = Namespaced { client: self.api.client, namespace: &namespace };
+            let set = api.get(Resource::Object(Kind::StatefulSet), &name).await?;
+            inputs.source_sets.extend(set.map(|set| SourceSet {
                 member: member.name.clone(),
                 ordinal,
                 object: json!(set),
             }));
         }
-        let own: BTreeSet<ClusterId> = pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
-        let (related_etcds, neighbours): (Vec<_>, Vec<_>) =
-            self.related_etcds(etcd, &own, is_fresh).await?.into_iter().unzip();
-        self.watches.related.note(etcd, &related_etcds);
-        let last_reports = self.watches.last_reports.of(&etcd.namespace, &etcd.name);
-        // Only a deletion, or an irreversible step, depends on it.
-        let namespace_ends = (etcd.is_terminating || is_fresh) && self.namespace_ends(etcd).await;
-        let definition_ends = etcd.is_terminating && self.definition_ends().await?;
-        let tasks = self.ops_tasks_of(etcd);
-        let known = |task: &OpsTask| (task.name.clone(), task.known());
-        let ops_tasks = tasks.as_ref().map(|tasks| tasks.iter().map(known).collect());
-        let (verification, verification_fault) = self
-            .verification(etcd)
-            .await
-            .map_or_else(|error| (None, Some(error.to_string())), |job| (job, None));
-        let config = objects
-            .iter()
-            .find(|object| object.kind == Kind::ConfigMap && object.name == Config::name(&etcd.name));
-        let frozen = config.and_then(|config| Frozen::of(&config.object, set.map(|set| &set.object)).ok());
-        let secrets = read_secrets(&self.client, etcd, frozen.as_ref().map(|frozen| &frozen.protection));
-        // Without the permission for Secrets, everything else still works.
-        let (secrets, certificates, secrets_fault) = match tokio::try_join!(secrets, self.certificates(etcd))
-        {
-            Ok((secrets, certificates)) => (Some(secrets), certificates, None),
-            Err(error) if error.is_forbidden() => (None, BTreeMap::new(), Some(error.to_string())),
-            Err(error) => return Err(error.into()),
-        };
-        let neighbours = neighbours.into_iter().flatten().collect();
-        Ok(Collected {
-            objects,
-            pods,
-            related_etcds,
-            last_reports,
-            namespace_ends,
-            definition_ends,
-            ops_tasks,
-            more: MoreFacts {
-                tasks,
-                neighbours,
-                secrets,
-                certificates,
-                secrets_fault,
-                verification,
-                verification_fault,
-                ..more
-            },
+        let own: BTreeSet<ClusterId> =
+            inputs.pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
+        for name in self.watches.related_names(&inputs.etcd, &own) {
+            let current =
+                if self.is_fresh { self.current(&name).await? } else { self.watches.current(&name) };
+            let Some((related, neighbour)) = self.watches.related_etcd(&name, &current) else { continue };
+            inputs.related_etcds.push(related);
+            inputs.neighbours.extend(neighbour);
+        }
+        self.watches.related.note(&inputs.etcd, &inputs.related_etcds);
+        Ok(())
+    }
+
+    async fn current(&self, (namespace, name): &Name) -> Result<Current, CallError> {
+        let api = Namespaced { client: self.api.client, namespace };
+        // In this order, an admitted eviction shows in one of the two.
+        let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
+        let pods = api.list(Resource::Pod, &selector(name)).await?;
+        Ok(Current {
+            budget,
+            pods: pods.iter().filter_map(|pod| KubernetesPod::deserialize(pod).ok()).collect(),
         })
+    }
+
+    /// Without the permission for Secrets, everything else still works.
+    async fn secrets(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
+        let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
+        let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
+        match tokio::try_join!(self.api.secrets(etcd, present.as_ref()), self.api.certificates(etcd)) {
+            Ok((secrets, certificates)) => {
+                (inputs.secrets, inputs.certificates) = (Some(secrets), certificates);
+            }
+            Err(error) if error.is_forbidden() && inputs.inventory.is_none() => {
+                inputs.secrets_fault = Some(error.to_string());
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Reads what the namespace and the administrator allow.
+    async fn platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
+        let (etcd, platform) = (&inputs.etcd, &inputs.installation.platform);
+        inputs.namespace_ends = (etcd.is_terminating || self.is_fresh) && self.namespace_ends().await;
+        inputs.definition_ends = etcd.is_terminating && self.definition_ends().await?;
+        if let Some(account) = platform.own_account(etcd).filter(|_| !etcd.is_terminating) {
+            inputs.lacks_account =
+                self.api.get(Resource::Object(Kind::ServiceAccount), account).await?.is_none();
+        }
+        if self.is_fresh || etcd.spec.autoscaling.compute.is_some() {
+            inputs.quotas = match self.api.list(Resource::Quota, "").await {
+                Err(error) if error.is_forbidden() => Vec::new(),
+                listed => listed?,
+            };
+        }
+        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
+        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
+        let sets = sets.iter().filter_map(|set| {
+            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
+        });
+        inputs.refused_store = platform.allowances.local_stores.refuse(etcd, sets);
+        Ok(())
     }
 
     /// Whether the namespace is being deleted, so that no pod can be created. If the request fails, the namespace counts as one
     /// that stays: members are then waited for.
-    async fn namespace_ends(&self, etcd: &Etcd) -> bool {
-        let api: Api<Namespace> = Api::all(self.client.clone());
-        match Target::all("get", "namespaces").call(api.get_metadata_opt(&etcd.namespace)).await {
+    async fn namespace_ends(&self) -> bool {
+        let api: Api<Namespace> = Api::all(self.api.client.clone());
+        match Target::all("get", "namespaces").call(api.get_metadata_opt(self.api.namespace)).await {
             Ok(found) => found.is_none_or(|namespace| namespace.metadata.deletion_timestamp.is_some()),
             Err(error) => {
-                tracing::warn!(namespace = %etcd.namespace, %error, "can't tell whether the namespace is being deleted");
+                tracing::warn!(namespace = %self.api.namespace, %error, "can't tell whether the namespace is being deleted");
                 false
             }
         }
@@ -168,145 +221,10 @@ impl Reconciler {
 
     /// Whether the definition is being deleted without a confirmation.
     async fn definition_ends(&self) -> Result<bool, CallError> {
-        let api: Api<CustomResourceDefinition> = Api::all(self.client.clone());
+        let api: Api<CustomResourceDefinition> = Api::all(self.api.client.clone());
         let target = Target::of_cluster("get", "customresourcedefinitions", DEFINITION);
         let Some(found) = target.call(api.get_metadata_opt(DEFINITION)).await? else { return Ok(false) };
         let confirmed = found.annotations().get(ALLOW_DELETION).is_some_and(|value| value == "true");
         Ok(found.metadata.deletion_timestamp.is_some() && !confirmed)
-    }
-
-    /// Returns the claim of a pod. The watch doesn't have one that a person has created, without the controller's label.
-    async fn claim(
-        &self,
-        etcd: &Etcd,
-        pod: &str,
-        is_fresh: bool,
-        more: &mut MoreFacts,
-    ) -> Result<Option<Claim>, CallError> {
-        let name = claim_name(etcd, pod);
-        let mut found = self.watches.claims.get(&etcd.namespace, &name).filter(|_| !is_fresh);
-        if found.is_none() {
-            let api: Api<PersistentVolumeClaim> = Api::namespaced(self.client.clone(), &etcd.namespace);
-            let target = Target::in_namespace("get", "persistentvolumeclaims", &etcd.namespace, &name);
-            found = target.call(api.get_opt(&name)).await?;
-        }
-        let claim = found.as_ref().and_then(Claim::read);
-        let class = found.and_then(|found| found.spec?.storage_class_name);
-        more.claims.extend(claim.clone().map(|claim| (pod.to_owned(), ClaimFacts::new(claim, class))));
-        Ok(claim)
-    }
-
-    /// Finds Etcds with members in the same cluster. Their budgets and pods are read again where everything is.
-    async fn related_etcds(
-        &self,
-        etcd: &Etcd,
-        own: &BTreeSet<ClusterId>,
-        is_fresh: bool,
-    ) -> Result<Vec<Related>, CallError> {
-        let mut all = Vec::new();
-        for name in self.watches.related_names(etcd, own) {
-            let current = if is_fresh { self.current(&name).await? } else { self.watches.current(&name) };
-            all.extend(self.watches.related_etcd(&name, &current));
-        }
-        Ok(all)
-    }
-
-    async fn current(&self, (namespace, name): &Name) -> Result<Current, CallError> {
-        // In this order, an admitted eviction shows in one of the two.
-        let budget = self.read(Kind::PodDisruptionBudget, namespace, name).await?;
-        let pods = self.list_pods(namespace, name).await?;
-        Ok(Current {
-            budget,
-            pods: pods.iter().filter_map(|pod| KubernetesPod::deserialize(pod).ok()).collect(),
-        })
-    }
-
-    /// Reads the Etcd again. Returns nothing if it is gone, or was replaced by another of its name.
-    pub(super) async fn etcd_now(&self, etcd: &Etcd) -> Result<Option<Etcd>, ReconcileError> {
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &etcd.namespace, &etcds());
-        let target = Target::in_namespace("get", DEFINITION, &etcd.namespace, &etcd.name);
-        let found = target.call(api.get_opt(&etcd.name)).await?;
-        let read = found.as_ref().map(Etcd::read).transpose()?;
-        Ok(read.filter(|now| now.uid == etcd.uid))
-    }
-
-    /// Returns one object. The watches don't have those without the controller's label, which may still be in the way.
-    async fn object(
-        &self,
-        etcd: &Etcd,
-        kind: Kind,
-        name: &str,
-        is_fresh: bool,
-    ) -> Result<Option<LiveObject>, CallError> {
-        let found = match self.watches.object(kind, &etcd.namespace, name).filter(|_| !is_fresh) {
-            None => self.read(kind, &etcd.namespace, name).await?,
-            known => known,
-        };
-        Ok(found.map(|object| live_object(kind, name, object)))
-    }
-
-    pub(super) async fn read(
-        &self,
-        kind: Kind,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Option<DynamicObject>, CallError> {
-        let api: Api<DynamicObject> =
-            Api::namespaced_with(self.client.clone(), namespace, &kind.api_resource());
-        Target::in_namespace("get", kind.resource(), namespace, name).call(api.get_opt(name)).await
-    }
-
-    /// Returns everything that the API server has of an Etcd's pods. Typed pods lack what a later Kubernetes adds.
-    async fn list_pods(&self, namespace: &str, etcd: &str) -> Result<Vec<Value>, CallError> {
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), namespace, &pods());
-        let target = Target { namespace: Some(namespace.to_owned()), ..Target::all("list", "pods") };
-        let listed = target.call(api.list(&ListParams::default().labels(&selector(etcd)))).await?;
-        Ok(listed.items.iter().map(|pod| json!(pod)).collect())
-    }
-
-    /// Returns the pods, and adds what else is known of each to `more`.
-    async fn pods(
-        &self,
-        etcd: &Etcd,
-        set: Option<&LiveObject>,
-        is_fresh: bool,
-        more: &mut MoreFacts,
-    ) -> Result<Vec<Pod>, CallError> {
-        let all = if is_fresh {
-            self.list_pods(&etcd.namespace, &etcd.name).await?
-        } else {
-            self.watches.pods.find(&Key::Etcd((etcd.namespace.clone(), etcd.name.clone())))
-        };
-        let read = |whole: Value| {
-            let typed = KubernetesPod::deserialize(&whole).ok()?;
-            let mut pod = Pod::read(&typed, etcd, set.map_or("", |set| &set.uid))?;
-            let report = typed.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
-            more.security.extend(report.map(|report| (pod.name.clone(), SecurityReport::read(report))));
-            more.pods.insert(pod.name.clone(), PodFacts::read(&typed, report));
-            // What is being deleted isn't updated.
-            let is_outdated =
-                |set: &LiveObject| current_revision(&set.object).is_some_and(|it| pod.revision != it);
-            if !etcd.is_terminating && set.is_none_or(is_outdated) {
-                pod.outdated = Some(whole);
-            }
-            Some(pod)
-        };
-        let mut pods: Vec<Pod> = all.into_iter().filter_map(read).collect();
-        pods.sort_by_key(|pod| pod.ordinal);
-        Ok(pods)
-    }
-}
-
-pub(super) fn live_object(kind: Kind, name: &str, object: DynamicObject) -> LiveObject {
-    // The objects in a list don't name their kind.
-    let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
-    let object = DynamicObject { types: Some(types), ..object };
-    LiveObject {
-        kind,
-        name: name.to_owned(),
-        uid: object.metadata.uid.clone().unwrap_or_default(),
-        is_terminating: object.metadata.deletion_timestamp.is_some(),
-        // What was read can be written.
-        object: serde_json::to_value(object).unwrap_or_default(),
     }
 }

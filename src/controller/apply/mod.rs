@@ -2,21 +2,24 @@
 //!
 //! | file | what is in it |
 //! |---|---|
-//! | `reconciler` | one Etcd: observe, decide, apply |
-//! | `watches`, `cache` | what is watched, and which Etcd it belongs to |
+//! | `reconciler` | the environment of a reconciliation |
+//! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
 //! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
-//! | `collect`, `related_etcds` | the facts, from the watches or by a fresh read |
-//! | `requests`, `volumes` | steps, as requests |
+//! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
+//! | `requests`, `client` | writes, as requests |
+//! | `trial` | the dry run of a pod |
 //! | `secrets` | Secrets, and Certificates of cert-manager |
-//! | `takeover` | the facts and the writes of a takeover |
+//! | `takeover` | the inputs of a takeover |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
 //! | `unreadable` | reports a spec that can't be parsed in the object's own status |
 //! | `health`, `phase_metrics` | what the controller reports of itself, and of the Etcds |
 
 mod cache;
+mod client;
 mod collect;
 mod health;
+mod index;
 mod ops_tasks;
 mod phase_metrics;
 mod reconciler;
@@ -25,10 +28,9 @@ mod related_etcds;
 mod requests;
 mod secrets;
 mod takeover;
+mod trial;
 mod unreadable;
 mod upgrades;
-mod verification;
-mod volumes;
 mod watches;
 
 use std::sync::Arc;
@@ -46,9 +48,9 @@ use super::render::{Installation, MANAGER, Settings};
 use reconciler::Reconciler;
 use recorder::EventRecorder;
 
+pub use client::etcds;
 pub use health::{Health, Metrics};
-pub(crate) use takeover::inventory;
-pub use watches::etcds;
+pub(crate) use takeover::preview_takeover;
 
 /// Number of Etcds that are reconciled at the same time.
 const CONCURRENCY: u16 = 8;
@@ -60,7 +62,6 @@ const DEBOUNCE: Duration = Duration::from_millis(200);
 #[derive(Clone)]
 pub struct Controller {
     client: Client,
-    settings: Settings,
     installation: Installation,
     recorder: EventRecorder,
     health: Arc<Health>,
@@ -73,24 +74,23 @@ impl Controller {
         Self {
             recorder: EventRecorder::new(client.clone(), reporter),
             client,
-            settings,
-            installation: Installation::default(),
+            installation: Installation { settings, ..Installation::default() },
             health,
         }
     }
 
     /// Sets the administrator's further settings.
     pub(crate) fn with_installation(self, installation: Installation) -> Self {
-        Self { installation, ..self }
+        Self { installation: Installation { settings: self.installation.settings, ..installation }, ..self }
     }
 
     /// Reconciles until `stop`, and abandons what is under way then: every write checks a UID or a version, or is the same
     /// whichever replica makes it.
     pub async fn run(self, stop: CancellationToken) {
-        let Self { client, settings, installation, recorder, health } = self;
+        let Self { client, installation, recorder, health } = self;
         let (watches, changes) = watches::start(&client, &health);
         let store = watches.names.clone();
-        let reconciler = Arc::new(Reconciler::new(client, settings, installation, recorder, health, watches));
+        let reconciler = Arc::new(Reconciler::new(client, installation, recorder, health, watches));
         let config = Config::default().debounce(DEBOUNCE).concurrency(CONCURRENCY);
         let reconcile = |etcd: Arc<DynamicObject>, reconciler: Arc<Reconciler>| {
             Box::pin(async move { Box::pin(reconciler.reconcile(&etcd)).await })

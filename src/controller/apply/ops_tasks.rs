@@ -10,7 +10,6 @@ use kube::{Api, Resource as _};
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::cache::Key;
 use super::reconciler::{ReconcileError, Reconciler};
 use super::watches::ALL_TASKS;
 use crate::controller::etcd::Etcd;
@@ -57,12 +56,6 @@ impl Reconciler {
         }
     }
 
-    /// Returns the tasks about an Etcd. `None` if their definition isn't installed.
-    pub(super) fn ops_tasks_of(&self, etcd: &Etcd) -> Option<Vec<OpsTask>> {
-        let (tasks, own) = (&self.watches.ops_tasks, Key::Etcd((etcd.namespace.clone(), etcd.name.clone())));
-        tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect())
-    }
-
     async fn update_task(&self, object: &DynamicObject, task: &OpsTask) -> Result<(), ReconcileError> {
         let etcd =
             task.is_active().then(|| self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)).flatten();
@@ -86,7 +79,7 @@ impl Reconciler {
                 if let Some(event) =
                     state.and_then(|state| EtcdEvent::of_operation(state, status.message().to_owned()))
                 {
-                    self.publish_about(&object.object_ref(&ops_tasks()), &event, None).await;
+                    self.recorder.publish_about(&object.object_ref(&ops_tasks()), &event, None).await;
                 }
             }
             TaskStep::Delete => {

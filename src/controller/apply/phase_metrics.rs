@@ -8,9 +8,10 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use serde_json::Value;
+use strum::VariantNames as _;
 
 use super::cache::{Cache, Key};
-use crate::controller::status::{AUTOSCALING, phases};
+use crate::controller::status::{AUTOSCALING, Phase};
 
 /// Time between two counts: metrics are mostly read less often.
 const BETWEEN: Duration = Duration::from_secs(5);
@@ -107,7 +108,7 @@ impl PhaseMetrics {
     }
 
     fn count(&self, size_of: impl Fn(&Key) -> usize) {
-        for name in phases().chain([NONE]) {
+        for name in Phase::VARIANTS.iter().copied().chain([NONE]) {
             self.etcds.get_or_create(&PhaseLabels { phase: name }).set(gauge(size_of(&Key::Set(name))));
         }
         for ((name, ..), count) in COUNTS.iter().zip(&self.counts) {
@@ -122,7 +123,7 @@ fn gauge(number: usize) -> i64 {
 
 fn phase(etcd: &DynamicObject) -> &'static str {
     let phase = etcd.data.pointer("/status/phase").and_then(Value::as_str);
-    phases().find(|name| Some(*name) == phase).unwrap_or(NONE)
+    Phase::VARIANTS.iter().copied().find(|name| Some(*name) == phase).unwrap_or(NONE)
 }
 
 /// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an outage too, unless the
@@ -175,6 +176,10 @@ mod tests {
         metrics.register(&mut registry);
         let mut text = String::new();
         prometheus_client::encoding::text::encode(&mut text, &registry).unwrap();
-        assert_eq!(text.matches("etcd_warden_etcds{phase=").count(), phases().count() + 1, "{text}");
+        assert_eq!(
+            text.matches("etcd_warden_etcds{phase=").count(),
+            Phase::VARIANTS.iter().copied().count() + 1,
+            "{text}"
+        );
     }
 }

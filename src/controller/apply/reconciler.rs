@@ -1,48 +1,35 @@
-//! Reconciles one Etcd: observes, decides, and applies the decision.
+//! Runs reconciliations against the API server, and keeps what outlasts one.
 
 use std::collections::HashMap;
-use std::mem::{replace, take};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::Action;
+use serde_json::Value;
 use tokio::sync::Mutex as AsyncMutex;
 
-use super::cache::name_of;
+use super::cache::{Name, name_of};
+use super::client::Namespaced;
+use super::collect::Collector;
 use super::health::Health;
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
-use super::watches::{WITH_HOST_PATH, Watches};
-use crate::controller::decide::{Reconciliation, reconcile_for};
+use super::watches::Watches;
+use crate::controller::change::upgrade::Turn;
+use crate::controller::decide::{Outcome, decide};
 use crate::controller::etcd::{Etcd, Unreadable};
-use crate::controller::kind::Kind;
-use crate::controller::observe::upgrade::is_waiting;
-use crate::controller::plan::Step;
+use crate::controller::kind::Resource;
+use crate::controller::observe::Inputs;
+use crate::controller::observe::quota::Trial;
+use crate::controller::plan::Write;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{Destination, Installation, Settings};
-use crate::controller::status::{AUTHENTICATION_READY, TLS_READY};
-use crate::etcd::{BOOTSTRAPPED, OwnedCondition, SCALE_OPERATION_COMPLETE};
+use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
+use crate::controller::render::Installation;
+use crate::controller::status::EtcdEvent;
+use crate::etcd::OwnedStatus;
 use crate::kubernetes::{Backoff, CallError};
-
-/// How soon an Etcd is reconciled again after a write. The watch is mostly quicker.
-const SOON: Duration = Duration::from_secs(5);
-
-/// How soon an Etcd is reconciled again that waits, perhaps for members of another Etcd.
-const WAITING: Duration = Duration::from_secs(15);
-
-/// How soon a new Etcd is reconciled again that only waits for its pods, which are watched. Thousands may do so for long.
-const STARTING: Duration = Duration::from_mins(5);
-
-/// How soon an Etcd is reconciled again if nothing is to be done.
-const IDLE: Duration = Duration::from_mins(10);
-
-/// How soon an Etcd with Secrets is reconciled again, since they aren't watched.
-const SECRETS: Duration = Duration::from_secs(45);
-
-/// How soon an Etcd is reconciled again that waits for its upgrade. Thousands may do so.
-const TURN: Duration = Duration::from_mins(1);
 
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
@@ -56,9 +43,9 @@ pub(super) enum ReconcileError {
     /// The Etcd can't be read.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
-    /// Steps failed in the same way as before.
+    /// Writes failed in the same way as before.
     #[error("{0}")]
-    Steps(String),
+    Writes(String),
     /// The API server dropped a field of the status that the CRD must have.
     #[error(
         "status.bootstrapAttempt was not kept, without which no cluster can be formed: install the CRD of this version \
@@ -70,125 +57,59 @@ pub(super) enum ReconcileError {
 /// Reconciles Etcds while this replica leads.
 pub(super) struct Reconciler {
     pub(super) client: Client,
-    pub(super) settings: Settings,
     installation: Installation,
     pub(super) recorder: EventRecorder,
     pub(super) health: Arc<Health>,
     pub(super) watches: Watches,
     /// By namespace and name of the Etcd.
-    memory: Mutex<HashMap<(String, String), Memory>>,
+    memory: Mutex<HashMap<Name, (Backoff, Memory)>>,
     /// Held while a voter is taken away, for a while or for good.
-    disruption: AsyncMutex<()>,
+    disruption: Arc<AsyncMutex<()>>,
     upgrades: Turns,
-}
-
-/// What is remembered of an Etcd between reconciliations.
-struct Memory {
-    backoff: Backoff,
-    /// What failed when the last decision was applied.
-    failures: Vec<Problem>,
-    /// Why the job that verifies backups wasn't written then.
-    verification_fault: Option<String>,
-    /// Why a Secret wasn't written then.
-    secrets_fault: Option<String>,
-}
-
-impl Default for Memory {
-    fn default() -> Self {
-        Self {
-            backoff: Backoff::new(Duration::from_secs(1), BACKOFF_MAX),
-            failures: Vec::new(),
-            verification_fault: None,
-            secrets_fault: None,
-        }
-    }
 }
 
 impl Reconciler {
     pub(super) fn new(
         client: Client,
-        settings: Settings,
         installation: Installation,
         recorder: EventRecorder,
         health: Arc<Health>,
         watches: Watches,
     ) -> Self {
         let (memory, disruption, upgrades) = Default::default();
-        Self { client, settings, installation, recorder, health, watches, memory, disruption, upgrades }
+        Self { client, installation, recorder, health, watches, memory, disruption, upgrades }
     }
 
     /// Reconciles one Etcd.
     pub(super) async fn reconcile(&self, named: &DynamicObject) -> Result<Action, ReconcileError> {
         self.watches.are_ready().await;
         self.ops_tasks_are_known().await;
-        let (namespace, name) = name_of(named);
-        let Some(object) = self.watches.etcds.get(&namespace, &name) else {
-            return Ok(Action::await_change());
-        };
-        let mut etcd = match Etcd::read(&object) {
-            Ok(etcd) => etcd,
-            Err(error) => return Err(Box::pin(self.report_unreadable(&object, error)).await),
-        };
-        if let Some(action) = Box::pin(self.reconcile_takeover(&etcd)).await? {
-            return Ok(action);
-        }
-        let failures = self.remember(&etcd.namespace, &etcd.name, |memory| memory.failures.clone());
-        let failed_before = !failures.is_empty();
-        let mut decided = self.decide(&etcd, &failures, false).await?;
-
-        // One voter is taken away at a time, in all Etcds: the next reconciliation sees what became of it.
-        let turn = if decided.is_disruptive() { Some(self.disruption.lock().await) } else { None };
-        if decided.is_irreversible(&etcd.status) {
-            let Some(now) = self.etcd_now(&etcd).await? else { return Ok(Action::await_change()) };
-            etcd = now;
-            decided = self.decide(&etcd, &failures, true).await?;
-            // A disruption that the first decision didn't have waits for its turn, and so does the status that announces it.
-            if turn.is_none() && decided.is_disruptive() {
-                return Ok(Action::requeue(Duration::ZERO));
+        let name = name_of(named);
+        let mut memory = self.remember(&name, |_, memory| memory.clone());
+        let api = Namespaced { client: &self.client, namespace: &name.0 };
+        let mut session = Session { reconciler: self, api, name: &name, is_released: false };
+        let again = reconcile(&mut session, &mut memory).await?;
+        self.remember(&name, |_, stored| *stored = memory);
+        match again {
+            Again::WithBackoff(why) => Err(ReconcileError::Writes(why)),
+            Again::After(time) if !session.is_released => {
+                self.health.metrics.reconciles.inc();
+                // A failure in other words must not end the backoff.
+                self.remember(&name, |backoff, _| (!time.is_zero()).then(|| backoff.succeeded()));
+                Ok(Action::requeue(time))
+            }
+            Again::After(_) | Again::Never => {
+                self.forget(name);
+                Ok(Action::await_change())
             }
         }
-
-        // After a conflict, the next reconciliation sees what was written first.
-        let unwritten = self.write_secrets(&etcd, &decided).await.err().filter(|error| !error.is_conflict());
-        let secrets_fault = unwritten.map(|error| error.to_string());
-        // No watch brings what was written.
-        let has_new_secrets =
-            secrets_fault.is_none() && !(decided.secrets.is_empty() && decided.certificates.is_empty());
-        let failures = self.apply(&etcd, &decided).await?;
-        let verification_fault = match &decided.verification {
-            Some(write) => self.write_verification(&etcd, write).await.err().map(|error| error.to_string()),
-            None => None,
-        };
-        // A volume that can't grow is no reason to hurry: a person has to change the spec or the storage class.
-        let urgent = failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
-        let messages: Vec<String> = urgent.map(|problem| problem.message.clone()).collect();
-        let has_failures = !messages.is_empty();
-        let is_news = self.remember(&etcd.namespace, &etcd.name, |memory| {
-            let before = (take(&mut memory.failures), take(&mut memory.verification_fault));
-            (memory.failures, memory.verification_fault) = (failures.clone(), verification_fault.clone());
-            let is_new_fault = replace(&mut memory.secrets_fault, secrets_fault.clone()) != secrets_fault;
-            before != (failures, verification_fault) || is_new_fault
-        });
-        if has_failures && !is_news {
-            return Err(ReconcileError::Steps(messages.join("; ")));
-        }
-        if !has_failures {
-            self.health.metrics.reconciles.inc();
-            self.remember(&etcd.namespace, &etcd.name, |memory| memory.backoff.succeeded());
-        }
-        // A new failure, and the end of one, are written into the status at once.
-        Ok(if is_news || has_new_secrets || failed_before != has_failures {
-            Action::requeue(Duration::ZERO)
-        } else {
-            requeue(&etcd, &decided)
-        })
     }
 
     /// Logs an error, and says when the Etcd is tried again.
     pub(super) fn error_policy(&self, object: &DynamicObject, error: &ReconcileError) -> Action {
         let (namespace, name) = name_of(object);
         let (wait, failures) =
-            self.remember(&namespace, &name, |memory| (memory.backoff.failed(), memory.backoff.failures()));
+            self.remember(&name_of(object), |backoff, _| (backoff.failed(), backoff.failures()));
         // Somebody else has written the object first, and the watch brings their change.
         if matches!(error, ReconcileError::Call(error) if error.is_conflict()) {
             return Action::requeue(wait);
@@ -213,91 +134,99 @@ impl Reconciler {
     }
 
     /// Forgets an Etcd that is gone.
-    pub(super) fn forget(&self, etcd: &Etcd) {
-        let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
-        memory.remove(&(etcd.namespace.clone(), etcd.name.clone()));
-        self.watches.last_reports.forget(&etcd.namespace, &etcd.name);
-        self.watches.related.note(etcd, &[]);
+    fn forget(&self, name: Name) {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner).remove(&name);
+        self.watches.last_reports.forget(&name.0, &name.1);
+        self.watches.related.note(&Etcd { namespace: name.0, name: name.1, ..Etcd::default() }, &[]);
     }
 
-    fn remember<T>(&self, namespace: &str, name: &str, with: impl FnOnce(&mut Memory) -> T) -> T {
-        let mut memory = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
-        with(memory.entry((namespace.to_owned(), name.to_owned())).or_default())
-    }
-
-    /// Returns the administrator's settings, as they apply to an Etcd.
-    pub(super) fn installation_for(&self, etcd: &Etcd) -> Installation {
-        let is_local = matches!(Destination::of(etcd), Destination::Store(_, "file"));
-        let sets = if is_local { self.watches.find(Kind::StatefulSet, &WITH_HOST_PATH) } else { Vec::new() };
-        let sets = sets.iter().filter_map(|set| {
-            Some((set.metadata.namespace.as_deref()?, set.metadata.name.as_deref()?, set.data.get("spec")?))
-        });
-        let refused_store = self.installation.platform.allowances.local_stores.refuse(etcd, sets);
-        Installation { refused_store, ..self.installation.clone() }
-    }
-
-    /// Decides by the watches, or by a fresh read of everything.
-    async fn decide(
-        &self,
-        etcd: &Etcd,
-        failures: &[Problem],
-        is_fresh: bool,
-    ) -> Result<Reconciliation, ReconcileError> {
-        let mut collected = self.collect(etcd, is_fresh).await?;
-        self.remember(&etcd.namespace, &etcd.name, |memory| {
-            let more = &mut collected.more;
-            more.verification_fault =
-                more.verification_fault.take().or_else(|| memory.verification_fault.clone());
-            more.secrets_fault = more.secrets_fault.take().or_else(|| memory.secrets_fault.clone());
-        });
-        let installation = self.installation_for(etcd);
-        if let Some(account) = installation.platform.own_account(etcd).filter(|_| !etcd.is_terminating) {
-            collected.more.lacks_account =
-                self.read(Kind::ServiceAccount, &etcd.namespace, account).await?.is_none();
-        }
-        let name = (etcd.namespace.clone(), etcd.name.clone());
-        if let Some(most) =
-            installation.concurrent_upgrades.filter(|_| is_waiting(etcd.status.upgrade.as_ref()))
-        {
-            collected.more.upgrade_waits = self.upgrades.take(&self.watches.etcds, name.clone(), most).err();
-        }
-        let decided =
-            reconcile_for(&installation, &collected.facts(etcd, &self.settings, failures), &collected.more);
-        let upgrade = decided.decision.status.upgrade.as_ref();
-        if upgrade.is_none() || is_waiting(upgrade) {
-            self.upgrades.give_back(&name);
-        }
-        Ok(decided)
+    fn remember<T>(&self, name: &Name, with: impl FnOnce(&mut Backoff, &mut Memory) -> T) -> T {
+        let mut all = self.memory.lock().unwrap_or_else(PoisonError::into_inner);
+        let new = || (Backoff::new(Duration::from_secs(1), BACKOFF_MAX), Memory::default());
+        let (backoff, memory) = all.entry(name.clone()).or_insert_with(new);
+        with(backoff, memory)
     }
 }
 
-fn requeue(etcd: &Etcd, decided: &Reconciliation) -> Action {
-    let decision = &decided.decision;
-    // Members that are about to hibernate wait for a snapshot.
-    let has_members = etcd.spec.replicas > 0 || decision.status.replicas != Some(0);
-    let waits = etcd.is_terminating
-        || !decision.status.last_errors.is_empty()
-        || decision.status.condition(SCALE_OPERATION_COMPLETE).is_some_and(OwnedCondition::is_bad)
-        || decided.has_deadline
-        || !decision.status.is_up_to_date() && has_members;
-    // Another Etcd that joins the same cluster changes nothing that belongs to this one.
-    let joins = decision.status.condition(BOOTSTRAPPED).is_some_and(|condition| condition.status != "True");
-    let has_steps = !decided.requests.is_empty()
-        || !decided.volumes.is_empty()
-        || decision.steps.iter().any(|step| !matches!(step, Step::GrowVolume { .. }));
-    let secured = [TLS_READY, AUTHENTICATION_READY].map(|kind| decision.status.condition(kind));
-    let waits_for_pods = decision.status.phase.as_deref() == Some("Bootstrapping")
-        && decision.status.last_errors.is_empty()
-        && !decided.has_deadline
-        && secured.iter().all(Option::is_none);
-    Action::requeue(match (has_steps, waits) {
-        _ if joins => SOON,
-        _ if secured.iter().flatten().any(|condition| condition.status == "False") => SOON,
-        (false, false) if secured.iter().any(Option::is_some) => SECRETS,
-        (true, _) => SOON,
-        (false, true) if waits_for_pods => STARTING,
-        (false, true) => WAITING,
-        (false, false) if decision.status.upgrade.is_some() => TURN,
-        (false, false) => IDLE,
-    })
+/// The reconciliation of one Etcd.
+struct Session<'a> {
+    reconciler: &'a Reconciler,
+    api: Namespaced<'a>,
+    name: &'a Name,
+    /// Whether the finalizer was removed, after which no reconciliation may follow.
+    is_released: bool,
+}
+
+impl Environment for Session<'_> {
+    type Error = ReconcileError;
+    type Lock = tokio::sync::OwnedMutexGuard<()>;
+
+    async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ReconcileError> {
+        let (Reconciler { watches, installation, .. }, (namespace, name)) = (self.reconciler, self.name);
+        let found = if is_fresh {
+            self.api.get(Resource::Etcd, name).await?
+        } else {
+            watches.etcds.get(namespace, name)
+        };
+        let Some(object) = found else { return Ok(None) };
+        let etcd = match Etcd::read(&object) {
+            Ok(etcd) => etcd,
+            Err(error) => return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await),
+        };
+        Ok(Some(Box::pin(Collector { api: self.api, watches, is_fresh }.collect(etcd, installation)).await?))
+    }
+
+    fn decide(&mut self, mut inputs: Inputs) -> Outcome {
+        let Reconciler { upgrades, watches, installation, .. } = self.reconciler;
+        let is_queued = Turn::of(inputs.etcd.status.upgrade.as_ref()) == Some(Turn::Waiting);
+        if let Some(most) = installation.concurrent_upgrades.filter(|_| is_queued) {
+            inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
+        }
+        let outcome = decide(inputs);
+        if matches!(Turn::of(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
+            upgrades.give_back(self.name);
+        }
+        outcome
+    }
+
+    async fn try_pod(&mut self, pod: &Value) -> Trial {
+        self.api.try_pod(pod).await
+    }
+
+    async fn lock(&mut self) -> Self::Lock {
+        Arc::clone(&self.reconciler.disruption).lock_owned().await
+    }
+
+    async fn write_status(
+        &mut self,
+        etcd: &Etcd,
+        status: &OwnedStatus,
+    ) -> Result<Option<Problem>, ReconcileError> {
+        self.reconciler.health.metrics.writes.inc();
+        let stored = Etcd::read(&self.api.write_status(etcd, status).await?)?.status;
+        if stored.bootstrap_attempt != status.bootstrap_attempt {
+            return Err(ReconcileError::OldDefinition);
+        }
+        let message = "status.operations was not kept, without which no operation begins: install the CRD of this version (etcd-warden crd)";
+        Ok((stored.operations.len() != status.operations.len())
+            .then(|| Problem::new(ProblemCode::CreateOpsTask, message)))
+    }
+
+    async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]) {
+        self.reconciler.recorder.publish(etcd, events).await;
+    }
+
+    async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
+        self.reconciler.health.metrics.writes.inc();
+        let answer = Box::pin(self.api.write(etcd, write)).await;
+        self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
+        answer.map_err(|error| match () {
+            // An apply conflicts with another owner, which lasts.
+            () if error.is_conflict() && !matches!(write, Write::Apply { .. } | Write::ApplyJob(..)) => {
+                WriteError::Outrun
+            }
+            () if error.is_final() => WriteError::Unsupported(error.to_string()),
+            () => WriteError::Failed(error.to_string()),
+        })
+    }
 }

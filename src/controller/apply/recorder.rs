@@ -4,8 +4,14 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use k8s_openapi::api::core::v1::ObjectReference;
 use kube::Client;
-use kube::runtime::events::{Recorder, Reporter};
+use kube::runtime::events::{Event, EventType, Recorder, Reporter};
+
+use crate::controller::etcd::Etcd;
+use crate::controller::status::EtcdEvent;
+use crate::etcd::{GROUP, KIND, VERSION};
+use crate::kubernetes::{Target, causes};
 
 /// How long repeats of an event are counted. The library's recorder forgets an event after the same time.
 const COUNTED: Duration = Duration::from_mins(6);
@@ -29,8 +35,44 @@ impl EventRecorder {
         Self { client, reporter, recorders: Arc::default() }
     }
 
+    pub(super) async fn publish(&self, etcd: &Etcd, events: &[EtcdEvent]) {
+        let about = ObjectReference {
+            api_version: Some(format!("{GROUP}/{VERSION}")),
+            kind: Some(KIND.to_owned()),
+            name: Some(etcd.name.clone()),
+            namespace: Some(etcd.namespace.clone()),
+            uid: Some(etcd.uid.clone()),
+            ..ObjectReference::default()
+        };
+        for event in events {
+            tracing::info!(namespace = %etcd.namespace, name = %etcd.name, reason = %event.reason, "{}", event.text);
+            self.publish_about(&about, event, event.member.as_ref().map(|member| pod_of(etcd, member))).await;
+        }
+    }
+
+    /// Writes an event about any object, perhaps with a related one.
+    pub(super) async fn publish_about(
+        &self,
+        about: &ObjectReference,
+        event: &EtcdEvent,
+        secondary: Option<ObjectReference>,
+    ) {
+        let published = Event {
+            type_: if event.is_warning { EventType::Warning } else { EventType::Normal },
+            reason: event.reason.clone(),
+            note: Some(event.text.clone()),
+            action: event.action.to_owned(),
+            secondary,
+        };
+        let target =
+            Target { namespace: about.namespace.clone(), ..Target::all("create", "events.events.k8s.io") };
+        if let Err(error) = target.call(self.of(&event.text).publish(&published, about)).await {
+            tracing::warn!(error = %causes(&error), "event not written");
+        }
+    }
+
     /// Returns the recorder of events with this text.
-    pub(super) fn of(&self, text: &str) -> Recorder {
+    fn of(&self, text: &str) -> Recorder {
         let now = Instant::now();
         let mut recorders = self.recorders.lock().unwrap_or_else(PoisonError::into_inner);
         recorders.retain(|_, used| now.duration_since(used.last) < COUNTED);
@@ -38,5 +80,17 @@ impl EventRecorder {
         let used = recorders.entry(text.to_owned()).or_insert_with(new);
         used.last = now;
         used.recorder.clone()
+    }
+}
+
+/// Refers to a member's pod. The member's name may have a prefix that the pod's hasn't.
+fn pod_of(etcd: &Etcd, member: &str) -> ObjectReference {
+    let ordinal = member.rsplit('-').next().unwrap_or_default();
+    ObjectReference {
+        api_version: Some("v1".to_owned()),
+        kind: Some("Pod".to_owned()),
+        name: Some(format!("{}-{ordinal}", etcd.name)),
+        namespace: Some(etcd.namespace.clone()),
+        ..ObjectReference::default()
     }
 }

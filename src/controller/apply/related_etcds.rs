@@ -4,40 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use kube::core::DynamicObject;
-use serde_json::Value;
 
 use super::cache::{Key, Name};
+use super::index::source;
 use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{Neighbour, Pod, RelatedEtcd, clusters};
-use crate::etcd::MemberUrl;
-use crate::member::{ClusterId, ClusterRecord, Config, MEMBER_REPORT, Report};
-
-/// Returns the places of the members that an Etcd joins, or has joined.
-pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
-    let lists =
-        ["/spec/etcd/bootstrapWithExistingCluster/members", "/status/bootstrapWithExistingCluster/members"];
-    let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
-    let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
-    urls.filter_map(Value::as_str).map(source).collect()
-}
-
-fn source(url: &str) -> Key {
-    Key::Source(MemberUrl::read(url).place().map_or_else(|| url.to_owned(), |place| format!("{place:?}")))
-}
-
-pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
-    let id = map.data.get("data").and_then(|data| data.get(ClusterRecord::KEY)?.as_str());
-    id.map(|id| Key::Cluster(id.to_owned())).into_iter().collect()
-}
-
-/// Returns the clusters of a pod's member, unless it has left.
-pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
-    let text = crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
-    let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
-    report.iter().flat_map(clusters).map(|cluster| Key::Cluster(cluster.to_string())).collect()
-}
+use crate::controller::observe::{Neighbour, Pod, RelatedEtcd};
+use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct Current {
@@ -99,12 +73,12 @@ fn config_in(map: &DynamicObject) -> Option<Config> {
 #[cfg(test)]
 mod tests {
     use kube::runtime::watcher::Event;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     use super::*;
     use crate::controller::apply::watches;
-    use crate::controller::render::{PART_OF, RenderInputs};
-    use crate::member::{MemberId, Role, Volume};
+    use crate::controller::render::{self, PART_OF, Target};
+    use crate::member::{ClusterRecord, MEMBER_REPORT, MemberId, Report, Role, Volume};
 
     type Change = fn(&mut Value);
 
@@ -126,9 +100,7 @@ mod tests {
 
     fn config(name: &str) -> DynamicObject {
         let etcd = Etcd::read(&etcd(name, "http://src:2380", &[])).unwrap();
-        let config = crate::controller::render::Installation::default()
-            .config(&etcd, &RenderInputs::default())
-            .unwrap();
+        let config = render::config(&etcd, &Target::of(&etcd)).unwrap();
         let data = json!({Config::KEY: serde_json::to_string(&config).unwrap()});
         let metadata = json!({"name": Config::name(name), "namespace": "shop"});
         object(json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}))

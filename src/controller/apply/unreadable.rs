@@ -6,8 +6,8 @@ use kube::api::{Patch, PatchParams};
 use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
+use super::client::etcds;
 use super::reconciler::{ReconcileError, Reconciler};
-use super::watches::etcds;
 use crate::controller::etcd::{Etcd, Unreadable};
 use crate::controller::problem::ProblemCode;
 use crate::controller::status::{EtcdEvent, time};
@@ -45,7 +45,7 @@ impl Reconciler {
         self.health.metrics.writes.inc();
         target.call(api.patch_status(&name, &PatchParams::default(), &Patch::Merge(patch))).await?;
         let event = EtcdEvent::new(&code, "Reconcile", message.to_owned()).warning();
-        self.publish(&Etcd { name, namespace, uid, ..Etcd::default() }, &[event]).await;
+        self.recorder.publish(&Etcd { name, namespace, uid, ..Etcd::default() }, &[event]).await;
         Ok(())
     }
 }

@@ -7,23 +7,23 @@ use std::sync::{Mutex, PoisonError};
 use kube::core::DynamicObject;
 
 use super::cache::{Cache, Key, Name};
-use crate::controller::observe::upgrade::{RUNNING, STALLED};
+use crate::controller::change::upgrade::Turn;
 
 const UNDER_WAY: Key = Key::Set("upgrade under way");
 const HAS_STALLED: Key = Key::Set("upgrade stalled");
 
-fn state(etcd: &DynamicObject) -> Option<&str> {
-    etcd.data.pointer("/status/upgrade/state")?.as_str()
+fn state(etcd: &DynamicObject) -> Option<Turn> {
+    etcd.data.pointer("/status/upgrade/state")?.as_str()?.parse().ok()
 }
 
 pub(super) fn is_stalled(etcd: &DynamicObject) -> bool {
-    state(etcd) == Some(STALLED)
+    state(etcd) == Some(Turn::Stalled)
 }
 
 pub(super) fn keys(etcd: &DynamicObject) -> Vec<Key> {
     match state(etcd) {
-        Some(RUNNING) => vec![UNDER_WAY],
-        Some(STALLED) => vec![HAS_STALLED],
+        Some(Turn::Running) => vec![UNDER_WAY],
+        Some(Turn::Stalled) => vec![HAS_STALLED],
         _ => Vec::new(),
     }
 }
@@ -70,12 +70,12 @@ mod tests {
         };
         let name = |name: &str| ("shop".to_owned(), name.to_owned());
         let take = |etcd| turns.take(&cache, name(etcd), NonZeroUsize::new(2).unwrap());
-        for (name, state) in [("a", RUNNING), ("b", "Waiting"), ("c", "Waiting")] {
+        for (name, state) in [("a", "Running"), ("b", "Waiting"), ("c", "Waiting")] {
             set(name, state);
         }
         assert_eq!(["b", "c", "b"].map(|etcd| take(etcd).is_ok()), [true, false, true]);
         turns.give_back(&name("b"));
-        set("a", STALLED);
+        set("a", "Stalled");
         assert!(take("c").unwrap_err().contains("shop/a"));
         set("a", "");
         assert_eq!(take("c"), Ok(()));

@@ -7,8 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use futures_util::future::ready;
 use futures_util::stream::{BoxStream, iter, select_all};
 use futures_util::{Stream, StreamExt};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
-use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
+use kube::core::DynamicObject;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::store::Writer;
@@ -17,22 +16,18 @@ use kube::runtime::watcher::{Config, Error, Event, watcher};
 use kube::{Api, Client};
 
 use super::cache::{Cache, Key, Keys, Name, name_of};
-use super::{phase_metrics, related_etcds, upgrades};
+use super::client::etcds;
+use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::etcd::Etcd;
-use crate::controller::kind::Kind;
+use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::RelatedEtcd;
-use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
-use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
 use crate::kubernetes::watch_failed;
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
 /// Objects a page of a list.
 const PAGE: u32 = 100;
-
-const PODS: &str = "pods";
-const CLAIMS: &str = "persistentvolumeclaims";
 
 /// Each StatefulSet whose pods mount a directory of their node.
 pub(super) const WITH_HOST_PATH: Key = Key::Set("hostPath");
@@ -124,15 +119,6 @@ impl LastReports {
 /// Etcds that are to be reconciled.
 type Changes = BoxStream<'static, Result<ReconcileRequest<DynamicObject>, Infallible>>;
 
-/// Describes Etcds for the API server's client.
-pub fn etcds() -> ApiResource {
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, KIND), RESOURCE)
-}
-
-pub(super) fn pods() -> ApiResource {
-    ApiResource::erase::<Pod>(&())
-}
-
 impl Watches {
     /// Waits until everything has been listed once, so that no object counts as missing that isn't known yet.
     pub(super) async fn are_ready(&self) {
@@ -154,14 +140,15 @@ impl Watches {
 /// Nothing is watched before the changes are polled.
 pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes) {
     let (all, ours) = (Config::default(), Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")));
-    let events = |resource: ApiResource, config: &Config, name| {
+    let events = |resource: Resource, config: &Config| {
+        let (resource, name) = resource.describe();
         let events = watcher(Api::all_with(client.clone(), &resource), config.clone().page_size(PAGE));
         logged(events.default_backoff(), name, Arc::clone(health))
     };
     let mut names = Writer::new(etcds());
     let reader = names.as_reader();
     let of_etcds = |etcd: &DynamicObject| {
-        [phase_metrics::keys(etcd), related_etcds::sources(etcd), upgrades::keys(etcd)].concat()
+        [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
     };
     let note = move |event: Event<DynamicObject>| {
         names.apply_watcher_event(&event.modify(|etcd| {
@@ -169,18 +156,16 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
             *etcd = DynamicObject::new(&name, &etcds()).within(&namespace);
         }));
     };
-    let (etcds, changes) =
-        watched(events(etcds(), &all, DEFINITION), of_etcds, |etcd| Some(name_of(etcd)), note);
+    let (etcds, changes) = watched(events(Resource::Etcd, &all), of_etcds, |etcd| Some(name_of(etcd)), note);
     let mut streams = vec![changes];
     let (mut objects, related) = (BTreeMap::new(), RelatedEtcds::default());
     for kind in Kind::ALL {
         let keys: Keys = match kind {
-            Kind::ConfigMap => related_etcds::recorded_cluster,
+            Kind::ConfigMap => index::recorded_cluster,
             Kind::StatefulSet => host_path,
             _ => |_| Vec::new(),
         };
-        let (cache, changes) =
-            watched(events(kind.api_resource(), &ours, kind.resource()), keys, belongs_to, drop);
+        let (cache, changes) = watched(events(Resource::Object(kind), &ours), keys, belongs_to, drop);
         objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
@@ -193,16 +178,16 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
         }
     };
     let of_pods = |pod: &DynamicObject| {
-        belongs_to(pod).map(Key::Etcd).into_iter().chain(related_etcds::reported_clusters(pod)).collect()
+        belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
     };
-    let (pods, changes) = watched(events(pods(), &ours, PODS), of_pods, belongs_to, note);
+    let (pods, changes) = watched(events(Resource::Pod, &ours), of_pods, belongs_to, note);
     streams.push(changes);
-    let claims = events(ApiResource::erase::<PersistentVolumeClaim>(&()), &ours, CLAIMS);
+    let claims = events(Resource::Claim, &ours);
     let (claims, changes) = watched(claims, |_| Vec::new(), belongs_to, drop);
     streams.push(changes);
     let of_tasks =
         |task: &DynamicObject| etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect();
-    let (ops_tasks, changes) = watched(events(ops_tasks(), &all, TASKS), of_tasks, etcd_of_task, drop);
+    let (ops_tasks, changes) = watched(events(Resource::Task, &all), of_tasks, etcd_of_task, drop);
     streams.push(changes);
     (
         Watches { etcds, names: reader, objects, pods, claims, last_reports, ops_tasks, related },

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::facts::Facts;
+use super::observed::Observed;
 use super::pod::Pod;
 use crate::etcd::OwnedBootstrap;
 use crate::member::{ClusterId, Report, Volume};
@@ -21,12 +21,19 @@ pub(in crate::controller) enum Join {
     },
 }
 
+impl Observed {
+    /// Returns how far the join is, where the spec names a source cluster.
+    pub(in crate::controller) fn join(&self) -> Option<Join> {
+        self.etcd.spec.source().map(|source| join(self, source))
+    }
+}
+
 /// Works out how far the join to `source` is, by the members' own reports.
-pub(super) fn join(facts: &Facts<'_>, source: &OwnedBootstrap) -> Join {
-    let wanted = facts.etcd.spec.replicas;
-    let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| facts.pod(ordinal)).collect();
+fn join(observed: &Observed, source: &OwnedBootstrap) -> Join {
+    let wanted = observed.target.pods;
+    let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| observed.pod(ordinal)).collect();
     let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
-    let mut why = facts.waits(|pod| {
+    let mut why = observed.waits(|pod| {
         let reason = || pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name));
         (!votes(pod)).then(reason)
     });

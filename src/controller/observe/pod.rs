@@ -1,9 +1,12 @@
 //! A member's pod, and what its agent reported.
 
+use std::sync::Arc;
+
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
 use serde_json::Value;
 
+use super::node::Placement;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
 use crate::controller::observe::replacement;
@@ -12,7 +15,8 @@ use crate::member::format::decode;
 use crate::member::{
     ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
     EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
-    SNAPSHOT_REQUEST, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
+    SNAPSHOT_REQUEST, SecurityReport, SnapshotRequest, TASK_REQUEST, TaskResult, Usage, Volume, WaitReason,
+    Waiting,
 };
 use crate::renamed;
 
@@ -67,21 +71,37 @@ pub struct Pod {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodFacts {
     pub(in crate::controller) usage: Usage,
+    pub(in crate::controller) security: SecurityReport,
     pub(in crate::controller) node: Option<String>,
+    pub(in crate::controller) placement: Placement,
+    /// The whole pod, with what admission has added to its template.
+    pub(in crate::controller) whole: Arc<Value>,
     /// Whether a `VerticalPodAutoscaler` decides its requests.
     pub(in crate::controller) has_vertical_autoscaler: bool,
 }
 
 impl PodFacts {
     /// Reads a pod, and its report if that counts.
-    pub(in crate::controller) fn read(pod: &KubernetesPod, report: Option<&String>) -> Self {
+    pub(in crate::controller) fn read(pod: &KubernetesPod, whole: Value, report: Option<&String>) -> Self {
         let annotations = pod.metadata.annotations.as_ref();
         Self {
             usage: report.map(|report| Usage::read(report)).unwrap_or_default(),
+            security: report.map(|report| SecurityReport::read(report)).unwrap_or_default(),
+            placement: Placement::of(pod),
+            whole: whole.into(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             // Its webhook writes this on each pod that it may change.
             has_vertical_autoscaler: annotations.is_some_and(|all| all.contains_key("vpaObservedContainers")),
         }
+    }
+
+    pub(in crate::controller) fn lost_node(&self, now: Timestamp) -> Option<&str> {
+        self.node.as_deref().filter(|_| self.placement.is_lost(now))
+    }
+
+    pub(in crate::controller) fn is_stranded(&self, pod: &Pod, now: Timestamp) -> bool {
+        let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
+        self.lost_node(now).is_some() || self.placement == Placement::Unschedulable && has_volume
     }
 }
 
@@ -144,7 +164,7 @@ impl Pod {
             metadata.annotations.as_ref().is_some_and(|all| !all.contains_key(MEMBER_REPORT));
         let label = |key: &str| metadata.labels.as_ref()?.get(key).cloned();
         let started = container(pod).and_then(running_since);
-        Some(Self {
+        let mut read = Self {
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone()?,
             ordinal,
@@ -176,7 +196,30 @@ impl Pod {
                 .filter(|text| text.len() <= Report::BYTES_MAX)
                 .and_then(|text| decode(text).ok()),
             name,
-        })
+        };
+        if Placement::of(pod) == Placement::Lost {
+            read.lose_node(pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref()).unwrap_or_default());
+        }
+        Some(read)
+    }
+
+    /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
+    pub(in crate::controller) fn lose_node(&mut self, node: &str) {
+        self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
+        if let ReportState::Current(report) = &mut self.report_state {
+            (report.role, report.members, report.alarms) = Default::default();
+            let message = format!("its node {node} doesn't answer");
+            report.waiting = Some(Waiting { why: WaitReason::Unreachable, message, since: String::new() });
+        }
+    }
+
+    /// Returns its role for a person. It doesn't lead any more if another pod does, and sees it as unhealthy.
+    pub(crate) fn role_among(&self, pods: &[Self]) -> Option<Role> {
+        let own = self.report()?;
+        let leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
+        let mut seen = leaders.filter_map(Self::report).flat_map(|report| &report.members);
+        let is_deposed = seen.any(|member| Some(member.id) == own.id && member.unhealthy);
+        own.role.map(|role| if role == Role::Leader && is_deposed { Role::Voter } else { role })
     }
 
     /// Returns the UID of its volume's claim, by which the volume is known again.
@@ -323,7 +366,12 @@ impl Pod {
     /// Explains what it waits for; nothing if it doesn't report that it waits.
     pub fn waits_for(&self) -> Option<String> {
         let what = match &self.report_state {
-            _ if self.is_terminating => " is terminating".to_owned(),
+            _ if self.is_terminating => {
+                format!(
+                    " is terminating{}",
+                    self.trouble.as_ref().map(|trouble| format!(", and {trouble}")).unwrap_or_default()
+                )
+            }
             ReportState::Missing | ReportState::Stale => match &self.trouble {
                 Some(trouble) => format!(" {trouble}"),
                 None => " has not reported yet".to_owned(),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use aws_lc_rs::hmac;
 use zeroize::Zeroizing;
 
-use super::facts::{Facts, MoreFacts};
+use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{
     Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, token_secret,
@@ -15,6 +15,7 @@ use crate::etcd::MemberUrl;
 use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY, without_line_end};
 use crate::member::{Config, PasswordRef};
 use crate::pki::check::{Flaw, Pair};
+use crate::pki::cluster::Authority;
 use crate::text::{hexadecimal, sha256};
 
 pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
@@ -35,8 +36,10 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
     names.extend(
         (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some()).then(|| binding_secret(etcd)),
     );
-    if let Some((issuer @ Issuer::CertManager(_), _)) = Port::Clients.issuer(etcd) {
-        names.insert(issuer.secret(etcd, "app"));
+    for (port, purpose) in [(Port::Peers, "peer"), (Port::Clients, "app")] {
+        if let Some((issuer @ Issuer::CertManager(_), _)) = port.issuer(etcd) {
+            names.insert(issuer.secret(etcd, purpose));
+        }
     }
     names
 }
@@ -55,14 +58,14 @@ fn matches_no_pod(hosts: &[String], pod: &str) -> bool {
 /// The Secrets of an Etcd.
 #[derive(Clone, Copy)]
 pub(in crate::controller) struct Secrets<'a> {
-    pub(in crate::controller) facts: &'a Facts<'a>,
+    pub(in crate::controller) inputs: &'a Inputs,
     pub(in crate::controller) all: &'a [Secret],
 }
 
 impl<'a> Secrets<'a> {
     /// Returns them, if they could be read.
-    pub(in crate::controller) fn of(facts: &'a Facts<'a>, more: &'a MoreFacts) -> Option<Self> {
-        more.secrets.as_deref().map(|all| Self { facts, all })
+    pub(in crate::controller) fn of(inputs: &'a Inputs) -> Option<Self> {
+        inputs.secrets.as_deref().map(|all| Self { inputs, all })
     }
 
     pub(in crate::controller) fn find(self, name: &str) -> Option<&'a Secret> {
@@ -97,7 +100,7 @@ impl<'a> Secrets<'a> {
             ),
             flaw => format!("the Secret {name} {flaw}"),
         };
-        let (server, now) = (self.pair(&names.server, names)?, self.facts.now);
+        let (server, now) = (self.pair(&names.server, names)?, self.inputs.now);
         for ordinal in 0..config.replicas.max(1) {
             let hosts = match port {
                 Port::Peers => {
@@ -107,7 +110,7 @@ impl<'a> Secrets<'a> {
             };
             server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
         }
-        let has_peers = config.replicas > 1 || self.facts.sources() > 0;
+        let has_peers = config.replicas > 1 || self.inputs.sources() > 0;
         if port == Port::Peers
             && has_peers
             && !names.skips_san_verification
@@ -124,11 +127,15 @@ impl<'a> Secrets<'a> {
     }
 
     /// Checks that members with the one Secrets and members with the others accept each other.
-    pub(super) fn check_mutual(self, one: &SecretNames, other: &SecretNames) -> Result<(), String> {
+    pub(in crate::controller) fn check_mutual(
+        self,
+        one: &SecretNames,
+        other: &SecretNames,
+    ) -> Result<(), String> {
         for (own, trusted) in [(one, other), (other, one)] {
             if self
                 .pair(&own.server, trusted)
-                .is_ok_and(|pair| pair.check_client(self.facts.now) == Err(Flaw::Untrusted))
+                .is_ok_and(|pair| pair.check_client(self.inputs.now) == Err(Flaw::Untrusted))
             {
                 return Err(format!(
                     "members wouldn't trust each other while they change over: add the CA of the Secret {} to the Secret {} \
@@ -141,18 +148,18 @@ impl<'a> Secrets<'a> {
     }
 
     /// Returns a text that changes with the CAs of a port, and with the one that has signed its certificate.
-    pub(super) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
+    pub(in crate::controller) fn revision_of_authorities(self, names: &SecretNames) -> Option<String> {
         let pair = self.pair(&names.server, names).ok()?;
         Some(format!("{:.16}", sha256(&[pair.authorities, &crate::pki::issuer(pair.certificate)].concat())))
     }
 
     /// Returns a text that changes with the key that signs tokens.
-    pub(super) fn revision_of_token_key(self) -> Result<String, String> {
+    pub(in crate::controller) fn revision_of_token_key(self) -> Result<String, String> {
         self.keyed(&[b"key"])
     }
 
     /// Returns a text that changes with the passwords. Without the key that signs tokens, it reveals nothing about them.
-    pub(super) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, String> {
+    pub(in crate::controller) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, String> {
         let user = without_line_end(self.existing(&root.secret)?.text("username"));
         if !user.is_empty() && user != ROOT {
             return Err(format!(
@@ -160,7 +167,7 @@ impl<'a> Secrets<'a> {
                 root.secret
             ));
         }
-        let application = PasswordRef::new(binding_secret(self.facts.etcd), PASSWORD);
+        let application = PasswordRef::new(binding_secret(&self.inputs.etcd), PASSWORD);
         self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])
     }
 
@@ -169,11 +176,22 @@ impl<'a> Secrets<'a> {
     }
 
     fn keyed(self, parts: &[&[u8]]) -> Result<String, String> {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, self.value(&token_secret(self.facts.etcd), TOKEN_KEY)?);
+        let key = hmac::Key::new(hmac::HMAC_SHA256, self.value(&token_secret(&self.inputs.etcd), TOKEN_KEY)?);
         let mut context = hmac::Context::with_key(&key);
         for part in parts {
             context.update(part);
         }
         Ok(format!("{:.16}", hexadecimal(context.sign().as_ref())))
     }
+}
+
+/// Returns the keys of a CA in the Secret: its certificate, its key, its links, and the former CAs.
+pub(in crate::controller) fn authority_keys(port: Port) -> [String; 4] {
+    [".crt", ".key", "-links.crt", "-former.crt"].map(|end| format!("{}{end}", port.name()))
+}
+
+/// Reads the CA of a port, if the Secret has one with its key.
+pub(in crate::controller) fn authority(secret: &Secret, port: Port) -> Option<Authority> {
+    let [certificate, key, links, former] = authority_keys(port).map(|key| secret.text(&key).to_owned());
+    Some(Authority { certificate, key: key.into(), links, former }).filter(Authority::is_usable)
 }

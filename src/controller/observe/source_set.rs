@@ -4,8 +4,7 @@
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::render::{MANAGED_BY, MANAGER};
-use crate::controller::takeover::DRUID;
+use crate::controller::render::{DRUID, MANAGED_BY, MANAGER};
 use crate::etcd::effects::leaving_sources;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{MemberUrl, OwnedSourceMember, SOURCES_LEFT};

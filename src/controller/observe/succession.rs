@@ -2,20 +2,8 @@
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
-use crate::etcd::operation::State;
-
-/// The members say how far their data goes.
-pub(in crate::controller) const INSPECT: &str = "Inspect";
-/// One member creates the data of the new cluster. The present one still runs.
-pub(in crate::controller) const PREPARE: &str = "Prepare";
-/// All pods end.
-pub(in crate::controller) const STOP: &str = "Stop";
-/// The record of the cluster is replaced.
-pub(in crate::controller) const SWITCH: &str = "Switch";
-/// The pods are created again. They set their data aside, and one of them starts the new cluster.
-pub(in crate::controller) const START: &str = "Start";
-/// The others join it.
-pub(in crate::controller) const JOIN: &str = "Join";
+use crate::etcd::operation::{Stage, State};
+use crate::member::ClusterId;
 
 /// The operation by which a new cluster succeeds the present one, once it has begun.
 #[derive(Clone, Copy, Debug)]
@@ -31,20 +19,31 @@ impl<'a> Succession<'a> {
         (!etcd.is_terminating).then_some(Self { operation })
     }
 
-    pub(in crate::controller) fn is_at(self, stages: &[&str]) -> bool {
-        self.operation.stage.as_deref().is_some_and(|stage| stages.contains(&stage))
+    /// Whether no pod is meant to exist.
+    pub(in crate::controller) fn is_stopped(self) -> bool {
+        self.operation.is_at(&[Stage::Stop, Stage::Switch])
     }
 
     /// Whether no cluster is meant to serve.
     pub(in crate::controller) fn is_between_clusters(self) -> bool {
-        self.is_at(&[STOP, SWITCH, START])
+        self.is_stopped() || self.operation.is_at(&[Stage::Start])
+    }
+
+    /// Whether nothing else may disrupt the cluster.
+    pub(in crate::controller) fn is_exclusive(self) -> bool {
+        !self.operation.is_at(&[Stage::Join])
+    }
+
+    /// Returns the new cluster while the record is being replaced.
+    pub(in crate::controller) fn cluster_to_record(self) -> Option<ClusterId> {
+        self.operation.cluster_id.as_ref().filter(|_| self.operation.is_at(&[Stage::Switch]))?.parse().ok()
     }
 
     /// Returns the number of pods, unless the spec decides it. A hibernated Etcd wakes up for the operation.
-    pub(super) fn pods(self, etcd: &Etcd) -> Option<u32> {
-        if self.is_at(&[STOP, SWITCH]) {
+    pub(in crate::controller) fn pods(self, etcd: &Etcd) -> Option<u32> {
+        if self.is_stopped() {
             return Some(0);
         }
-        self.operation.replicas.filter(|_| etcd.spec.replicas == 0 || self.is_at(&[START]))
+        self.operation.replicas.filter(|_| etcd.spec.replicas == 0 || self.is_between_clusters())
     }
 }

@@ -1,29 +1,48 @@
-//! The gate, which every disruption of a cluster passes. Planners propose, and the gate grants one proposal at a time, in all
+//! The gate, which every disruption of a cluster passes. Mechanisms propose, and the gate grants one proposal at a time, in all
 //! Etcds of the cluster. Only it turns a proposal into a write.
 //!
 //! Evictions don't ask it. So before it takes a voter away, the budgets of all these Etcds must hold them back.
 
-use jiff::{SignedDuration, Timestamp};
+use std::collections::BTreeMap;
 
-use super::objects;
-use super::proposal::{Cost, Disruption, Priority, Proposal};
-use super::resize::is_being_resized;
-use super::step::{MergePatch, PodRequest, Step};
-use crate::controller::observe::absence::{Absence, Cause, absences};
-use crate::controller::observe::membership::listed;
-use crate::controller::observe::succession::JOIN;
-use crate::controller::observe::{Neighbour, Observed};
+use jiff::SignedDuration;
+
+use super::progress::Progress;
+use super::proposal::{Cost, Priority, Proposal};
+use super::write::{Need, Write};
+use crate::controller::kind::Kind;
+use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::attendance::{absences, absences_elsewhere};
+use crate::controller::observe::membership::{count_voters, dead};
+use crate::controller::observe::{Inputs, Observed};
+use crate::controller::problem::ProblemCode;
 use crate::controller::render::Hold;
-use crate::member::format::encode;
-use crate::member::{Action, ActionRequest, TASK_REQUEST, TaskRequest, quorum};
+use crate::controller::safeguard::Safeguard;
+use crate::member::quorum;
 
 /// How long evictions are held back for a member that is expected to return. After that, the budget counts it as failed.
 const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
+/// What isn't as rendered yet, each with the error if its write fails.
+type Unmet = BTreeMap<Need, Option<String>>;
+
+pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
+    Some(match needs.iter().filter_map(|need| all.get(need)).max()? {
+        Some(error) => Progress::Stalled(format!("the last change can't be carried out: {error}")),
+        None => Progress::Waits("the last change is carried out first".to_owned()),
+    })
+}
+
+/// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
+fn present_hold(inputs: &Inputs) -> Option<Hold> {
+    let budget = inputs.object(Kind::PodDisruptionBudget, &inputs.etcd.name);
+    budget.filter(|budget| budget.belongs_to(&inputs.etcd.uid)).map(|budget| Hold::of(&budget.object))
+}
+
 /// Knows who is absent in a cluster.
 pub(super) struct Gate<'g> {
-    observed: &'g Observed<'g>,
-    neighbours: &'g [Neighbour],
+    observed: &'g Observed,
+    unmet: &'g Unmet,
     absences: Vec<Absence>,
     /// Whether this Etcd has an open request.
     has_request: bool,
@@ -32,100 +51,105 @@ pub(super) struct Gate<'g> {
 }
 
 /// What the gate has decided.
-#[derive(Debug, Default)]
 pub(super) struct Verdict {
     /// For each proposal: that it is granted, or what it waits for.
-    pub(super) answers: Vec<Result<(), String>>,
-    pub(super) steps: Vec<Step>,
-    pub(super) requests: Vec<PodRequest>,
-    pub(super) stop: Option<MergePatch>,
-    /// Whether evictions are held back.
+    pub(super) answers: Vec<Result<(), Progress>>,
+    /// The write that changes whether evictions are held back.
+    pub(super) budget: Option<Write>,
     pub(super) holds_evictions: bool,
 }
 
 impl<'g> Gate<'g> {
-    pub(super) fn new(observed: &'g Observed<'g>, neighbours: &'g [Neighbour]) -> Self {
-        let member = |ordinal| observed.etcd.member(ordinal);
+    pub(super) fn new(observed: &'g Observed, unmet: &'g Unmet) -> Self {
         let mut absences = absences(observed);
-        absences.extend(observed.pods.iter().filter(|pod| is_being_resized(observed, pod)).map(|pod| {
-            Absence::new(
-                member(pod.ordinal),
-                Cause::Request,
-                format!("{} gets its new CPU and memory", pod.name),
-            )
-        }));
         let has_request = absences.iter().any(|absence| absence.cause == Cause::Request);
-        for related in observed.related_etcds {
-            match neighbours.iter().find(|neighbour| neighbour.etcd == related.etcd) {
-                Some(neighbour) => absences.extend_from_slice(&neighbour.absences),
-                None => absences.extend(
-                    related.unhealthy.clone().map(|why| Absence::new(String::new(), Cause::Pod, why)),
-                ),
-            }
-        }
-        let own = observed.pods.iter().filter(|pod| pod.awaits_alarm()).map(|pod| member(pod.ordinal));
-        let others = neighbours.iter().flat_map(|neighbour| neighbour.await_alarm.clone());
-        Self { observed, neighbours, absences, has_request, await_alarm: own.chain(others).collect() }
+        absences.extend(absences_elsewhere(observed));
+        let own = observed
+            .pods
+            .iter()
+            .filter(|pod| pod.awaits_alarm())
+            .map(|pod| observed.etcd.member(pod.ordinal));
+        let others = observed.neighbours.iter().flat_map(|neighbour| neighbour.await_alarm.clone());
+        Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
 
-    /// Grants the most urgent proposal that the cluster can bear; of equal ones, the first. `is_busy` says that other writes
-    /// come first.
-    pub(super) fn decide(&self, proposals: &[&Proposal<'_>], is_busy: bool) -> Verdict {
-        let mut answers: Vec<Result<(), String>> =
-            proposals.iter().map(|proposal| self.check(proposal)).collect();
+    /// Grants the most urgent proposal that the cluster can bear; of equal ones, the first. One whose write keeps failing comes last.
+    pub(super) fn decide(&self, proposals: &[Proposal]) -> Verdict {
+        let observed = self.observed;
+        let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
+        let fails = |proposal: &Proposal| {
+            let budget =
+                (proposal.cost == Cost::Voter).then_some(ProblemCode::Sync(Kind::PodDisruptionBudget));
+            proposal.write.code().into_iter().chain(budget).any(|code| observed.failure(code).is_some())
+        };
         let bearable = proposals.iter().enumerate().filter(|(at, _)| answers.get(*at) == Some(&Ok(())));
-        let first =
-            bearable.min_by_key(|(_, proposal)| proposal.priority).map(|(at, proposal)| (at, *proposal));
+        let first = bearable.min_by_key(|(_, proposal)| (fails(proposal), proposal.priority));
 
-        let present = objects::hold(self.observed);
+        let present = present_hold(observed);
+        let unmet = first.and_then(|(_, proposal)| self.unmet(proposal));
         let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost == Cost::Voter);
-        // Other writes are soon done. One that keeps failing must not keep nodes from being drained.
-        let is_soon = is_busy && self.observed.failures.is_empty();
-        let hold = present
-            .map(|present| if is_soon { present } else { self.hold(present, takes_voter && !is_busy) });
-        let mut verdict =
-            Verdict { holds_evictions: hold.is_some_and(|hold| hold != Hold::None), ..Verdict::default() };
-        if let Some(hold) = hold.filter(|hold| Some(*hold) != present) {
-            verdict.steps = objects::change_hold(self.observed, hold);
-        }
+        let hold =
+            present.map(|present| if unmet.is_some() { present } else { self.hold(present, takes_voter) });
+        let budget = hold.filter(|_| hold != present).and_then(|hold| {
+            let mut budget = observed.rendered(Kind::PodDisruptionBudget)?.clone();
+            hold.apply(&mut budget, observed.target.pods);
+            Write::apply(observed, &budget)
+        });
 
         if let Some((first, proposal)) = first {
-            let wait = match self.open_neighbour().filter(|_| takes_voter) {
-                _ if is_busy => Some(self.why_busy()),
-                _ if hold != present => Some("the PodDisruptionBudget is changed first".to_owned()),
-                Some(etcd) => {
-                    Some(format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet"))
-                }
-                None => None,
-            };
-            if wait.is_none() {
-                verdict.grant(&proposal.disruption);
-            }
+            let wait = unmet.or_else(|| self.open_budget(proposal, hold != present));
+            let title = proposal.write.at_gate().unwrap_or_default().1;
             for (at, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
-                let other = (at != first).then(|| format!("{} comes first", proposal.disruption));
+                let other = (at != first).then(|| Progress::Waits(format!("{title} comes first")));
                 *answer = other.or_else(|| wait.clone()).map_or(Ok(()), Err);
             }
         }
-        Verdict { answers, ..verdict }
+        Verdict { answers, budget, holds_evictions: hold.is_some_and(|hold| hold != Hold::None) }
     }
 
-    fn why_busy(&self) -> String {
-        let failure = self.observed.failures.iter().find(|problem| problem.code.hinders_others());
-        let cause = failure.map(|problem| format!(", and fails: {}", problem.message)).unwrap_or_default();
-        format!("the last change is carried out first{cause}")
+    fn unmet(&self, proposal: &Proposal) -> Option<Progress> {
+        let mut needs = proposal.write.at_gate()?.0.to_vec();
+        // A member that doesn't serve, or is about to stop, loses no clients.
+        needs.retain(|need| *need != Need::Addresses || proposal.priority > Priority::Remedy);
+        unmet(self.unmet, if Safeguard::NeededWritesOnly.is_on() { &needs } else { &Need::ALL })
     }
 
-    /// Grants the only proposal of an Etcd that is being deleted, whose budget may be gone already.
-    pub(super) fn pass(&self, proposal: &Proposal<'_>) -> Result<Vec<Step>, String> {
-        self.check(proposal)?;
-        let mut verdict = Verdict::default();
-        verdict.grant(&proposal.disruption);
-        Ok(verdict.steps)
+    /// Names a budget that has yet to hold evictions back for a proposal.
+    fn open_budget(&self, proposal: &Proposal, is_changing: bool) -> Option<Progress> {
+        let error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
+        let error = error.or_else(|| Some(&self.observed.rendered.as_ref().err()?.message));
+        match error {
+            _ if proposal.cost != Cost::Voter => None,
+            _ if !is_changing => self.open_neighbour().map(|etcd| {
+                Progress::Waits(format!(
+                    "the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet"
+                ))
+            }),
+            None => Some(Progress::Waits("the PodDisruptionBudget is changed first".to_owned())),
+            Some(_) if proposal.priority == Priority::Succession => None,
+            Some(error) => Some(Progress::Stalled(format!("evictions can't be held back: {error}"))),
+        }
     }
 
-    /// Checks that the cluster can bear a proposal now. The error names an absent member.
-    fn check(&self, proposal: &Proposal<'_>) -> Result<(), String> {
-        let exclusive = self.observed.succession.filter(|succession| !succession.is_at(&[JOIN]));
+    /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
+    pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
+        // The controller can't repair a voter of others.
+        let wait = if dead(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
+        self.check_absences(proposal).map_err(wait)?;
+        self.check_voters(proposal).map_err(Progress::Stalled)?;
+        match (self.unmet(proposal), &proposal.replaces) {
+            (Some(unmet), _) if unmet.is_stalled() => Err(unmet),
+            (None, Some(pod)) => self
+                .observed
+                .check_successor(pod)
+                .map_err(|why| Progress::Stalled(format!("{pod} couldn't be created again: {why}"))),
+            _ => Ok(()),
+        }
+    }
+
+    /// The error names an absent member.
+    fn check_absences(&self, proposal: &Proposal) -> Result<(), String> {
+        let exclusive = self.observed.succession().filter(|succession| succession.is_exclusive());
         if let Some(succession) = exclusive.filter(|_| proposal.priority != Priority::Succession) {
             return Err(format!("{} comes first", succession.operation.title()));
         }
@@ -139,19 +163,14 @@ impl<'g> Gate<'g> {
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),
         };
-        self.absences.iter().find(blocks).map_or(Ok(()), |absence| Err(absence.why.clone()))?;
-        if let Disruption::Stop(member, _) = &proposal.disruption {
-            self.check_quorum_without(member)?;
-        }
-        Ok(())
+        self.absences.iter().find(blocks).map_or(Ok(()), |absence| Err(absence.why.clone()))
     }
 
     /// A member that is stopped for good stays a voter until the others have agreed on its removal.
-    fn check_quorum_without(&self, member: &str) -> Result<(), String> {
-        let voters = || listed(self.observed).unwrap_or_default().iter().filter(|listed| !listed.learner);
-        let (all, remaining) =
-            (voters().count(), voters().filter(|voter| !voter.unhealthy && voter.name != member).count());
-        if remaining >= quorum(all) {
+    fn check_voters(&self, proposal: &Proposal) -> Result<(), String> {
+        let Write::StopSource(member, _) = &proposal.write else { return Ok(()) };
+        let (remaining, all) = count_voters(self.observed, Some(member)).unwrap_or_default();
+        if remaining >= quorum(all) || !Safeguard::CountVoters.is_on() {
             return Ok(());
         }
         Err(format!(
@@ -161,13 +180,18 @@ impl<'g> Gate<'g> {
 
     /// Returns the hold that the budget should have.
     fn hold(&self, present: Hold, takes_voter: bool) -> Hold {
-        let own = self.observed.etcd.spec.replicas;
-        let is_alone = own == 1 && self.observed.render_inputs.others.all == 0;
+        let own = self.observed.target.pods;
+        let is_alone = own == 1 && self.observed.target.others.all == 0;
+        // A container that restarts would repeat a task until its request is gone.
+        let is_revoking = self.unmet.get(&Need::Requests) == Some(&None);
         if own == 0 || is_alone {
             Hold::None
-        } else if takes_voter || self.has_request || present == Hold::Own && self.expects_return() {
+        } else if takes_voter
+            || self.has_request
+            || present == Hold::Own && (is_revoking || self.expects_return())
+        {
             Hold::Own
-        } else if self.neighbours.iter().any(|neighbour| neighbour.hold == Some(Hold::Own)) {
+        } else if self.observed.neighbours.iter().any(|neighbour| neighbour.hold == Some(Hold::Own)) {
             Hold::ForNeighbour
         } else {
             Hold::None
@@ -180,41 +204,19 @@ impl<'g> Gate<'g> {
         let is_down = |ordinal: &u32| {
             observed.pod(*ordinal).is_none_or(|pod| pod.is_terminating || !pod.is_ready || !pod.is_voter())
         };
-        (0..observed.wanted).filter(is_down).any(|ordinal| {
+        (0..observed.target.members).filter(is_down).any(|ordinal| {
             let name = observed.etcd.member(ordinal);
             observed.etcd.status.members.iter().filter(|member| member.name == name).any(|member| {
-                let since = member.last_transition_time.parse::<Timestamp>();
-                member.status == "Ready"
-                    || since.is_ok_and(|since| observed.now.duration_since(since) < RETURNS_WITHIN)
+                member.status == "Ready" || !observed.is_older(&member.last_transition_time, RETURNS_WITHIN)
             })
         })
     }
 
     /// Names another Etcd of the cluster whose budget still allows evictions.
     fn open_neighbour(&self) -> Option<&str> {
-        let open = self.neighbours.iter().find(|neighbour| neighbour.hold == Some(Hold::None));
+        let open = self.observed.neighbours.iter().find(|neighbour| neighbour.hold == Some(Hold::None));
         // Only a hold of this Etcd's own budget asks the others for theirs.
-        open.filter(|_| objects::hold(self.observed) == Some(Hold::Own))
+        open.filter(|_| present_hold(self.observed) == Some(Hold::Own))
             .map(|neighbour| neighbour.etcd.as_str())
-    }
-}
-
-impl Verdict {
-    fn grant(&mut self, disruption: &Disruption<'_>) {
-        self.steps.push(match disruption.clone() {
-            Disruption::Restart(pod, because) => Step::ReplacePod { pod: pod.into(), because },
-            Disruption::Resize(pod, containers) => Step::ResizePod { pod: pod.into(), containers },
-            Disruption::Mark(pod, revision) => Step::MarkRevision(pod.into(), revision),
-            Disruption::Removal(pod, request) => Step::RequestRemoval(pod.into(), request),
-            Disruption::Eviction(pod, request) => Step::RequestEviction(pod.into(), request),
-            Disruption::Stop(_, patch) => return self.stop = Some(patch),
-            Disruption::Task(pod, occasion, Action::Task(task)) => {
-                Step::RequestTask(pod.into(), TaskRequest { occasion, task })
-            }
-            Disruption::Task(pod, occasion, task) => {
-                let value = Some(encode(&ActionRequest { occasion, task }));
-                return self.requests.push(PodRequest { pod: pod.into(), annotation: TASK_REQUEST, value });
-            }
-        });
     }
 }

@@ -1,32 +1,31 @@
-//! What a planner asks of the gate: a disruption, what it costs the cluster, and how urgent it is.
+//! What a mechanism asks of the gate: a disruption, what it costs the cluster, and how urgent it is.
 
-use std::fmt;
+use super::write::Write;
 
-use serde_json::Value;
-
-use super::step::MergePatch;
-use crate::controller::observe::Pod;
-use crate::member::{Action, EvictionRequest, RemovalRequest};
-
-/// A disruption that a planner wants.
+/// A disruption that a mechanism wants.
 #[derive(Clone, Debug)]
-pub(super) struct Proposal<'a> {
-    pub(super) disruption: Disruption<'a>,
-    pub(super) cost: Cost,
-    pub(super) priority: Priority,
+pub(in crate::controller) struct Proposal {
+    pub(in crate::controller) write: Write,
+    pub(in crate::controller) cost: Cost,
+    pub(in crate::controller) priority: Priority,
     /// The members that needn't be healthy for it, since it repairs or removes them.
-    pub(super) excused: Vec<String>,
+    pub(in crate::controller) excused: Vec<String>,
+    /// The pod that is deleted by it or after it. Its successor must be possible.
+    pub(in crate::controller) replaces: Option<String>,
+    /// Precedes the gate's reason if it has to wait.
+    pub(in crate::controller) preface: String,
 }
 
-impl<'a> Proposal<'a> {
-    pub(super) const fn new(disruption: Disruption<'a>, cost: Cost, priority: Priority) -> Self {
-        Self { disruption, cost, priority, excused: Vec::new() }
+impl Proposal {
+    pub(in crate::controller) fn new(write: Write, cost: Cost, priority: Priority) -> Self {
+        let replaces = if let Write::ReplacePod { pod, .. } = &write { Some(pod.name.clone()) } else { None };
+        Self { write, cost, priority, excused: Vec::new(), replaces, preface: String::new() }
     }
 }
 
 /// The table of priorities, from the highest. A proposal that has to wait keeps no other one waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Priority {
+pub(in crate::controller) enum Priority {
     /// Prepares a cluster that succeeds this one. Nothing else is granted until that has started.
     Succession,
     /// Restarts a member that is down already.
@@ -43,43 +42,11 @@ pub(super) enum Priority {
 
 /// What a disruption costs the cluster, and so what it waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cost {
+pub(in crate::controller) enum Cost {
     /// No vote: it waits for nothing.
     Nothing,
     /// Load on all members: it waits until no request is open.
     Turn,
     /// A voter, for a while or for good: it also waits until all voters are healthy, and evictions are held back.
     Voter,
-}
-
-/// What is done to the member in a pod.
-#[derive(Clone, Debug)]
-pub(super) enum Disruption<'a> {
-    /// The pod is replaced, for this reason.
-    Restart(&'a Pod, &'static str),
-    /// Its containers get these resources.
-    Resize(&'a Pod, Vec<Value>),
-    /// It is marked with this revision, before it is resized and afterwards.
-    Mark(&'a Pod, String),
-    /// The member leaves.
-    Removal(&'a Pod, RemovalRequest),
-    /// It removes another one.
-    Eviction(&'a Pod, EvictionRequest),
-    /// A member of the source with this name is stopped, by this patch of its StatefulSet.
-    Stop(String, MergePatch),
-    /// It carries out a task, for this occasion.
-    Task(&'a Pod, String, Action),
-}
-
-impl fmt::Display for Disruption<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Restart(pod, _) => write!(formatter, "the restart of {}", pod.name),
-            Self::Resize(pod, _) | Self::Mark(pod, _) => write!(formatter, "the resizing of {}", pod.name),
-            Self::Removal(pod, _) => write!(formatter, "the removal of {}", pod.name),
-            Self::Eviction(_, request) => write!(formatter, "the removal of {}", request.name),
-            Self::Stop(member, _) => write!(formatter, "the stop of {member}"),
-            Self::Task(pod, _, task) => write!(formatter, "the task {} of {}", task.kind(), pod.name),
-        }
-    }
 }

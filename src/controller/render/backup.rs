@@ -73,7 +73,7 @@ impl<'a> Destination<'a> {
 
 /// Returns where the pods back up to: nowhere, if they must not mount the store.
 fn destination(render: Render<'_>) -> Destination<'_> {
-    if render.installation.refused_store.is_some() { Destination::None } else { Destination::of(render.etcd) }
+    if render.target.refused_store.is_some() { Destination::None } else { Destination::of(render.etcd) }
 }
 
 /// Returns the URL of a store with this prefix, as the container sees it.
@@ -145,7 +145,7 @@ impl BackupStore {
 /// Returns what the container of etcd mounts in order to begin with a backup.
 pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
     match destination(render) {
-        Destination::Store(store, scheme) if render.inputs.restores => {
+        Destination::Store(store, scheme) if render.target.restores => {
             store_mounts(render, store, scheme, restored_prefix(render.etcd, store))
         }
         _ => Vec::new(),
@@ -154,7 +154,7 @@ pub(super) fn restore_mounts(render: Render<'_>) -> Vec<Value> {
 
 /// Returns the backup's further variables or mounts if the container of etcd needs them, to begin with a backup.
 pub(super) fn of_restore<'a>(render: Render<'_>, further: &'a [Value]) -> &'a [Value] {
-    if render.inputs.restores && matches!(destination(render), Destination::Store(..)) {
+    if render.target.restores && matches!(destination(render), Destination::Store(..)) {
         further
     } else {
         &[]
@@ -172,7 +172,7 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
     Some(json!({
         "name": CONTAINER,
-        "image": render.settings.agent_image,
+        "image": render.installation.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": arguments(render, store, scheme),
         "env": environment(&spec.backup.env),
@@ -190,10 +190,10 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     let mut flag = |name: &str, value: &str| arguments.extend([format!("--{name}={value}")]);
     flag("data-dir", &format!("{DATA}/new.etcd"));
     flag("endpoint", &endpoint);
-    if render.protection.authentication.is_some() {
+    if render.target.protection.authentication.is_some() {
         flag("token-key", &format!("{TOKEN_DIRECTORY}/{TOKEN_KEY}"));
     }
-    if let Some(names) = render.protection.clients.secrets() {
+    if let Some(names) = render.target.protection.clients.secrets() {
         let TlsFiles { ca, server, client } = TlsFiles::CLIENT;
         let own = if names.client.is_some() { client } else { server };
         let (name, namespace) = (&render.etcd.name, &render.etcd.namespace);
@@ -222,7 +222,7 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     flag("keep-log", backup.delta_snapshot_retention_period.as_deref().unwrap_or("48h"));
     let never =
         backup.garbage_collection_period.as_deref().and_then(Duration::read).is_some_and(Duration::is_zero);
-    let is_automatic = render.protection.clients.certificates == Some(Certificates::Automatic);
+    let is_automatic = render.target.protection.clients.certificates == Some(Certificates::Automatic);
     arguments.extend(is_automatic.then(|| "--insecure-skip-tls-verify".to_owned()));
     arguments.extend(never.then(|| "--keep-all".to_owned()));
     arguments.extend([

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
-use crate::controller::render::{Kind, Part, Render, RenderError, RenderInputs, with};
+use crate::controller::render::{Kind, Part, Render, RenderError, with};
 use crate::etcd::checks::Quantity;
 use crate::etcd::{
     CLIENT_PORT, IntOrText, OwnedAdvertisedUrls, OwnedBootstrap, OwnedSpec, PEER_PORT, READINESS_PORT,
@@ -18,10 +19,10 @@ const INITIAL_CLUSTER: &str = "initial-cluster";
 
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
-    let (mut config, protection) = (render.config.clone(), render.protection);
+    let (mut config, protection) = (render.config.clone(), &render.target.protection);
     config.set_peer_scheme(protection.peers.shared_scheme());
     config.endpoints.client_scheme = protection.clients.shared_scheme();
-    let starts = render.inputs.starts.text();
+    let starts = render.target.starts.text();
     let data =
         json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
@@ -36,11 +37,7 @@ fn initial_cluster(config: &Config) -> String {
 }
 
 /// Returns the configuration of the pods in the template. A port has `https` if it has certificates.
-pub(super) fn config(
-    etcd: &Etcd,
-    render_inputs: &RenderInputs,
-    protection: &Protection,
-) -> Result<Config, RenderError> {
+pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Config, RenderError> {
     let spec = &etcd.spec;
     Ok(Config {
         owner: Owner {
@@ -49,22 +46,22 @@ pub(super) fn config(
             uid: etcd.uid.clone(),
             member_name_prefix: spec.member_name_prefix.clone(),
         },
-        replicas: spec.replicas,
-        endpoints: endpoints(spec, render_inputs, protection),
-        etcd: settings(spec)?,
+        replicas: target.pods,
+        endpoints: endpoints(spec, target),
+        etcd: settings(spec, target)?,
         source: spec
             .source()
-            .filter(|_| !render_inputs.is_joined)
-            .map(|of_spec| source(of_spec, &render_inputs.related_members)),
+            .filter(|_| !target.is_joined)
+            .map(|of_spec| source(of_spec, &target.related_members)),
         ending: etcd.is_terminating,
-        remaining: render_inputs.remaining,
-        departed: render_inputs.departed.clone(),
+        remaining: (target.members < target.pods).then_some(target.members),
+        departed: target.departed.clone(),
     })
 }
 
 /// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and ports of their peer URLs.
-fn endpoints(spec: &OwnedSpec, render_inputs: &RenderInputs, protection: &Protection) -> Endpoints {
-    let etcd = &spec.etcd;
+fn endpoints(spec: &OwnedSpec, target: &Target) -> Endpoints {
+    let (etcd, protection) = (&spec.etcd, &target.protection);
     let scheme = |side: &Side| Scheme::with_tls(side.level > Level::Plain);
     let mut endpoints = Endpoints {
         peer_scheme: scheme(&protection.peers),
@@ -78,7 +75,7 @@ fn endpoints(spec: &OwnedSpec, render_inputs: &RenderInputs, protection: &Protec
             .secrets()
             .is_some_and(|names| names.skips_san_verification),
     };
-    if let Some(frozen) = &render_inputs.frozen {
+    if let Some(frozen) = &target.frozen {
         let registered = &frozen.config;
         endpoints.peer_port = registered.endpoints.peer_port;
         for member in (0..registered.replicas).map(|ordinal| registered.member(ordinal)) {
@@ -99,11 +96,11 @@ fn additional(entries: &[OwnedAdvertisedUrls]) -> BTreeMap<String, Vec<String>> 
     entries.iter().rev().map(|entry| (entry.member_name.clone(), entry.urls.clone())).collect()
 }
 
-fn settings(spec: &OwnedSpec) -> Result<EtcdSettings, RenderError> {
+fn settings(spec: &OwnedSpec, target: &Target) -> Result<EtcdSettings, RenderError> {
     let (etcd, shared) = (&spec.etcd, &spec.shared_config);
     let or = |value: &Option<String>, default: &str| value.as_deref().unwrap_or(default).to_owned();
     Ok(EtcdSettings {
-        quota_bytes: bytes("spec.etcd.quota", &etcd.quota)?,
+        quota_bytes: bytes("spec.etcd.quota", &target.quota)?,
         snapshot_count: etcd.snapshot_count,
         metrics: etcd.metrics.clone(),
         enable_grpc_gateway: etcd.enable_grpc_gateway,

@@ -41,9 +41,9 @@ impl Hold {
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     // Members without a vote can be evicted at any time, since the quorum doesn't need them.
-    let unhealthy = if render.inputs.has_voter { "IfHealthyBudget" } else { "AlwaysAllow" };
+    let unhealthy = if render.target.has_voter { "IfHealthyBudget" } else { "AlwaysAllow" };
     let content = json!({"spec": {
-        "minAvailable": least(render.etcd.spec.replicas, render.inputs.others),
+        "minAvailable": least(render.target.pods, render.target.others),
         "unhealthyPodEvictionPolicy": unhealthy,
         "selector": {"matchLabels": common_labels(&render.etcd.name)},
     }});

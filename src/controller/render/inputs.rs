@@ -1,70 +1,17 @@
-//! What the rendered objects depend on, next to the Etcd itself.
-
-use std::collections::BTreeMap;
+//! Reads back what was rendered into a StatefulSet.
 
 use serde_json::Value;
 
-use crate::member::{Config, MemberId, Starts};
-
 use crate::controller::render::backup::is_of_store;
 use crate::controller::render::names::CONTAINER;
-use crate::controller::render::protection::Protection;
+use crate::etcd::raw::{at, items_of};
 
-/// What the rendered objects depend on, next to the Etcd itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RenderInputs {
-    /// Voters of the cluster that don't belong to this Etcd.
-    pub others: Others,
-    /// Whether one of this Etcd's members has a vote.
-    pub has_voter: bool,
-    /// Whether the join is complete. The source cluster is no longer rendered then.
-    pub is_joined: bool,
-    /// The settings that members are registered with. `None` while there are no members.
-    pub frozen: Option<Frozen>,
-    /// Size of the volumes in the existing volume claim template, which can't be changed.
-    pub storage: Option<String>,
-    /// The current image, if the members have to keep it for now although another one is wanted.
-    pub image: Option<String>,
-    /// Client endpoints of the source cluster in the existing pods, once the join is complete. Changes of the spec
-    /// have no effect on them any more.
-    pub source_endpoints: Option<Vec<String>>,
-    /// Members of other Etcds that join the same cluster, with their peer URLs.
-    pub related_members: BTreeMap<String, Vec<String>>,
-    /// The highest number of starts that each member has reported.
-    pub starts: Starts,
-    /// Whether the pods can read the backup that a new cluster begins with.
-    pub restores: bool,
-    /// Number of members that remain, if others have to leave.
-    pub remaining: Option<u32>,
-    /// The last id of each member that has left since fewer were wanted, by pod.
-    pub departed: BTreeMap<String, MemberId>,
-}
+/// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite those in the template.
+pub(in crate::controller) const AGENT_IMAGE: &str = "etcd-warden.dev/agent-image";
+pub(in crate::controller) const ETCD_IMAGE: &str = "etcd-warden.dev/etcd-image";
 
-/// Voters of a cluster that don't belong to this Etcd.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Others {
-    /// Number of these voters.
-    pub all: usize,
-    /// Number of these voters that don't answer.
-    pub dead: usize,
-}
-
-/// Settings that can't change once members are registered: a change would replace the peer URLs of a running cluster.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Frozen {
-    /// The configuration that was rendered last.
-    pub config: Config,
-    /// How the existing pods use TLS and authentication.
-    pub(in crate::controller) protection: Protection,
-}
-
-impl Frozen {
-    /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
-    pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
-        let text = config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
-        let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
-        Ok(Self { protection: Protection::read(config_map, &config, stateful_set)?, config })
-    }
+pub(in crate::controller) fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
+    object.get("metadata")?.get("annotations")?.get(name)?.as_str()
 }
 
 /// Returns the size of the volumes in a StatefulSet.
@@ -82,8 +29,11 @@ pub(in crate::controller) fn storage_class(stateful_set: &Value) -> Option<&str>
 
 /// Returns the image from which the pods of a StatefulSet copy their agent.
 pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
-    let containers = stateful_set.pointer("/spec/template/spec/initContainers")?.as_array()?;
-    containers.iter().find(|container| container["name"] == COPY_AGENT)?["image"].as_str()
+    annotation(stateful_set, AGENT_IMAGE).or_else(|| agent_of_pod(at(stateful_set, "spec.template")))
+}
+
+pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
+    items_of(at(pod, "spec.initContainers")).iter().find(|container| container["name"] == COPY_AGENT)?["image"].as_str()
 }
 
 /// Name of the init container.
@@ -94,7 +44,7 @@ pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";
 
 /// Returns the image of etcd in a StatefulSet.
 pub(in crate::controller) fn image(stateful_set: &Value) -> Option<&str> {
-    container(stateful_set)?.get("image")?.as_str()
+    annotation(stateful_set, ETCD_IMAGE).or_else(|| container(stateful_set)?.get("image")?.as_str())
 }
 
 /// Whether the container of etcd in a StatefulSet can read a backup.

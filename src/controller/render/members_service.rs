@@ -10,7 +10,7 @@ use crate::controller::render::{Kind, Part, Render, RenderError, pod_selector};
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let endpoints = &render.config.endpoints;
     // Kubernetes names the records after the ports: `_etcd-client._tcp`, and with TLS `_etcd-client-ssl._tcp`.
-    let Side { level, before, .. } = render.protection.clients;
+    let Side { level, before, .. } = render.target.protection.clients;
     let name = if level.min(before) > Level::Plain { "etcd-client-ssl" } else { "etcd-client" };
     let port = endpoints.client_port;
     let content = json!({"spec": {

@@ -6,6 +6,7 @@
 
 mod backup;
 mod client_service;
+mod compat;
 mod config_map;
 mod disruption_budget;
 mod inputs;
@@ -20,6 +21,7 @@ mod role;
 mod role_binding;
 mod service_account;
 mod stateful_set;
+mod target;
 mod tls;
 mod tuning;
 mod verification;
@@ -34,10 +36,12 @@ use crate::member::{ClusterRecord, Config};
 
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, restore_request};
+pub use compat::{RenderInputs, render};
+pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
-pub use inputs::{Frozen, Others, RenderInputs};
 pub(super) use inputs::{
-    agent_image, can_restore, current_revision, image, source_endpoints, storage, storage_class,
+    AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, can_restore, current_revision, image,
+    source_endpoints, storage, storage_class,
 };
 pub(super) use members_service::members_service;
 pub(crate) use names::CONTAINER;
@@ -45,15 +49,18 @@ pub use names::{claim_name, template as claim_template};
 pub(crate) use platform::Platform;
 pub(super) use pod::{default_resources, is_spread};
 pub(in crate::controller) use protection::wanted_root_password;
-use protection::{Level, Protection};
 pub(crate) use protection::{client_secrets, root_password};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
+pub(crate) use target::Target;
+pub use target::{Frozen, Others};
 pub(super) use tuning::{settings_of_pod, usable_settings};
 pub(super) use verification::{verification, verification_name};
 pub(crate) use volumes::PROGRAM_DIRECTORY;
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = "etcd-warden";
+/// Its value on etcd-druid's objects.
+pub(super) const DRUID: &str = "etcd-druid";
 /// Label with the name of the program that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Label with the name of the Etcd that an object belongs to.
@@ -85,45 +92,16 @@ impl Settings {
     }
 }
 
-/// Further settings of the administrator. [`Settings`] can't get new fields, since other crates construct it.
+/// All settings of the administrator.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Installation {
+    pub(crate) settings: Settings,
     /// The only architecture of the agent's image, as in the label `kubernetes.io/arch`.
     pub(crate) architecture: Option<String>,
     /// What an Etcd may ask of its pods.
     pub(crate) platform: Platform,
-    /// The `ServiceAccounts` of its pods that have yet to be replaced.
-    pub(crate) former_accounts: Vec<String>,
-    /// Why the administrator forbids the store of the Etcd that is being reconciled.
-    pub(crate) refused_store: Option<String>,
-    /// How its pods use TLS and authentication for now. `None` if they have what its spec asks for.
-    pub(crate) protection: Option<Protection>,
-    /// Whether they prefer different nodes and zones, unless its spec says where they run.
-    pub(crate) spreads: bool,
-    /// Their heartbeat interval and election timeout, on the way to those of its spec.
-    pub(crate) times: Option<[u64; 2]>,
-    /// The class in its existing volume claim template, which can't be changed. It is empty for the default class.
-    pub(crate) storage_class: Option<String>,
     /// In how many Etcds an upgrade of etcd-warden restarts members at a time. `None` for all.
     pub(crate) concurrent_upgrades: Option<std::num::NonZeroUsize>,
-}
-
-impl Installation {
-    /// Returns how the pods of an Etcd use TLS and authentication. Registered members need stages to switch their peer URLs.
-    fn protection(&self, etcd: &Etcd, inputs: &RenderInputs) -> Protection {
-        self.protection.clone().unwrap_or_else(|| {
-            let wanted = Protection::wanted(etcd);
-            let kept = inputs.frozen.as_ref().map(|frozen| &frozen.protection.peers);
-            let kept =
-                kept.filter(|kept| (kept.level == Level::Plain) != (wanted.peers.level == Level::Plain));
-            Protection { peers: kept.unwrap_or(&wanted.peers).clone(), ..wanted }
-        })
-    }
-
-    /// Returns the configuration of an Etcd's members.
-    pub(super) fn config(&self, etcd: &Etcd, inputs: &RenderInputs) -> Result<Config, RenderError> {
-        config_map::config(etcd, inputs, &self.protection(etcd, inputs))
-    }
 }
 
 /// An object in its desired state.
@@ -157,11 +135,9 @@ pub enum RenderError {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Render<'a> {
     pub(super) etcd: &'a Etcd,
-    pub(super) settings: &'a Settings,
     pub(super) installation: &'a Installation,
-    pub(super) inputs: &'a RenderInputs,
+    pub(super) target: &'a Target,
     pub(super) config: &'a Config,
-    pub(super) protection: &'a Protection,
 }
 
 /// A part of an Etcd: an object before the metadata that all objects share is added.
@@ -189,32 +165,13 @@ const PARTS: [fn(Render<'_>) -> Result<Part, RenderError>; 9] = [
     stateful_set::part,
 ];
 
-/// Renders every object of an Etcd.
-pub fn render(
-    etcd: &Etcd,
-    settings: &Settings,
-    render_inputs: &RenderInputs,
-) -> Result<Vec<Rendered>, RenderError> {
-    render_for(&Installation::default(), etcd, settings, render_inputs)
-}
-
 /// Renders every object of an Etcd for an installation.
 pub(super) fn render_for(
     installation: &Installation,
     etcd: &Etcd,
-    settings: &Settings,
-    render_inputs: &RenderInputs,
+    target: &Target,
 ) -> Result<Vec<Rendered>, RenderError> {
-    let (config, protection) =
-        (installation.config(etcd, render_inputs)?, installation.protection(etcd, render_inputs));
-    let render = Render {
-        etcd,
-        settings,
-        installation,
-        inputs: render_inputs,
-        config: &config,
-        protection: &protection,
-    };
+    let render = Render { etcd, installation, target, config: &config(etcd, target)? };
     let mut all = PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect::<Result<Vec<_>, _>>()?;
     // One of the user's own accounts may have the Etcd's name.
     all.retain(|object| {

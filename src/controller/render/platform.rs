@@ -1,7 +1,7 @@
 //! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and volumes. The administrator limits
 //! them, and what is beyond the limits is left out.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
@@ -21,6 +21,8 @@ pub(crate) struct Platform {
     pub(crate) pull_secrets: Vec<String>,
     /// Whether the platform gives each pod its user and groups.
     pub(crate) assigns_users: bool,
+    /// Request and limit of the init container, by resource.
+    pub(crate) init_resources: BTreeMap<String, String>,
 }
 
 fn named_account(etcd: &Etcd) -> Option<&str> {

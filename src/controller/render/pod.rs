@@ -8,6 +8,8 @@ use crate::controller::render::inputs::{COPY_AGENT, SERVICE_ENDPOINTS};
 use crate::controller::render::names::CONTAINER;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
 use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
+use crate::etcd::effects::is_guaranteed;
+use crate::etcd::raw::at;
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -31,7 +33,7 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
         "containers": std::iter::once(container(render)?).chain(backup::container(render)).collect::<Vec<_>>(),
         "volumes": volumes(render),
     });
-    let is_free = render.installation.spreads && constraints.topology_spread_constraints.is_empty();
+    let is_free = render.target.spreads && constraints.topology_spread_constraints.is_empty();
     let spread = || is_free.then(|| default_affinity(&render.etcd.name));
     let optional = [
         ("affinity", constraints.affinity.as_ref().map(|affinity| json!(affinity)).or_else(spread)),
@@ -86,26 +88,46 @@ pub(super) fn container_security(root: bool) -> Value {
 
 /// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
 pub(super) fn copy(render: Render<'_>) -> Value {
-    // A ResourceQuota demands a kind of limit of every container. Fixed values let etcd's own change without a restart.
-    let of_etcd = render.etcd.spec.etcd.resources.as_ref().and_then(|resources| resources.limits.as_ref());
-    let limits = [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].into_iter();
-    let limits: Value =
-        limits.filter(|(name, _)| of_etcd.is_some_and(|all| all.contains_key(*name))).collect();
-    let requests = json!({"requests": {"cpu": "10m", "memory": "16Mi"}});
     json!({
         "name": COPY_AGENT,
-        "image": render.settings.agent_image,
+        "image": render.installation.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": ["agent", "--copy-to", format!("{PROGRAM_DIRECTORY}/etcd-warden")],
         "securityContext": container_security(render.etcd.spec.run_as_root),
-        "resources": with(requests, "limits", Some(limits).filter(|limits| *limits != json!({}))),
+        "resources": init_resources(render),
         "volumeMounts": [program_mount(render)],
     })
 }
 
+/// Fixed values let etcd's own change without a restart. A `ResourceQuota` demands a kind of limit of every container, and a pod is
+/// `Guaranteed` only if every container is.
+fn init_resources(render: Render<'_>) -> Value {
+    let of_etcd = json!(render.etcd.spec.etcd.resources);
+    let sized = |(name, default): (&'static str, &str)| {
+        (
+            name,
+            render.installation.platform.init_resources.get(name).map_or(default, String::as_str).to_owned(),
+        )
+    };
+    let limits =
+        [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].map(sized).into_iter();
+    let limits: Value = limits.filter(|(name, _)| at(&of_etcd, "limits").get(name).is_some()).collect();
+    let requests = if is_guaranteed(&of_etcd) {
+        limits.clone()
+    } else {
+        [("cpu", "10m"), ("memory", "16Mi")].map(sized).into_iter().collect()
+    };
+    with(json!({"requests": requests}), "limits", Some(limits).filter(|limits| *limits != json!({})))
+}
+
 /// Returns the image of etcd.
 pub(super) fn image(render: Render<'_>) -> Result<&str, RenderError> {
-    render.inputs.image.as_deref().or_else(|| render.settings.image(render.etcd)).ok_or(RenderError::NoImage)
+    render
+        .target
+        .image
+        .as_deref()
+        .or_else(|| render.installation.settings.image(render.etcd))
+        .ok_or(RenderError::NoImage)
 }
 
 fn container(render: Render<'_>) -> Result<Value, RenderError> {
@@ -118,10 +140,10 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
         "name": CONTAINER,
         "image": image,
         "imagePullPolicy": "IfNotPresent",
-        "command": command.into_iter().chain(render.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
+        "command": command.into_iter().chain(render.target.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
         "env": environment(backup::of_restore(render, &render.etcd.spec.backup.env).iter().chain(&wanted.env)),
         "ports": ports(render),
-        "resources": resources(wanted.resources.as_ref()),
+        "resources": resources(render.target.resources.as_ref()),
         "securityContext": container_security(render.etcd.spec.run_as_root),
         // The agent answers both probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
         "readinessProbe": probe("/readyz", [check.period_seconds, check.timeout_seconds, check.failure_threshold]),
@@ -182,6 +204,6 @@ fn service_endpoints(render: Render<'_>) -> String {
     let own = format!("{}://{}-client:{}", endpoints.client_scheme.name(), etcd.name, endpoints.client_port);
     let wanted =
         || etcd.spec.source().map(|OwnedBootstrap { client_endpoints, .. }| client_endpoints.clone());
-    let source = render.inputs.source_endpoints.clone().or_else(wanted).unwrap_or_default();
+    let source = render.target.source_endpoints.clone().or_else(wanted).unwrap_or_default();
     std::iter::once(own).chain(source).collect::<Vec<_>>().join(",")
 }

@@ -22,6 +22,9 @@ pub(crate) struct Protection {
     pub(in crate::controller) peers: Side,
     pub(in crate::controller) clients: Side,
     pub(in crate::controller) authentication: Option<Credentials>,
+    /// Whether `authSecretRef` stays without effect: it was set before it had one, and clients may have no user.
+    #[serde(rename = "dormantAuthSecret", skip_serializing_if = "std::ops::Not::not")]
+    pub(in crate::controller) is_dormant: bool,
 }
 
 /// One of the two ports.
@@ -121,6 +124,11 @@ impl Port {
         matches!(self.issuer(etcd), Some((Issuer::Controller, _)))
     }
 
+    /// Whether the controller decides which CAs its members trust.
+    pub(in crate::controller) fn has_own_bundle(self, etcd: &Etcd) -> bool {
+        self.has_own_ca(etcd) || self == Self::Peers && self.issuer(etcd).is_some()
+    }
+
     fn wanted(self, etcd: &Etcd) -> Option<Certificates> {
         let names = match self.own(etcd) {
             (Some(own), _) => SecretNames {
@@ -143,7 +151,11 @@ impl Port {
             (None, true) => return Some(Certificates::Automatic),
             (None, false) => {
                 let (issuer, _) = self.issuer(etcd)?;
-                let server = issuer.secret(etcd, if self == Self::Peers { "peer" } else { "server" });
+                let server = match (self, issuer) {
+                    (Self::Peers, Issuer::CertManager(_)) => bundle_secret(etcd),
+                    (Self::Peers, Issuer::Controller) => issuer.secret(etcd, "peer"),
+                    (Self::Clients, _) => issuer.secret(etcd, "server"),
+                };
                 let client = (self == Self::Clients).then(|| issuer.secret(etcd, "agent"));
                 SecretNames {
                     ca: server.clone(),
@@ -168,7 +180,8 @@ impl Issuer<'_> {
 /// Returns where the password of root is, if a client in a member's pod needs it. The certificate that the controller issues for
 /// agents is root's, and works without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
-    let has_certificate = Port::Clients.issuer(etcd).is_some() && etcd.status.is_true("TLSReady");
+    let has_certificate = Port::Clients.issuer(etcd).is_some()
+        && etcd.status.condition("TLSReady").is_some_and(|tls| !tls.is_bad());
     let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
     wanted_root_password(etcd).filter(|_| is_needed)
 }
@@ -195,6 +208,11 @@ pub(in crate::controller) fn ca_secret(etcd: &Etcd) -> String {
     named.unwrap_or_else(|| format!("{}-ca", etcd.name))
 }
 
+/// Returns the name of the Secret in which peers get their certificate of cert-manager, with all CAs that they trust for now.
+pub(in crate::controller) fn bundle_secret(etcd: &Etcd) -> String {
+    format!("{}-peer-bundle", etcd.name)
+}
+
 /// Returns the name of the Secret with the key that signs tokens.
 pub(in crate::controller) fn token_secret(etcd: &Etcd) -> String {
     format!("{}-token-key", etcd.name)
@@ -219,7 +237,7 @@ impl Side {
     }
 
     /// Returns the scheme that pods at the level `Both` don't contradict: they ignore it, and all others need it.
-    pub(super) fn shared_scheme(&self) -> Scheme {
+    pub(in crate::controller) fn shared_scheme(&self) -> Scheme {
         Scheme::with_tls(self.level.max(self.before) == Level::Tls)
     }
 
@@ -277,6 +295,7 @@ impl Protection {
             ),
             authentication: secret
                 .map(|secret| Credentials { root: PasswordRef::new(secret, key), revision: String::new() }),
+            is_dormant: false,
         }
     }
 
@@ -294,7 +313,7 @@ impl Protection {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;
         }
         let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, stateful_set);
-        Ok(Self { peers, clients, authentication: None })
+        Ok(Self { peers, clients, ..Self::default() })
     }
 
     /// Returns the text for the ConfigMap, unless there is nothing to store.

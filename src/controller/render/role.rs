@@ -20,7 +20,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
             "apiGroups": [""], "resources": ["pods"], "verbs": ["get", "patch"], "resourceNames": pods,
         }));
     }
-    if let Some(credentials) = &render.protection.authentication {
+    if let Some(credentials) = &render.target.protection.authentication {
         let secrets = [credentials.root.secret.clone(), binding_secret(render.etcd)];
         rules.push(
             json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),

@@ -10,7 +10,7 @@ use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
 #[allow(clippy::unnecessary_wraps, reason = "one of a table")]
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let name = role_name(&render.etcd.name);
-    let former = render.installation.former_accounts.iter().map(String::as_str);
+    let former = render.target.former_accounts.iter().map(String::as_str);
     let accounts: BTreeSet<&str> = former.chain([account(render)]).collect();
     let subject = |name| json!({"kind": "ServiceAccount", "name": name, "namespace": render.etcd.namespace});
     let content = json!({

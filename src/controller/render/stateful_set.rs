@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
 
+use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::volumes::claim_template;
 use crate::controller::render::{
@@ -24,7 +25,7 @@ pub(in crate::controller) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let etcd = render.etcd;
     let content = json!({"spec": {
-        "replicas": etcd.spec.replicas,
+        "replicas": render.target.pods,
         "serviceName": format!("{}-peer", etcd.name),
         // Members wait for each other and determine by themselves in which order they join.
         "podManagementPolicy": "Parallel",
@@ -34,7 +35,10 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "template": pod_template(render)?,
         "volumeClaimTemplates": [claim_template(render)],
     }});
-    Ok(Part::new(Kind::StatefulSet, &etcd.name, MEMBERS, content))
+    let annotations = object(
+        json!({AGENT_IMAGE: render.installation.settings.agent_image, ETCD_IMAGE: pod::image(render)?}),
+    );
+    Ok(Part { annotations, ..Part::new(Kind::StatefulSet, &etcd.name, MEMBERS, content) })
 }
 
 fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
@@ -65,7 +69,7 @@ fn pod_labels(render: Render<'_>) -> Map<String, Value> {
 fn pod_annotations(render: Render<'_>) -> Map<String, Value> {
     let mut annotations = object(json!(render.etcd.spec.annotations));
     annotations.insert(CONFIG_HASH.to_owned(), config_hash(render.config).into());
-    annotations.extend(render.protection.hash().map(|hash| (SECURITY_HASH.to_owned(), hash.into())));
+    annotations.extend(render.target.protection.hash().map(|hash| (SECURITY_HASH.to_owned(), hash.into())));
     annotations
 }
 

@@ -168,10 +168,12 @@ const OF_TASKS: [&str; 7] = [
 fn no_field_is_silently_ignored() {
     let sample = sample::etcd();
     let spec = &sample["spec"];
-    let mut installation = Installation::default();
+    let mut installation = Installation { settings: settings(), ..Installation::default() };
     installation.platform.allowances.service_accounts.push("*".to_owned());
-    let rendered =
-        |spec| render_for(&installation, &etcd(spec), &settings(), &RenderInputs::default()).unwrap();
+    let rendered = |spec| {
+        let etcd = etcd(spec);
+        render_for(&installation, &etcd, &Target::of(&etcd)).unwrap()
+    };
     let before = rendered(spec.clone());
     // `controller::tests::security` checks the fields that act on Secrets.
     for place in
@@ -219,7 +221,8 @@ fn registered_peer_urls_and_claims_stay() {
     // New members are registered with the URLs in the spec.
     let grown = json!({"replicas": 3, "etcd": {"peerUrlTls": tls("peer"), "additionalAdvertisePeerURLs": [
         {"memberName": "main-2", "urls": ["https://10.0.0.2:2380"]}]}});
-    let config = Installation::default().config(&etcd(grown), &render_inputs).unwrap();
+    let grown = etcd(grown);
+    let config = config(&grown, &Target { frozen: render_inputs.frozen, ..Target::of(&grown) }).unwrap();
     assert_eq!(config.peer_urls(0)[1], "https://10.0.0.1:2380");
     assert_eq!(config.peer_urls(2)[1], "https://10.0.0.2:2380");
 }

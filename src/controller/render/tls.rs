@@ -21,7 +21,7 @@ pub(super) struct Mounted {
 impl Mounted {
     /// Returns every Secret that an Etcd's pods mount.
     pub(super) fn all(render: Render<'_>) -> Vec<Self> {
-        let peer = render.protection.peers.secrets().into_iter();
+        let peer = render.target.protection.peers.secrets().into_iter();
         let peer = peer
             .flat_map(|names| of_port(names, TlsFiles::PEER, ["etcd-peer-ca", "etcd-peer-server-tls", ""]));
         Self::of_clients(render).into_iter().chain(peer).collect()
@@ -29,11 +29,11 @@ impl Mounted {
 
     /// Returns those that a client of the members needs.
     pub(super) fn of_clients(render: Render<'_>) -> Vec<Self> {
-        let tls = render.protection.clients.secrets().into_iter();
+        let tls = render.target.protection.clients.secrets().into_iter();
         let tls = tls.flat_map(|names| {
             of_port(names, TlsFiles::CLIENT, ["etcd-ca", "etcd-server-tls", "etcd-client-tls"])
         });
-        let token = render.protection.authentication.as_ref();
+        let token = render.target.protection.authentication.as_ref();
         tls.chain(token.map(|_| whole("etcd-token-key", TOKEN_DIRECTORY, &token_secret(render.etcd))))
             .collect()
     }
@@ -55,7 +55,7 @@ impl Mounted {
 /// Returns the volume for the agent's checked copies of the certificates, and its mount.
 pub(super) fn copies(render: Render<'_>) -> Option<(Value, Value)> {
     let name = apart(render, "etcd-checked-tls");
-    let has_secrets = Port::ALL.iter().any(|port| render.protection.side(*port).secrets().is_some());
+    let has_secrets = Port::ALL.iter().any(|port| render.target.protection.side(*port).secrets().is_some());
     has_secrets.then(|| {
         (json!({"name": name, "emptyDir": {"medium": "Memory"}}), json!({"name": name, "mountPath": CHECKED}))
     })

@@ -34,8 +34,7 @@ pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
 
 pub(super) fn flags(render: Render<'_>) -> Vec<String> {
     let mut all = usable_settings(render.etcd);
-    for (name, time) in [HEARTBEAT, ELECTION].into_iter().zip(render.installation.times.into_iter().flatten())
-    {
+    for (name, time) in [HEARTBEAT, ELECTION].into_iter().zip(render.target.times.into_iter().flatten()) {
         all.insert(name.to_owned(), time.into());
     }
     let all =

@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
+use super::config_map::config;
 use super::names::apart;
 use super::pod::{container_security, copy, image, pod_security, resources};
+use super::target::Target;
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
-use super::{
-    BELONGS_TO, COMPONENT, Installation, NAME, Render, RenderInputs, Settings, owner, platform, with,
-};
+use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, owner, platform, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
 use crate::text::sha256;
@@ -17,8 +17,14 @@ use crate::text::sha256;
 const NAME_MAX: usize = 52;
 /// A run that takes longer has failed. Otherwise one whose pod never starts would keep all later ones from running.
 const SECONDS_MAX: u32 = 6 * 3600;
-/// The label by which a pod on AKS gets its workload identity.
-const AZURE_IDENTITY: &str = "azure.workload.identity/use";
+/// The labels of the spec that its pods get: for a workload identity on AKS, and to stay out of a service mesh, whose sidecar would
+/// keep the job running.
+const PASSED_ON: [&str; 4] = [
+    "azure.workload.identity/use",
+    "sidecar.istio.io/inject",
+    "istio.io/dataplane-mode",
+    "kuma.io/sidecar-injection",
+];
 const SCRATCH: &str = "/var/etcd/scratch";
 
 /// Returns the name of an Etcd's `CronJob`.
@@ -31,15 +37,11 @@ pub(in crate::controller) fn verification_name(etcd: &str) -> String {
 pub(in crate::controller) fn verification(
     installation: &Installation,
     etcd: &Etcd,
-    settings: &Settings,
-    inputs: &RenderInputs,
+    target: &Target,
 ) -> Option<Result<Value, String>> {
     let schedule = etcd.spec.backup.verification_schedule.as_deref()?;
-    let config = installation.config(etcd, inputs).map_err(|error| error.to_string());
-    let protection = &installation.protection(etcd, inputs);
-    Some(config.and_then(|config| {
-        cron_job(Render { etcd, settings, installation, inputs, config: &config, protection }, schedule)
-    }))
+    let config = config(etcd, target).map_err(|error| error.to_string());
+    Some(config.and_then(|config| cron_job(Render { etcd, installation, target, config: &config }, schedule)))
 }
 
 fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
@@ -49,7 +51,11 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
         schedule.ok_or("spec.backup.verificationSchedule is never due: write one such as \"0 3 * * *\"")?;
     // Whatever selects the members must not select its pods.
     let labels = json!({NAME: verification_name(&etcd.name), COMPONENT: "backup-verification"});
-    let labels = with(labels, AZURE_IDENTITY, etcd.spec.labels.get(AZURE_IDENTITY).map(|value| json!(value)));
+    let labels = PASSED_ON
+        .iter()
+        .fold(labels, |all, name| with(all, name, etcd.spec.labels.get(*name).map(|value| json!(value))));
+    let annotations = Some(json!(etcd.spec.annotations)).filter(|_| !etcd.spec.annotations.is_empty());
+    let metadata = with(json!({"labels": labels}), "annotations", annotations);
     Ok(json!({
         "apiVersion": "batch/v1", "kind": "CronJob",
         "metadata": {
@@ -62,7 +68,7 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
             "jobTemplate": {
                 "metadata": {"labels": labels},
                 // An object can expire while it is read.
-                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": {"labels": labels}, "spec": pod(render)?}},
+                "spec": {"backoffLimit": 1, "activeDeadlineSeconds": SECONDS_MAX, "template": {"metadata": metadata, "spec": pod(render)?}},
             },
         },
     }))
@@ -99,7 +105,7 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
         "initContainers": [copy(render)],
         "containers": [{
             "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
-            "command": command, "env": platform::variables(&spec.backup.env), "resources": resources(spec.etcd.resources.as_ref()),
+            "command": command, "env": platform::variables(&spec.backup.env), "resources": resources(render.target.resources.as_ref()),
             "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts.collect::<Vec<_>>(),
         }],
         "volumes": own.into_iter().chain(secret).chain(platform::volumes(render)).collect::<Vec<_>>(),

@@ -58,13 +58,13 @@ pub(super) fn claim_template(render: Render<'_>) -> Value {
         "accessModes": ["ReadWriteOnce"],
         "resources": {"requests": {"storage": storage(render)}},
     });
-    let class = render.installation.storage_class.as_ref().or(spec.storage_class.as_ref());
+    let class = render.target.storage_class.as_ref().or(spec.storage_class.as_ref());
     let class = class.map(String::as_str).filter(|class| !class.is_empty()).map(Value::from);
     let claim_spec = with(claim_spec, "storageClassName", class);
     json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": template(render.etcd)}, "spec": claim_spec})
 }
 
 fn storage(render: Render<'_>) -> String {
-    let wanted = || render.etcd.spec.storage_capacity.as_text().into_owned();
-    render.inputs.storage.clone().unwrap_or_else(wanted)
+    let wanted = || render.target.storage_capacity.as_text().into_owned();
+    render.target.storage.clone().unwrap_or_else(wanted)
 }

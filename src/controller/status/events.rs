@@ -1,17 +1,19 @@
 //! Events: each step in a cluster's life, once.
 
+use crate::controller::change::deletion::orphaned_members;
+use crate::controller::change::growth::growth;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::{LEARNER, has_vote};
-use crate::controller::plan::{Plan, Step};
+use crate::controller::plan::{Mechanism, Plan, Write};
 use crate::controller::render::claim_name;
 use crate::etcd::operation::State;
 use crate::etcd::{
     ALLOW_QUORUM_LOSS, BOOTSTRAPPED, Operation, OwnedCondition, OwnedMemberStatus, OwnedStatus,
     SCALE_OPERATION_COMPLETE,
 };
-use crate::member::Task;
+use crate::member::{Action, Task};
 use crate::text::shortened;
 
 /// One event about an Etcd.
@@ -30,13 +32,14 @@ pub struct EtcdEvent {
 }
 
 /// Conditions whose changes are events. What members report of themselves has events of its own.
-const CONDITIONS: [&str; 8] = [
+const CONDITIONS: [&str; 9] = [
     super::AUTOSCALING,
     BOOTSTRAPPED,
     "ClusterIDMismatch",
     "Left",
     "Ready",
     SCALE_OPERATION_COMPLETE,
+    super::STALLED,
     "Supported",
     "Writable",
 ];
@@ -45,11 +48,7 @@ const CONDITIONS: [&str; 8] = [
 const TEXT_MAX: usize = 900;
 
 /// Lists what is new in a status, and the steps that are news.
-pub(in crate::controller) fn events(
-    observed: &Observed<'_>,
-    after: &OwnedStatus,
-    plan: &Plan<'_>,
-) -> Vec<EtcdEvent> {
+pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, plan: &Plan) -> Vec<EtcdEvent> {
     let before = &observed.etcd.status;
     let conditions = CONDITIONS.iter().filter_map(|kind| condition_changed(before, after, kind));
     let members = after.members.iter().filter_map(|member| {
@@ -57,7 +56,7 @@ pub(in crate::controller) fn events(
     });
     let is_gone = |member: &&OwnedMemberStatus| after.members.iter().all(|other| other.name != member.name);
     let departed = before.members.iter().filter(is_gone).filter(|_| !observed.etcd.is_terminating);
-    let departed = departed.map(|member| departed_event(observed.etcd, &member.name));
+    let departed = departed.map(|member| departed_event(&observed.etcd, &member.name));
     let attempt = after.bootstrap_attempt.filter(|_| after.bootstrap_attempt != before.bootstrap_attempt);
     let attempt = attempt.map(|attempt| {
         let text = format!(
@@ -69,16 +68,16 @@ pub(in crate::controller) fn events(
     let errors =
         errors.map(|error| EtcdEvent::new(&error.code, "Reconcile", error.description.clone()).warning());
     let operations = after.operations.iter().filter_map(|operation| operation_changed(before, operation));
-    let steps = plan.steps.iter().filter_map(step_taken);
+    let writes = plan.writes().iter().filter_map(write_taken);
     // That a claim is tried again is no news.
-    let growth = plan.growth.next.map(|(pod, claim)| {
-        let size = observed.etcd.spec.storage_capacity.as_text();
+    let growth = growth(observed).next.filter(|_| plan.is_open(Mechanism::Growth)).map(|(pod, claim)| {
+        let size = observed.target.storage_capacity.as_text();
         let text = format!("the volume of {} is to grow from {} to {size}", pod.name, claim.requested);
         EtcdEvent::new("VolumeGrowthRequested", "Update", text).about(&pod.name)
     });
     // The pods go with the StatefulSet, which is deleted once.
-    let deletes_pods = |step: &Step| matches!(step, Step::Delete { kind: Kind::StatefulSet, .. });
-    let orphaned = plan.orphaned_members.as_ref().filter(|_| plan.steps.iter().any(deletes_pods));
+    let deletes_pods = |write: &Write| matches!(write, Write::Delete { kind: Kind::StatefulSet, .. });
+    let orphaned = orphaned_members(observed).filter(|_| plan.writes().iter().any(deletes_pods));
     let given_up = orphaned.map(|members| {
         let text = format!(
             "the quorum is given up: {members} stay in the cluster's list as dead members; if the cluster lives on, remove \
@@ -92,7 +91,7 @@ pub(in crate::controller) fn events(
         .chain(attempt)
         .chain(errors)
         .chain(operations)
-        .chain(steps)
+        .chain(writes)
         .chain(growth)
         .chain(given_up);
     all.map(EtcdEvent::cut).collect()
@@ -122,7 +121,7 @@ impl EtcdEvent {
         Self { member: Some(member.to_owned()), ..self }
     }
 
-    fn cut(mut self) -> Self {
+    pub(in crate::controller) fn cut(mut self) -> Self {
         while self.text.len() > TEXT_MAX {
             let shorter = self.text.chars().count().saturating_sub(self.text.len() - TEXT_MAX).max(1);
             self.text = shortened(&self.text, shorter);
@@ -137,6 +136,8 @@ fn condition_changed(before: &OwnedStatus, after: &OwnedStatus, kind: &str) -> O
     let is_bad = now.is_bad();
     // A condition that is good from the beginning is no news.
     let is_news = then != Some(&now.status) && (then.is_some() || is_bad);
+    // Nor is an obstacle that passes.
+    let is_news = is_news && (kind != super::STALLED || is_bad);
     let event = EtcdEvent::new(&now.reason, "Observe", format!("{kind} is {}: {}", now.status, now.message));
     // A join and a leave are `False` until they are done.
     let is_warning = is_bad && ![BOOTSTRAPPED, "Left", SCALE_OPERATION_COMPLETE].contains(&kind);
@@ -178,54 +179,51 @@ fn departed_event(etcd: &Etcd, member: &str) -> EtcdEvent {
     EtcdEvent::new("MemberLeft", "Leave", text).about(member)
 }
 
-fn step_taken(step: &Step) -> Option<EtcdEvent> {
-    Some(match step {
-        Step::RecordCluster(cluster) => {
+fn write_taken(write: &Write) -> Option<EtcdEvent> {
+    Some(match write {
+        Write::RecordCluster(cluster) => {
             EtcdEvent::new("ClusterRecorded", "Record", format!("the cluster has id {cluster}"))
         }
-        Step::ReplacePod { pod, because } => {
+        Write::ReplacePod { pod, because } => {
             EtcdEvent::new("PodReplaced", "Update", format!("{} is replaced: {because}", pod.name))
                 .about(&pod.name)
         }
-        Step::ResizePod { pod, .. } => {
+        Write::ResizePod { pod, .. } => {
             let text = format!("{} gets its new CPU and memory while it runs", pod.name);
             EtcdEvent::new("PodResized", "Update", text).about(&pod.name)
         }
-        Step::RequestRemoval(pod, request) => {
+        Write::RequestRemoval(pod, request) => {
             let text = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
             EtcdEvent::new("RemovalRequested", "Leave", text).about(&pod.name)
         }
-        Step::RequestEviction(pod, request) => {
+        Write::RequestEviction(pod, request) => {
             let text = format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
             EtcdEvent::new("EvictionRequested", "Leave", text).about(&pod.name)
         }
-        Step::RequestTask(pod, request) => {
+        Write::RequestTask(pod, request) => {
             let what = match request.task {
-                Task::Defragment { .. } => "defragment its database",
-                Task::Lead => "lead the cluster",
+                Action::Task(Task::Defragment { .. }) => "defragment its database",
+                Action::Task(Task::Lead) => "lead the cluster",
+                _ => return None,
             };
             let text = format!("{} is asked to {what}", pod.name);
             EtcdEvent::new("TaskRequested", "Update", text).about(&pod.name)
         }
-        Step::CreateOpsTask(task) => {
+        Write::CreateOpsTask(task) => {
             let text = format!("a full snapshot is taken first: EtcdOpsTask {task}");
             EtcdEvent::new("SnapshotRequested", "Update", text)
         }
-        Step::RevokeBootstrap(pod) => {
+        Write::RevokeBootstrap(pod) => {
             let text = format!("{} must not use its bootstrap permit: a new attempt follows", pod.name);
             EtcdEvent::new("BootstrapRevoked", "Bootstrap", text).about(&pod.name)
         }
-        Step::ClearQuorumLossPermission => {
+        Write::ClearQuorumLossPermission => {
             let text = format!("the annotation {ALLOW_QUORUM_LOSS} was used, and is removed");
             EtcdEvent::new("QuorumLossAllowed", "Update", text)
         }
-        Step::AddFinalizer
-        | Step::RemoveFinalizer
-        | Step::Apply { .. }
-        | Step::Delete { .. }
-        | Step::GrantBootstrap(..)
-        | Step::MarkRevision(..)
-        | Step::GrowVolume { .. }
-        | Step::RevokeRequests(_) => return None,
+        Write::DeleteClaim { claim, .. } => {
+            EtcdEvent::new("ClaimDeleted", "Update", format!("the PVC {} is deleted", claim.name))
+        }
+        _ => return None,
     })
 }

@@ -7,7 +7,7 @@ use crate::etcd::{LastError, LastOperation};
 use crate::text::{escaped, shortened};
 
 /// Describes whether every object is as the spec wants it. How the members are is for conditions to say.
-pub(super) fn last_operation(observed: &Observed<'_>, plan: &Plan<'_>) -> LastOperation {
+pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation {
     let (kind, what) =
         if observed.etcd.is_terminating { ("Delete", "deletion") } else { ("Reconcile", "reconciliation") };
     let (state, description) = match (plan.problems.is_empty(), plan.is_applied) {
@@ -31,7 +31,7 @@ pub(super) fn last_operation(observed: &Observed<'_>, plan: &Plan<'_>) -> LastOp
 }
 
 /// Lists each problem once, with the time when it was first observed.
-pub(super) fn last_errors(observed: &Observed<'_>, plan: &Plan<'_>) -> Vec<LastError> {
+pub(super) fn last_errors(observed: &Observed, plan: &Plan) -> Vec<LastError> {
     let before = &observed.etcd.status.last_errors;
     let mut errors = Vec::new();
     for problem in &plan.problems {

@@ -10,9 +10,9 @@ use crate::member::Role;
 
 /// Lists the members that have an id, by name. One that isn't seen keeps its id and nothing else. A member goes from the list
 /// when it reports that it left, or is outside of the cluster for good: that there once were members forbids a new cluster.
-pub(super) fn members(observed: &Observed<'_>) -> Vec<OwnedMemberStatus> {
+pub(super) fn members(observed: &Observed) -> Vec<OwnedMemberStatus> {
     let status = &observed.etcd.status;
-    let names = (0..observed.etcd.spec.replicas).map(|ordinal| observed.etcd.member(ordinal));
+    let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let names: BTreeSet<String> =
         names.chain(status.members.iter().map(|member| member.name.clone())).collect();
     let of = |name: String| {
@@ -21,14 +21,14 @@ pub(super) fn members(observed: &Observed<'_>) -> Vec<OwnedMemberStatus> {
     };
     // One beyond those that are needed has left.
     let is_needed = |name: &String| {
-        let needed = observed.etcd.spec.replicas;
+        let needed = observed.target.pods;
         needed == 0 || observed.etcd.ordinal(name).is_none_or(|ordinal| ordinal < needed)
     };
     names.into_iter().filter(is_needed).filter_map(of).collect()
 }
 
 fn member(
-    observed: &Observed<'_>,
+    observed: &Observed,
     name: String,
     before: Option<&OwnedMemberStatus>,
 ) -> Option<OwnedMemberStatus> {
@@ -46,11 +46,12 @@ fn member(
         return None;
     }
     let (status, reason) = match (pod, report) {
-        _ if observed.etcd.spec.replicas == 0 && observed.succession.is_some() => {
+        _ if observed.target.pods == 0 && observed.succession().is_some() => {
             ("Unknown", "Restoring".to_owned())
         }
-        _ if observed.etcd.spec.replicas == 0 => ("Unknown", "Hibernated".to_owned()),
+        _ if observed.target.pods == 0 => ("Unknown", "Hibernated".to_owned()),
         (None, _) => ("Unknown", "NoPod".to_owned()),
+        (Some(pod), _) if observed.lost_node(pod).is_some() => ("Unknown", "NodeLost".to_owned()),
         (Some(_), None) => ("Unknown", "NoReport".to_owned()),
         (Some(pod), Some(_)) if pod.is_ready && pod.is_voter() => ("Ready", "Votes".to_owned()),
         (Some(_), Some(report)) => {
@@ -62,7 +63,7 @@ fn member(
     Some(OwnedMemberStatus {
         name,
         id,
-        role: report.and_then(|report| report.role).map(|role| role_name(role).to_owned()),
+        role: pod.and_then(|pod| pod.role_among(&observed.pods)).map(|role| role_name(role).to_owned()),
         status: status.to_owned(),
         reason,
         last_transition_time: unchanged

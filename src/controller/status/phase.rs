@@ -1,85 +1,84 @@
-//! The phase: what the controller is doing with an Etcd, in one word; and how far its join is.
+//! The phase: what the controller is doing with an Etcd, in one word.
 
+use crate::controller::observe::Observed;
 use crate::controller::observe::membership::new_members;
-use crate::controller::observe::{Join, Observed};
-use crate::controller::plan::operation::pending_authentication;
-use crate::controller::plan::{BootstrapPlan, DeparturePlan, Plan, RolloutPlan};
+use crate::controller::plan::{Mechanism, Plan, Progress};
+use crate::etcd::OwnedStatus;
 
-/// What the phase depends on.
-pub(super) struct PhaseInputs<'a> {
-    pub(super) observed: &'a Observed<'a>,
-    pub(super) plan: &'a Plan<'a>,
-    /// Whether the join is complete, by the status that is being written.
-    pub(super) is_joined: bool,
+/// `status.phase`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString, strum::VariantNames)]
+pub(in crate::controller) enum Phase {
+    Deleting,
+    Restoring,
+    Hibernating,
+    Hibernated,
+    Joining,
+    Bootstrapping,
+    Maintaining,
+    Scaling,
+    Updating,
+    Running,
+    Unmanaged,
+    TakingOver,
+    HandingBack,
 }
 
-/// One phase: its name, and whether an Etcd is in it.
-type Phase = (&'static str, fn(&PhaseInputs<'_>) -> bool);
-
-/// The phases; the first that applies counts.
-const PHASES: [Phase; 9] = [
-    ("Deleting", |inputs| inputs.observed.etcd.is_terminating),
-    ("Restoring", |inputs| inputs.observed.succession.is_some()),
-    ("Hibernating", |inputs| inputs.observed.etcd.spec.replicas == 0 && !inputs.observed.pods.is_empty()),
-    ("Hibernated", |inputs| inputs.observed.etcd.spec.replicas == 0),
-    ("Joining", |inputs| inputs.observed.join.is_some() && !inputs.is_joined),
-    // Until a quorum is proved.
-    (BOOTSTRAPPING, |inputs| {
-        let is_new = inputs.observed.record.is_none() && !inputs.is_joined;
-        is_new || !inputs.observed.has_members || matches!(inputs.plan.bootstrap, BootstrapPlan::Granted)
-    }),
-    ("Maintaining", |inputs| inputs.plan.operations.is_maintaining()),
-    ("Scaling", |inputs| {
-        let observed = inputs.observed;
-        !matches!(inputs.plan.departure, DeparturePlan::Done) || new_members(observed).next().is_some()
-    }),
-    ("Updating", |inputs| {
-        let etcd = inputs.observed.etcd;
-        let is_carried_out = etcd.status.observed_generation == Some(etcd.generation);
-        (!inputs.plan.is_applied && !is_carried_out)
-            || !matches!(inputs.plan.rollout, RolloutPlan::Done)
-            || inputs.plan.operations.restart().is_some()
-            || inputs.plan.growth.is_under_way()
-            || inputs.observed.wants_other_volumes()
-            || pending_authentication(inputs.observed).is_some()
-    }),
-];
-
-/// The phase of an Etcd whose cluster isn't recorded yet.
-pub(super) const BOOTSTRAPPING: &str = "Bootstrapping";
-
-/// The phase if none of the others applies.
-const RUNNING: &str = "Running";
-
-/// Lists every phase.
-pub(in crate::controller) fn phases() -> impl Iterator<Item = &'static str> {
-    PHASES.iter().map(|(name, _)| *name).chain([RUNNING]).chain(crate::controller::takeover::PHASES)
-}
-
-/// Phases in which nothing is being done.
-const AT_REST: [&str; 2] = [RUNNING, "Hibernated"];
-
-/// Returns the phase if something is being done in it.
-pub(super) fn in_progress(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<&'static str> {
-    let phase = PhaseInputs { observed, plan, is_joined: observed.is_joined() }.phase();
-    (!AT_REST.contains(&phase)).then_some(phase)
-}
-
-impl PhaseInputs<'_> {
-    pub(super) fn phase(&self) -> &'static str {
-        PHASES.iter().find(|(_, applies)| applies(self)).map_or(RUNNING, |(name, _)| name)
+impl Phase {
+    pub(in crate::controller) fn of(status: &OwnedStatus) -> Option<Self> {
+        status.phase.as_ref()?.parse().ok()
     }
 
-    /// Returns `2/3 joined` during a join, `joined` afterwards, and nothing without one.
-    pub(super) fn join(&self) -> Option<String> {
-        if self.is_joined {
-            return Some("joined".to_owned());
+    /// Returns the first one that applies.
+    pub(super) fn now(observed: &Observed, plan: &Plan, is_joined: bool) -> Self {
+        // A member that fails in a cluster at rest is no update.
+        let was_at_rest = Self::of(&observed.etcd.status) == Some(Self::Running);
+        let updates = updates(plan).any(|(mechanism, _)| mechanism != Mechanism::Return || !was_at_rest);
+        match () {
+            () if plan.is_open(Mechanism::Deletion) => Self::Deleting,
+            () if observed.succession().is_some() => Self::Restoring,
+            () if observed.target.pods == 0 && !observed.pods.is_empty() => Self::Hibernating,
+            () if observed.target.pods == 0 => Self::Hibernated,
+            () if observed.is_joining() && !is_joined => Self::Joining,
+            () if plan.is_open(Mechanism::Bootstrap) => Self::Bootstrapping,
+            () if matches!(plan.progress(Mechanism::Operation), Progress::Working(_)) => Self::Maintaining,
+            () if departure(plan).is_some() || new_members(observed).next().is_some() => Self::Scaling,
+            () if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) => {
+                Self::Updating
+            }
+            () => Self::Running,
         }
-        let wanted = self.observed.etcd.spec.replicas;
-        let joined = match self.observed.join.as_ref()? {
-            Join::Complete(_) => usize::try_from(wanted).unwrap_or(usize::MAX),
-            Join::Waits { joined, .. } => *joined,
-        };
-        Some(format!("{joined}/{wanted} joined"))
     }
+}
+
+/// Lists the mechanisms that keep a pod or a volume from being as the spec wants it.
+pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress)> {
+    plan.open().filter(|(mechanism, progress)| match mechanism {
+        Mechanism::Template
+        | Mechanism::Rollout
+        | Mechanism::SnapshotFirst
+        | Mechanism::Image
+        | Mechanism::Timing
+        | Mechanism::Tls
+        | Mechanism::Replacement
+        | Mechanism::Return => true,
+        // The condition `Supported` names a volume that can't grow.
+        Mechanism::Growth => !progress.is_stalled(),
+        Mechanism::Takeover
+        | Mechanism::Secrets
+        | Mechanism::Objects
+        | Mechanism::Bootstrap
+        | Mechanism::SourceStop
+        | Mechanism::Departure
+        | Mechanism::Operation
+        | Mechanism::Authentication
+        | Mechanism::Autoscaling
+        | Mechanism::Upgrade
+        | Mechanism::Verification
+        | Mechanism::Deletion => false,
+    })
+}
+
+/// Says what is next for the members that leave a cluster which goes on.
+pub(super) fn departure(plan: &Plan) -> Option<&str> {
+    plan.progress(Mechanism::SourceStop).message().or_else(|| plan.progress(Mechanism::Departure).message())
 }

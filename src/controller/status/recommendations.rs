@@ -6,21 +6,22 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{MoreFacts, Pod};
-use crate::controller::plan::quantity;
-use crate::controller::render::{backup_store, default_resources, wanted_root_password};
+use crate::controller::observe::node::command_to_replace;
+use crate::controller::observe::quota::quantity;
+use crate::controller::observe::{Inputs, Pod};
+use crate::controller::render::{Target, backup_store, default_resources, wanted_root_password};
 use crate::etcd::checks::Quantity;
-use crate::etcd::{Minor, Recommendation, Release};
-use crate::member::quorum;
+use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
+use crate::member::{WaitReason, quorum};
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]
 struct Evidence<'a> {
-    /// It has the spec that is in force.
     etcd: &'a Etcd,
-    pods: &'a [Pod],
-    more: &'a MoreFacts,
-    now: Timestamp,
+    inputs: &'a Inputs,
+    target: &'a Target,
+    /// The one that is being written.
+    status: &'a OwnedStatus,
 }
 
 /// What to do, what shows the need, and the command.
@@ -30,7 +31,9 @@ type Found = Option<[String; 3]>;
 type Row = (&'static str, fn(Evidence<'_>) -> Found);
 
 /// All types, the most urgent first.
-const ALL: [Row; 11] = [
+const ALL: [Row; 13] = [
+    ("QuorumLost", quorum_lost),
+    ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
     ("CertificateExpires", certificate_expires),
     ("QuotaNearlyFull", quota_nearly_full),
@@ -52,19 +55,27 @@ const FIXED: [(Release, &str); 2] = [
 
 const OLD_PASSWORD: SignedDuration = SignedDuration::from_hours(365 * 24);
 
-/// Lists the recommendations for an Etcd.
-pub(crate) fn recommendations(
-    etcd: &Etcd,
-    pods: &[Pod],
-    more: &MoreFacts,
-    now: Timestamp,
+/// Lists the recommendations that an Etcd and its pods show by themselves.
+pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
+    recommend(
+        &Inputs { etcd: etcd.clone(), pods: pods.to_vec(), now, ..Inputs::default() },
+        &Target::of(etcd),
+        &etcd.status,
+    )
+}
+
+pub(in crate::controller) fn recommend(
+    inputs: &Inputs,
+    target: &Target,
+    status: &OwnedStatus,
 ) -> Vec<Recommendation> {
+    let etcd = &inputs.etcd;
     if etcd.is_terminating || etcd.spec.replicas == 0 {
         return Vec::new();
     }
     let found = ALL.iter().filter_map(|(kind, check)| {
         let [action, evidence, command] =
-            check(Evidence { etcd, pods, more, now })?.map(|text| crate::text::escaped(&text));
+            check(Evidence { etcd, inputs, target, status })?.map(|text| crate::text::escaped(&text));
         Some(Recommendation { kind: (*kind).to_owned(), action, evidence, command })
     });
     found.collect()
@@ -82,9 +93,55 @@ impl Evidence<'_> {
     }
 }
 
+/// Lists the pods whose node is lost, or that find no node for their volume, each with what shows that.
+fn stranded(of: Evidence<'_>) -> impl Iterator<Item = (&Pod, String)> {
+    let wanted = of
+        .inputs
+        .pods
+        .iter()
+        .filter(move |pod| pod.ordinal < of.target.members && of.inputs.is_stranded(pod));
+    wanted.map(move |pod| match of.inputs.lost_node(pod) {
+        Some(node) => (pod, format!("the node {node} of {} doesn't answer", pod.name)),
+        None => (pod, format!("no node takes {} with its volume", pod.name)),
+    })
+}
+
+fn quorum_lost(of: Evidence<'_>) -> Found {
+    let without_data = of.inputs.pods.iter().filter(|pod| pod.wait_reason() == Some(WaitReason::DataLost));
+    let lost: Vec<String> = stranded(of)
+        .map(|(_, why)| why)
+        .chain(without_data.map(|pod| format!("{} has lost its data", pod.name)))
+        .collect();
+    let voters = of.status.members.len();
+    let is_lost =
+        voters > 0 && voters.saturating_sub(lost.len()) < quorum(voters) && !of.status.is_true("Ready");
+    let (action, command) = if lost.len() < voters {
+        ("go on from a surviving member", "recover")
+    } else {
+        ("restore a backup", "restore")
+    };
+    (is_lost && of.status.other_voters.is_empty() && of.inputs.succession().is_none()).then(|| {
+        [
+            format!("if the lost members won't return, {action}"),
+            lost.join("; "),
+            format!("etcd-warden {command} {} -n {}", of.etcd.name, of.etcd.namespace),
+        ]
+    })
+}
+
+fn node_lost(of: Evidence<'_>) -> Found {
+    let (pod, evidence) = stranded(of).next().filter(|_| of.status.is_true("Ready"))?;
+    let member = of.etcd.member(pod.ordinal);
+    Some([
+        format!("if its volume is lost with its node, replace {member}"),
+        evidence,
+        command_to_replace(of.etcd, &member),
+    ])
+}
+
 fn known_data_fault(of: Evidence<'_>) -> Found {
     let releases =
-        of.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse::<Release>().ok());
+        of.inputs.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse::<Release>().ok());
     let oldest = releases.min()?;
     let (fixed, fault) =
         FIXED.iter().find(|(fixed, _)| oldest.minor <= fixed.minor).filter(|(fixed, _)| oldest < *fixed)?;
@@ -107,7 +164,7 @@ fn known_data_fault(of: Evidence<'_>) -> Found {
 }
 
 fn certificate_expires(of: Evidence<'_>) -> Found {
-    let expiring = of.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
+    let expiring = of.inputs.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
     let evidence = format!(
         "the one of {} expires at {} ({}), and two thirds of its time are over",
@@ -133,16 +190,17 @@ fn certificate_expires(of: Evidence<'_>) -> Found {
 
 fn quota_nearly_full(of: Evidence<'_>) -> Found {
     let (used, pod) = of
+        .inputs
         .pods
         .iter()
         .filter_map(|pod| Some((pod.report()?.quota_used?, pod)))
         .max_by_key(|(used, _)| *used)?;
     let bytes = |size: &str| Quantity::read(size)?.rounded_up();
-    let (spec, quota) = (&of.etcd.spec, bytes(&of.etcd.spec.etcd.quota.as_text())?.saturating_mul(2));
+    let (spec, quota) = (&of.etcd.spec, bytes(&of.target.quota.as_text())?.saturating_mul(2));
     let change = if spec.autoscaling.storage.is_some() {
         json!({"autoscaling": {"storage": {"maxQuota": quantity(quota)}}})
     } else {
-        let capacity = bytes(&spec.storage_capacity.as_text())?.max(quota.saturating_mul(2));
+        let capacity = bytes(&of.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
         json!({"etcd": {"quota": quantity(quota)}, "storageCapacity": quantity(capacity)})
     };
     Some([
@@ -160,10 +218,10 @@ fn quota_nearly_full(of: Evidence<'_>) -> Found {
 
 fn voters_on_one_node(of: Evidence<'_>) -> Found {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for pod in of.pods.iter().filter(|pod| pod.ordinal < of.etcd.spec.replicas) {
-        nodes.entry(of.more.pods.get(&pod.name)?.node.as_deref()?).or_default().push(&pod.name);
+    for pod in of.inputs.pods.iter().filter(|pod| pod.ordinal < of.etcd.spec.replicas) {
+        nodes.entry(of.inputs.details.get(&pod.name)?.node.as_deref()?).or_default().push(&pod.name);
     }
-    let voters = usize::try_from(of.etcd.spec.replicas).ok()? + of.etcd.status.other_voters.len();
+    let voters = usize::try_from(of.etcd.spec.replicas).ok()? + of.status.other_voters.len();
     let (node, pods) = nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
     let constraint = json!({
         "topologyKey": "kubernetes.io/hostname", "maxSkew": 1, "whenUnsatisfiable": "DoNotSchedule",
@@ -183,7 +241,7 @@ fn voters_on_one_node(of: Evidence<'_>) -> Found {
 
 fn even_voters(of: Evidence<'_>) -> Found {
     let voters = of.etcd.spec.replicas;
-    (of.is_alone() && of.etcd.status.other_voters.is_empty() && voters.is_multiple_of(2)).then(|| {
+    (of.is_alone() && of.status.other_voters.is_empty() && voters.is_multiple_of(2)).then(|| {
         let evidence = format!("{voters} tolerate no more failures than {} do", voters - 1);
         ["have an odd number of voters".to_owned(), evidence, of.patch(&json!({"replicas": voters + 1}))]
     })
@@ -199,7 +257,7 @@ fn no_backup(of: Evidence<'_>) -> Found {
 
 fn backup_not_verified(of: Evidence<'_>) -> Found {
     let is_verified =
-        of.etcd.spec.backup.verification_schedule.is_some() || of.etcd.status.is_true("BackupVerified");
+        of.etcd.spec.backup.verification_schedule.is_some() || of.status.is_true("BackupVerified");
     (backup_store(of.etcd).is_ok() && !is_verified).then(|| {
         let command = of.patch(&json!({"backup": {"verificationSchedule": "0 4 * * *"}}));
         ["verify the backups".to_owned(), "none was verified in the last eight days".to_owned(), command]
@@ -239,8 +297,9 @@ fn unprotected(of: Evidence<'_>) -> Found {
 }
 
 fn old_password(of: Evidence<'_>) -> Found {
-    let changed: Timestamp = of.etcd.status.passwords_changed_at.as_ref()?.parse().ok()?;
-    let place = wanted_root_password(of.etcd).filter(|_| of.now.duration_since(changed) > OLD_PASSWORD)?;
+    let changed: Timestamp = of.status.passwords_changed_at.as_ref()?.parse().ok()?;
+    let place =
+        wanted_root_password(of.etcd).filter(|_| of.inputs.now.duration_since(changed) > OLD_PASSWORD)?;
     let patch = if of.etcd.spec.etcd.auth_secret_ref.is_some() {
         json!({"stringData": {place.key: "PASSWORD"}})
     } else {
@@ -252,7 +311,7 @@ fn old_password(of: Evidence<'_>) -> Found {
 }
 
 fn slow_disk(of: Evidence<'_>) -> Found {
-    let slow = of.more.pods.iter().map(|(pod, facts)| (facts.usage.slow_fsync_milliseconds, pod));
+    let slow = of.inputs.details.iter().map(|(pod, facts)| (facts.usage.slow_fsync_milliseconds, pod));
     let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some([
         "move to a faster storage class".to_owned(),
@@ -269,28 +328,28 @@ fn memory(of: Evidence<'_>) -> Found {
     /// Less than this isn't worth a change.
     const WASTED: u64 = 1 << 30;
     let (used, pod) = of
-        .more
-        .pods
+        .inputs
+        .details
         .iter()
         .map(|(pod, facts)| (facts.usage.memory_bytes, pod))
         .max()
         .filter(|(used, _)| *used > 0)?;
-    let resources = of.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
+    let resources = of.target.resources.clone().unwrap_or_else(default_resources);
     let cpu = resources.requests.as_ref().and_then(|requests| requests.get("cpu").cloned());
     let [request, limit] = [resources.requests, resources.limits]
         .map(|all| Quantity::read(&all?.get("memory")?.0)?.rounded_up());
-    let is_scaled = of.etcd.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
-        || of.more.pods.values().any(|pod| pod.has_vertical_autoscaler);
+    let is_scaled = of.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
+        || of.inputs.details.values().any(|pod| pod.has_vertical_autoscaler);
     let (request, enough) =
         (request.or(limit).unwrap_or_default(), (used / 2).saturating_mul(3).div_ceil(STEP) * STEP);
     // A member that has just started, or hasn't got its data yet, shows nothing about what it needs.
     let is_settled =
-        |pod: &Pod| pod.created.is_some_and(|created| of.now.duration_since(created).as_hours() >= 24);
+        |pod: &Pod| pod.created.is_some_and(|created| of.inputs.now.duration_since(created).as_hours() >= 24);
     let (action, kind, present) = match limit {
         Some(limit) if used > limit / 5 * 4 => ("raise the memory limit", "limits", limit),
         _ if is_scaled => return None,
         _ if used > request => ("request more memory", "requests", request),
-        _ if request / 4 > used && request - used > WASTED && of.pods.iter().all(is_settled) => {
+        _ if request / 4 > used && request - used > WASTED && of.inputs.pods.iter().all(is_settled) => {
             ("request less memory", "requests", request)
         }
         _ => return None,
@@ -298,7 +357,7 @@ fn memory(of: Evidence<'_>) -> Found {
     let next = limit.filter(|_| kind == "requests").map_or(enough, |limit| enough.min(limit));
     let mut change = json!({kind: {"memory": quantity(next)}});
     if let (Some(requests), None) =
-        (change.get_mut("requests").and_then(Value::as_object_mut), &of.etcd.spec.etcd.resources)
+        (change.get_mut("requests").and_then(Value::as_object_mut), &of.target.resources)
     {
         requests.insert("cpu".to_owned(), json!(cpu));
     }

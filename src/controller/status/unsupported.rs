@@ -1,11 +1,12 @@
 //! Fields of a spec that the controller doesn't act on, and why: none is silently ignored.
 
+use crate::controller::change::growth::GrowthPlan;
+use crate::controller::change::operation::unusable_requests;
+use crate::controller::change::tls::DORMANT;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
-use crate::controller::observe::security::{DORMANT, Security};
-use crate::controller::plan::GrowthPlan;
-use crate::controller::plan::operation::unusable_requests;
-use crate::controller::render::RenderInputs;
+use crate::controller::observe::security::Security;
+use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::reserved;
 use crate::etcd::raw::at;
@@ -30,21 +31,21 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
 
 /// Lists the fields that a spec asks for and the controller doesn't act on, each with the reason. The CRD's defaults don't
 /// count: nobody asked for them.
-pub(super) fn unsupported_fields(etcd: &Etcd, render_inputs: &RenderInputs) -> Vec<String> {
+pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
     let ignored = effects::ignored_fields(|path| at(&spec, path).clone());
     let fields = ignored.into_iter().chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
     fields
         .chain(unknown)
-        .chain(unusable_requests(etcd, &render_inputs.departed))
+        .chain(unusable_requests(etcd, &target.departed))
         .chain(
             faults(&etcd.spec.etcd.settings, None)
                 .into_iter()
                 .map(|(name, why)| format!("spec.etcd.settings.{name}: {why}")),
         )
         .chain(references(etcd))
-        .chain(frozen(etcd, render_inputs))
+        .chain(frozen(etcd, target))
         .collect()
 }
 
@@ -83,12 +84,12 @@ fn references(etcd: &Etcd) -> Vec<String> {
 }
 
 /// Lists the fields in which the spec differs from what members are registered with.
-fn frozen(etcd: &Etcd, render_inputs: &RenderInputs) -> Vec<String> {
+fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     let mut found = Vec::new();
     let (spec, mut add) = (&etcd.spec.etcd, |field: &str, kept: String| {
         found.push(format!("spec.{field}: stays {kept}, which can't be changed once there are members"));
     });
-    if let Some(frozen) = &render_inputs.frozen {
+    if let Some(frozen) = &target.frozen {
         let registered = &frozen.config.endpoints;
         if spec.server_port.unwrap_or(PEER_PORT) != registered.peer_port {
             add("etcd.serverPort", registered.peer_port.to_string());
@@ -113,19 +114,19 @@ pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
     let dormant = "an earlier release ignored it, so it stays without effect until you set spec.security.authentication: {}";
     let shared = "spec.etcd.peerUrlTls: peers keep their scheme while the cluster has members of others";
     let all = [
-        security.is_dormant.then(|| format!("{DORMANT}{dormant}")),
+        security.next.is_dormant.then(|| format!("{DORMANT}{dormant}")),
         security.keeps_peer_scheme.then(|| shared.to_owned()),
     ];
     all.into_iter().flatten().collect()
 }
 
 /// Says which volumes don't get the wanted size, and why.
-pub(super) fn unsupported_sizes(observed: &Observed<'_>, growth: &GrowthPlan<'_>) -> Vec<String> {
+pub(super) fn unsupported_sizes(observed: &Observed, growth: &GrowthPlan<'_>) -> Vec<String> {
     let field = "spec.storageCapacity";
     let rejected = growth.rejected.iter().map(|(pod, claim, why)| {
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
-    let wanted = Quantity::read(&observed.etcd.spec.storage_capacity.as_text());
+    let wanted = Quantity::read(&observed.target.storage_capacity.as_text());
     let larger = observed.pods.iter().filter(|pod| observed.misfit(&pod.name).is_none()).filter_map(|pod| {
         let claim = pod.claim.as_ref().filter(|claim| claim.capacity() >= wanted)?;
         let is_larger = claim.requested().zip(wanted).is_some_and(|(requested, wanted)| requested > wanted);
@@ -160,7 +161,7 @@ mod tests {
         let metadata = json!({"name": "main", "namespace": "shop"});
         let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
         let etcd = Etcd::read(&serde_json::from_value(object).unwrap()).unwrap();
-        unsupported_fields(&etcd, &RenderInputs::default())
+        unsupported_fields(&etcd, &Target::of(&etcd))
     }
 
     #[test]

@@ -13,7 +13,7 @@ impl World {
 
     /// Stores the status, and changes nothing else.
     fn scale(&mut self) {
-        self.etcd.status = self.reconcile_once().decision.status;
+        self.etcd.status = self.reconcile_once().status;
     }
 
     fn has_database(&mut self, mebibytes: u64, in_use: u64) {
@@ -38,9 +38,9 @@ fn quota_rises_after_the_volumes_and_up_to_its_bound() {
     assert!(
         world
             .decide()
-            .steps
+            .writes
             .iter()
-            .any(|step| matches!(step, Step::GrowVolume { size, .. } if size == "21Gi"))
+            .any(|step| matches!(step, Write::GrowVolume { size, .. } if size == "21Gi"))
     );
     world.failures.push(Problem::new(ProblemCode::GrowVolume(1), "no resize"));
     assert_eq!(world.condition("Autoscaling").1, "VolumeNotGrown");
@@ -137,7 +137,7 @@ fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
         world.settle();
         assert_eq!(world.scaled().cpu.as_deref(), Some(request));
     }
-    world.more.pods.get_mut("main-1").unwrap().has_vertical_autoscaler = true;
+    world.details.get_mut("main-1").unwrap().has_vertical_autoscaler = true;
     world.settle();
     assert_eq!(
         (world.condition("Autoscaling").1.as_str(), world.etcd.status.autoscaling),

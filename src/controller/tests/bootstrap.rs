@@ -1,6 +1,7 @@
 //! Tests how a cluster is bootstrapped.
 
 use super::*;
+use crate::controller::plan::Risk;
 
 #[test]
 fn new_etcd_gets_finalizer_before_objects() {
@@ -8,23 +9,23 @@ fn new_etcd_gets_finalizer_before_objects() {
     world.objects.clear();
     world.pods.clear();
     world.etcd.finalizers.clear();
-    assert_eq!(world.decide().steps, [Step::AddFinalizer]);
+    assert_eq!(world.decide().writes, [Write::AddFinalizer]);
     world.etcd.finalizers.push(LEAVE_FINALIZER.to_owned());
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert_eq!(steps.len(), 9);
-    assert!(steps.iter().all(|step| matches!(step, Step::Apply { uid: None, .. })), "{steps:?}");
+    assert!(steps.iter().all(|step| matches!(step, Write::Apply { uid: None, .. })), "{steps:?}");
 }
 
 #[test]
 fn permit_is_granted_after_attempt_is_recorded() {
     let mut world = World::new(&three());
     let first = world.decide();
-    assert_eq!((first.status.bootstrap_attempt, first.steps.len()), (Some(1), 0));
+    assert_eq!((first.status.bootstrap_attempt, first.writes.len()), (Some(1), 0));
     assert!(first.events.iter().any(|event| event.reason == "BootstrapStarted"));
     let steps = world.settle();
     let token = "5d1c/1".to_owned();
     assert_eq!(given(&steps), ["main-0", "main-1", "main-2"].map(|pod| (pod.to_owned(), token.clone())));
-    let Step::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
+    let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
     assert_eq!(permit.initial_cluster.split(',').count(), 3);
     for pod in &mut world.pods {
         pod.permit = Some(HeldPermit::Valid(permit.clone()));
@@ -115,13 +116,13 @@ fn no_attempt_begins_before_earlier_permits_are_revoked() {
     let decision = world.decide();
     assert_eq!(decision.status.bootstrap_attempt, Some(1));
     assert!(matches!(
-        &decision.steps[..],
-        [Step::RevokeBootstrap(_), Step::RevokeBootstrap(_), Step::RevokeBootstrap(_)]
+        &decision.writes[..],
+        [Write::RevokeBootstrap(_), Write::RevokeBootstrap(_), Write::RevokeBootstrap(_)]
     ));
     world.revoke();
     let decision = world.decide();
-    assert_eq!((decision.status.bootstrap_attempt, decision.steps.len()), (Some(2), 0));
-    assert!(decision.is_irreversible(&world.etcd.status), "who has used one meanwhile is seen");
+    assert_eq!((decision.status.bootstrap_attempt, decision.writes.len()), (Some(2), 0));
+    assert!(decision.risk > Risk::Reversible, "who has used one meanwhile is seen");
 }
 
 /// Returns the pod of a member that has started with its permit and has no quorum yet.
@@ -148,7 +149,7 @@ fn permit_is_granted_again_to_members_that_missed_it() {
     }
     let steps = world.settle();
     assert_eq!(given(&steps), ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone())));
-    assert!(matches!(&steps[0], Step::GrantBootstrap(_, again) if *again == permit));
+    assert!(matches!(&steps[0], Write::GrantBootstrap(_, again) if *again == permit));
     // The controller grants it again although the pod that held it is gone and another pod is new: their volumes are
     // the same.
     world.pods[0].permit = None;
@@ -253,7 +254,7 @@ fn used_permit_is_never_granted_again() {
     of(&mut world.pods[2]).used_permit = Some("5d1c/4".to_owned());
     // The permit was granted for another cluster. The next attempt gets a number above all known ones.
     let steps = world.settle();
-    assert!(matches!(&steps[..], [Step::RevokeBootstrap(pod)] if pod.name == "main-0"), "{steps:?}");
+    assert!(matches!(&steps[..], [Write::RevokeBootstrap(pod)] if pod.name == "main-0"), "{steps:?}");
     world.pods[0].permit = None;
     assert_eq!(world.decide().status.bootstrap_attempt, Some(5));
     assert_eq!(given(&world.settle()).len(), 3);
@@ -278,7 +279,7 @@ fn prefix_of_the_original_counts_for_the_first_start_alone() {
     let mut world = restoring("2026-11-29 15:05:00 +01:00", &store);
     world.etcd.annotations.insert(crate::etcd::RESTORE_PREFIX.to_owned(), "original".to_owned());
     let steps = world.settle();
-    let Step::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
+    let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
     assert_eq!(permit.restore.as_ref().unwrap().store, "s3://backups/original");
     assert_eq!(crate::controller::render::backup_store(&world.etcd).unwrap().url, "s3://backups/copy");
 }
@@ -290,7 +291,7 @@ fn backup_is_recovered_by_the_first_member_alone() {
     let mut world = restoring("2026-11-29T14:05:00Z", &store);
     let steps = world.settle();
     assert_eq!(given(&steps), [("main-0".to_owned(), "5d1c/1".to_owned())]);
-    let Step::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
+    let Write::GrantBootstrap(_, permit) = &steps[0] else { panic!("{steps:?}") };
     assert_eq!(permit.initial_cluster, "main-0=http://main-0.main-peer.shop.svc:2380");
     let restore = permit.restore.clone().unwrap();
     assert_eq!(
@@ -313,9 +314,12 @@ fn backup_is_recovered_by_the_first_member_alone() {
     // The other members join the cluster that has begun, and none bootstraps.
     world.pods[0] = voter(0);
     of(&mut world.pods[0]).members = list(&["main-0"]);
-    let steps = world.decide().steps;
-    let bootstraps = |step: &Step| matches!(step, Step::GrantBootstrap(..) | Step::RevokeBootstrap(_));
-    assert!(steps.contains(&Step::RecordCluster(ClusterId(9))) && !steps.iter().any(bootstraps), "{steps:?}");
+    let steps = world.decide().writes;
+    let bootstraps = |step: &Write| matches!(step, Write::GrantBootstrap(..) | Write::RevokeBootstrap(_));
+    assert!(
+        steps.contains(&Write::RecordCluster(ClusterId(9))) && !steps.iter().any(bootstraps),
+        "{steps:?}"
+    );
 }
 
 #[test]
@@ -341,9 +345,9 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
     world.pods = (0..3).map(voter).collect();
     world.record("9");
     let applied = |world: &World| {
-        let steps = world.decide().steps;
+        let steps = world.decide().writes;
         steps.into_iter().find_map(|step| match step {
-            Step::Apply { kind: Kind::StatefulSet, object, .. } => Some(object),
+            Write::Apply { kind: Kind::StatefulSet, object, .. } => Some(object),
             _ => None,
         })
     };

@@ -45,7 +45,7 @@ fn is_idle(pod: &Pod) -> bool {
 
 fn initial_cluster() -> String {
     let world = World::new(&three());
-    let config: Config = Installation::default().config(&world.etcd, &RenderInputs::default()).unwrap();
+    let config: Config = config(&world.etcd, &Target::of(&world.etcd)).unwrap();
     config.initial_cluster()
 }
 
@@ -64,7 +64,7 @@ proptest! {
             world.record("9");
         }
         let decision = world.decide();
-        let permits: BTreeMap<String, String> = given(&decision.steps).into_iter().collect();
+        let permits: BTreeMap<String, String> = given(&decision.writes).into_iter().collect();
         if let Some(next) = decision.status.bootstrap_attempt.filter(|_| decision.status.bootstrap_attempt != attempt) {
             prop_assert!(attempt.is_none_or(|attempt| next > attempt));
             prop_assert!(permits.is_empty(), "recorded first");
@@ -113,7 +113,7 @@ proptest! {
             }
         }
         let decision = world.decide();
-        let replaced: Vec<&Pod> = world.pods.iter().filter(|pod| decision.steps.iter().any(|step| matches!(step, Step::ReplacePod { pod: seen, .. } if seen.name == pod.name))).collect();
+        let replaced: Vec<&Pod> = world.pods.iter().filter(|pod| decision.writes.iter().any(|step| matches!(step, Write::ReplacePod { pod: seen, .. } if seen.name == pod.name))).collect();
         prop_assert!(replaced.len() <= 1);
         if let [pod] = replaced[..] {
             prop_assert!(outdated[pod.ordinal as usize] && world.pods.len() == 3);

@@ -31,11 +31,11 @@ fn standalone_etcd_is_deleted_pods_first() {
     world.record("9");
     world.settle();
     world.etcd.is_terminating = true;
-    let deleted = |steps: &[Step]| -> Vec<String> {
+    let deleted = |steps: &[Write]| -> Vec<String> {
         steps
             .iter()
             .map(|step| match step {
-                Step::Delete { kind, name, .. } => format!("{}/{name}", kind.name()),
+                Write::Delete { kind, name, .. } => format!("{}/{name}", kind.name()),
                 other => format!("{other:?}"),
             })
             .collect()
@@ -43,12 +43,12 @@ fn standalone_etcd_is_deleted_pods_first() {
     assert_eq!(deleted(&world.settle()), ["StatefulSet/main"]);
     let set = world.objects.iter().position(|object| object.kind == Kind::StatefulSet).unwrap();
     world.objects[set].is_terminating = true;
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.objects.remove(set);
     world.pods.clear();
-    assert_eq!(deleted(&world.decide().steps).len(), 9);
+    assert_eq!(deleted(&world.decide().writes).len(), 9);
     world.objects.clear();
-    assert_eq!(world.decide().steps, [Step::RemoveFinalizer]);
+    assert_eq!(world.decide().writes, [Write::RemoveFinalizer]);
 }
 
 /// Returns an Etcd whose members have all joined another cluster. It is being deleted, and the members know that.
@@ -73,12 +73,12 @@ fn joined_etcd_whose_sources_left_keeps_its_members() {
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
     world.etcd.is_terminating = true;
-    let is_deletion = |step: &Step| matches!(step, Step::Delete { kind: Kind::StatefulSet, .. });
+    let is_deletion = |step: &Write| matches!(step, Write::Delete { kind: Kind::StatefulSet, .. });
     assert!(matches!(&world.settle()[..], [step] if is_deletion(step)));
     // Without pods, no report shows it any more.
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     world.pods.clear();
-    assert!(world.decide().steps.iter().all(|step| matches!(step, Step::Delete { .. })));
+    assert!(world.decide().writes.iter().all(|step| matches!(step, Write::Delete { .. })));
 }
 
 #[test]
@@ -99,10 +99,10 @@ fn members_leave_only_after_joins_have_stopped() {
     world.make();
     world.etcd.is_terminating = true;
     assert!(
-        matches!(&world.decide().steps[..], [Step::Apply { kind: Kind::ConfigMap, name, .. }] if name == "main-config")
+        matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::ConfigMap, name, .. }] if name == "main-config")
     );
     world.make();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     let (_, _, message) = world.condition("Left");
     assert!(message.contains("main-1") && message.contains("no member joins any more"), "{message}");
     of(&mut world.pods[1]).waiting = waits(WaitReason::Terminating);
@@ -118,16 +118,16 @@ fn members_leave_only_after_joins_have_stopped() {
     }
     let report = of(&mut world.pods[0]);
     (report.volume, report.id, report.role) = (Volume::Empty, None, None);
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     of(&mut world.pods[0]).volume = Volume::Unreadable("no data, and a record of an earlier life".to_owned());
-    assert_eq!(world.decide().steps, [], "it may join again");
+    assert_eq!(world.decide().writes, [], "it may join again");
     of(&mut world.pods[0]).waiting = waits(WaitReason::Terminating);
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
 fn asked_to_leave(world: &World) -> Option<String> {
-    match &world.decide().steps[..] {
-        [Step::RequestRemoval(pod, leave)] => {
+    match &world.decide().writes[..] {
+        [Write::RequestRemoval(pod, leave)] => {
             assert_eq!(format!("main-{}", leave.member), pod.name);
             Some(pod.name.clone())
         }
@@ -142,7 +142,7 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
     while let Some(name) = asked_to_leave(&world) {
         let at = world.pods.iter().position(|pod| pod.name == name).unwrap();
         world.pods[at].removal_requested = of(&mut world.pods[at]).id;
-        assert_eq!(world.decide().steps, [], "one at a time");
+        assert_eq!(world.decide().writes, [], "one at a time");
         let message = world.condition("Left").2;
         assert!(message.ends_with(" is leaving"), "it is on its way, and nothing else is advised: {message}");
         // The pod keeps running, without etcd.
@@ -153,7 +153,7 @@ fn members_leave_one_by_one_before_anything_is_deleted() {
         world.etcd.status = world.decide().status;
     }
     assert_eq!(order, ["main-2", "main-1", "main-0"]);
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
 /// A pod was lost together with its volume, and no other pod can tell whose member the unnamed entry is.
@@ -166,10 +166,10 @@ fn unnamed_member_waits_for_missing_pod() {
     members[1].learner = true;
     world.pods =
         (0..2).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty.clone() })).collect();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").2.contains("main-2 has no pod"), "{:?}", world.condition("Left"));
     world.pods.iter_mut().for_each(|pod| of(pod).members.truncate(1));
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
 /// Its volume was exchanged right after it had reported its id for the first time, before the status had it.
@@ -182,28 +182,28 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
     let empty = |ordinal| Report { waiting: waits(WaitReason::Terminating), ..report(ordinal) };
     world.pods =
         (0..3).map(|ordinal| pod(ordinal, Report { members: members.clone(), ..empty(ordinal) })).collect();
-    assert!(!world.decide().steps.is_empty(), "a namesake in another Kubernetes cluster");
+    assert!(!world.decide().writes.is_empty(), "a namesake in another Kubernetes cluster");
     let seen = SeenStarts { member: MemberId(0x102), starts: 0, committed: 0 };
     world.last_reports.push(("main-2".to_owned(), seen));
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Step::Apply { kind: Kind::ConfigMap, .. }]),
+        matches!(&steps[..], [Write::Apply { kind: Kind::ConfigMap, .. }]),
         "its agent learns the id: {steps:?}"
     );
     world.make();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     assert_eq!(world.condition("Left").2, "main-2 is still in the cluster, by the id 102");
     world.etcd.status = world.decide().status;
     assert_eq!(world.etcd.status.members.len(), 1);
     of(&mut world.pods[2]).id = Some(MemberId(0x102));
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Step::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]),
+        matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x102) })]),
         "{steps:?}"
     );
     of(&mut world.pods[2]).id = None;
     of(&mut world.pods[2]).left = true;
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 }
 
 /// Its join failed at that moment, and it added itself again before it learned that no member joins any more.
@@ -211,15 +211,15 @@ fn member_reported_only_by_its_former_pod_stays_until_it_has_left() {
 fn member_with_new_id_is_asked_to_leave_again() {
     let mut world = joined();
     world.pods[2].removal_requested = of(&mut world.pods[2]).id;
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     let report = of(&mut world.pods[2]);
     report.id = Some(MemberId(0x104));
     if let Volume::Data { member, .. } = &mut report.volume {
         *member = MemberId(0x104);
     }
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Step::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]),
+        matches!(&steps[..], [Write::RequestRemoval(_, RemovalRequest { member: MemberId(0x104) })]),
         "{steps:?}"
     );
 }
@@ -238,7 +238,7 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
     of(&mut world.pods[2]).members = list(&["main-0", "main-1"]);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
     (0..3).for_each(|at| of(&mut world.pods[at]).left = true);
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
 
     // An agent with an empty volume and no member list may still have a member, under an id that it doesn't know. If
     // the list shows the name with another id, that member belongs to another Kubernetes cluster.
@@ -253,7 +253,7 @@ fn self_removed_member_is_skipped_once_it_is_unlisted() {
         let mut members = list(members);
         members.iter_mut().zip(main_2).for_each(|(member, id)| member.id = id);
         world.pods[2] = pod(2, Report { members: members.clone(), ..lost.clone() });
-        let deletes = matches!(&world.decide().steps[..], [Step::Delete { .. }]);
+        let deletes = matches!(&world.decide().writes[..], [Write::Delete { .. }]);
         assert_eq!(deletes, is_outside, "{members:?}");
         assert_eq!(world.decide().status.members.iter().any(|member| member.name == "main-2"), !is_outside);
     }
@@ -273,10 +273,10 @@ fn member_removed_by_others_leaves_at_once() {
     world.pods[1].is_ready = false;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-0"), "another member is unhealthy");
     world.pods[0].removal_requested = of(&mut world.pods[0]).id;
-    assert_eq!(world.decide().steps, [], "until it has noted it");
+    assert_eq!(world.decide().writes, [], "until it has noted it");
     of(&mut world.pods[0]).left = true;
     world.etcd.status = world.decide().status;
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     assert!(world.condition("Left").2.contains("main-1 is not ready"));
     world.pods[1].is_ready = true;
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
@@ -289,12 +289,12 @@ fn member_removed_by_others_leaves_at_once() {
     let mut members = list(&["src-0"]);
     members[0].id = MemberId(0x50);
     world.pods[0] = pod(0, Report { members, ..lost });
-    assert!(matches!(&world.decide().steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
     world.etcd.status = world.decide().status;
     world.pods.clear();
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
-    let steps = world.decide().steps;
-    assert!(steps.iter().all(|step| matches!(step, Step::Delete { .. })) && !steps.is_empty(), "{steps:?}");
+    let steps = world.decide().writes;
+    assert!(steps.iter().all(|step| matches!(step, Write::Delete { .. })) && !steps.is_empty(), "{steps:?}");
 }
 
 /// The controller applies all objects that the pods need in order to start and to report.
@@ -304,27 +304,27 @@ fn hibernated_members_wake_up_to_leave() {
     world.pods.clear();
     world.etcd.spec.replicas = 0;
     world.make();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.etcd.spec.replicas = 3;
     let kinds: Vec<Kind> = world
         .decide()
-        .steps
+        .writes
         .iter()
         .map(|step| match step {
-            Step::Apply { kind, .. } => *kind,
+            Write::Apply { kind, .. } => *kind,
             other => panic!("{other:?}"),
         })
         .collect();
     assert!(kinds.contains(&Kind::Role) && kinds.contains(&Kind::StatefulSet), "{kinds:?}");
     assert!(!kinds.contains(&Kind::PodDisruptionBudget), "what is owned may be on its way out: {kinds:?}");
     world.make();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.pods = (0..3).map(voter).collect();
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
     // The controller also applies them if the pods exist but may not report yet.
     world.objects.retain(|object| object.kind != Kind::Role);
     world.pods[1].report_state = ReportState::Missing;
-    assert!(matches!(&world.decide().steps[..], [Step::Apply { kind: Kind::Role, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::Role, .. }]));
 }
 
 #[test]
@@ -356,7 +356,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
     for (expected, hinder) in cases {
         let mut world = joined();
         hinder(&mut world);
-        assert_eq!(world.decide().steps, [], "{expected}");
+        assert_eq!(world.decide().writes, [], "{expected}");
         let (status, reason, message) = world.condition("Left");
         assert_eq!((status.as_str(), reason.as_str()), ("False", "LeaveInProgress"));
         assert!(message.contains(expected), "{expected}: {message}");
@@ -371,7 +371,7 @@ fn allow_quorum_loss(world: &mut World) {
     world.etcd.annotations.insert(crate::etcd::ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
 }
 
-fn given_up(decision: &Decision) -> String {
+fn given_up(decision: &Outcome) -> String {
     let event = decision.events.iter().find(|event| event.reason == "QuorumGivenUp");
     event.map(|event| event.text.clone()).unwrap_or_default()
 }
@@ -392,20 +392,20 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
         world.pods[at].is_ready = false;
         world.etcd.status = world.decide().status;
     }
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.etcd.status = world.decide().status;
     let (_, reason, message) = world.condition("Left");
     assert!(reason == "GivingUp" && message.starts_with("main-1 (1) can't leave"), "{reason}: {message}");
-    let at = |now: &str| decide(&Facts { now: now.parse().unwrap(), ..world.facts() });
-    assert_eq!(at("2026-11-29T20:10:59Z").steps, []);
+    let at = |now: &str| decide(World { now: now.parse().unwrap(), ..world.clone() });
+    assert_eq!(at("2026-11-29T20:10:59Z").writes, []);
     // The configuration records how far the members are, which doesn't restart the wait.
     let mut further = world.clone();
     of(&mut further.pods[2]).committed = Some(77);
     let written = further.decide();
-    assert!(matches!(&written.steps[..], [Step::Apply { kind: Kind::ConfigMap, .. }]), "{written:?}");
+    assert!(matches!(&written.writes[..], [Write::Apply { kind: Kind::ConfigMap, .. }]), "{written:?}");
     assert_eq!(written.status.condition("Left"), world.etcd.status.condition("Left"));
     let later = at("2026-11-29T20:11:00Z");
-    assert!(matches!(&later.steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]), "{later:?}");
+    assert!(matches!(&later.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]), "{later:?}");
     let message = given_up(&later);
     assert!(message.contains("main-1 (1) stay") && !message.contains("main-0"), "{message}");
     assert!(message.contains("lives on, remove each: etcdctl member remove ID"), "{message}");
@@ -413,10 +413,10 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
     // The pods terminate together with their StatefulSet. None is created again to remove its member.
     world.etcd.status = later.status;
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.pods.clear();
-    let steps = world.decide().steps;
-    assert!(!steps.is_empty() && steps.iter().all(|step| matches!(step, Step::Delete { .. })), "{steps:?}");
+    let steps = world.decide().writes;
+    assert!(!steps.is_empty() && steps.iter().all(|step| matches!(step, Write::Delete { .. })), "{steps:?}");
 }
 
 #[test]
@@ -426,7 +426,7 @@ fn hibernated_members_are_given_up_if_allowed() {
     world.etcd.spec.replicas = 0;
     allow_quorum_loss(&mut world);
     let decision = world.decide();
-    assert!(matches!(&decision.steps[..], [Step::Delete { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&decision.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
     assert!(given_up(&decision).contains("main-0 (0), main-1 (1), main-2 (2)"));
 }
 
@@ -441,7 +441,7 @@ fn quorum_loss_annotation_is_used_once() {
     world.make();
     assert_eq!(world.settle(), [], "they are falling asleep");
     world.pods.clear();
-    assert_eq!(world.settle(), [Step::ClearQuorumLossPermission]);
+    assert_eq!(world.settle(), [Write::ClearQuorumLossPermission]);
 }
 
 /// A pod that could remove its member from the cluster can't be created any more.
@@ -456,7 +456,7 @@ fn members_without_pods_are_given_up_with_namespace() {
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
         world.pods[at].is_ready = false;
     }
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     assert_eq!(world.condition("Left").1, "GivingUp");
     world.etcd.status = world.decide().status;
     world.pods.clear();
@@ -494,7 +494,7 @@ fn pod_without_member_does_not_block_others() {
         assert_eq!(asked_to_leave(&world).as_deref(), Some("main-1"), "{expected}");
         // If the cluster has the member, the others wait for it, no matter which of them lists it.
         of(&mut world.pods[0]).members = list(&["main-0", "main-1", "main-2", "src-0"]);
-        assert_eq!(world.decide().steps, [], "{expected}");
+        assert_eq!(world.decide().writes, [], "{expected}");
         assert!(world.condition("Left").2.contains("main-2"), "{expected}");
     }
 }
@@ -505,21 +505,21 @@ fn stuck_pod_is_replaced_after_spec_is_corrected() {
     let stuck = &mut world.pods[2];
     (stuck.is_running, stuck.is_ready, stuck.report_state) = (false, false, ReportState::Stale);
     stuck.trouble = Some("can't start its container etcd: ImagePullBackOff: no such image".to_owned());
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     let (_, _, message) = world.condition("Left");
     assert!(message.contains("main-2 can't start its container etcd: ImagePullBackOff"), "{message}");
 
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
-    assert!(matches!(&world.decide().steps[..], [Step::Apply { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
     world.make();
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
-    assert!(matches!(&world.decide().steps[..], [Step::ReplacePod { pod, .. }] if pod.name == "main-2"));
+    assert!(matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"));
     // The pod is also replaced if its agent runs and reports that it can't run etcd.
     world.pods[2] = voter(2);
     (world.pods[2].is_ready, world.pods[2].revision) = (false, "main-old".to_owned());
     let report = of(&mut world.pods[2]);
     (report.role, report.waiting) = (None, waits(WaitReason::Configuration));
-    assert!(matches!(&world.decide().steps[..], [Step::ReplacePod { pod, .. }] if pod.name == "main-2"));
+    assert!(matches!(&world.decide().writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"));
     // The member comes back and leaves. The others leave without being replaced first.
     world.pods[2] = voter(2);
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
@@ -532,13 +532,13 @@ fn clusters_outlive_crd_until_deletion_is_confirmed() {
     for mut world in [joined(), World::running(&three())] {
         world.etcd.is_terminating = true;
         world.definition_ends = true;
-        assert_eq!(world.decide().steps, []);
+        assert_eq!(world.decide().writes, []);
         let (status, _, message) = world.condition("Left");
         assert_eq!(status, "False");
         assert!(
             message.contains("annotate crd etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true")
         );
         world.definition_ends = false;
-        assert_ne!(world.decide().steps, []);
+        assert_ne!(world.decide().writes, []);
     }
 }

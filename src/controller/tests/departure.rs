@@ -34,11 +34,11 @@ fn replicas(world: &World) -> u64 {
 fn members_leave_before_their_pods_go() {
     let mut world = shrinking();
     let mut order = Vec::new();
-    while let [Step::RequestRemoval(pod, request)] = &world.settle()[..] {
+    while let [Write::RequestRemoval(pod, request)] = &world.settle()[..] {
         assert_eq!((scaling(&world).1.as_str(), replicas(&world)), ("ScalingIn", world.pods.len() as u64));
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
         world.pods[at].removal_requested = Some(request.member);
-        assert_eq!(world.decide().steps, [], "one at a time");
+        assert_eq!(world.decide().writes, [], "one at a time");
         world.pods[at].is_ready = false;
         let report = of(&mut world.pods[at]);
         (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
@@ -112,7 +112,7 @@ fn dead_member_is_removed_by_one_that_remains() {
     world.pods[1].is_ready = false;
     let evicted = MemberId(1);
     let steps = world.settle();
-    let [Step::RequestEviction(pod, EvictionRequest { member, name, peer_urls })] = &steps[..] else {
+    let [Write::RequestEviction(pod, EvictionRequest { member, name, peer_urls })] = &steps[..] else {
         panic!("{steps:?}")
     };
     assert_eq!((pod.name.as_str(), *member, name.as_str()), ("main-0", evicted, "main-1"));
@@ -125,7 +125,7 @@ fn dead_member_is_removed_by_one_that_remains() {
     of(&mut world.pods[0]).eviction = Some(Eviction { member: evicted, waiting: None });
     unlist(&mut world, evicted);
     let steps = world.settle();
-    assert!(matches!(&steps[..], [Step::RequestRemoval(pod, _)] if pod.name == "main-2"), "{steps:?}");
+    assert!(matches!(&steps[..], [Write::RequestRemoval(pod, _)] if pod.name == "main-2"), "{steps:?}");
     // That of the dead member goes when the last one does: pods can only be removed from the end.
     assert_eq!(replicas(&world), 3);
 }
@@ -137,8 +137,8 @@ fn requests_are_taken_back_when_members_are_wanted_again() {
     world.pods[2].removal_requested = Some(MemberId(2));
     world.pods[0].eviction_requested = Some(MemberId(1));
     world.etcd.spec.replicas = 3;
-    let revoked = |step: &Step| match step {
-        Step::RevokeRequests(pod) => pod.name.clone(),
+    let revoked = |step: &Write| match step {
+        Write::RevokeRequests(pod) => pod.name.clone(),
         other => panic!("{other:?}"),
     };
     assert_eq!(world.settle().iter().map(revoked).collect::<Vec<_>>(), ["main-0", "main-2"]);
@@ -153,8 +153,8 @@ fn pod_without_a_member_goes_once_no_agent_can_add_one() {
     }
     world.etcd.status.members.truncate(1);
     of(&mut world.pods[0]).members.truncate(1);
-    let steps = world.decide().steps;
-    assert!(matches!(&steps[..], [Step::Apply { name, .. }] if name == "main-config"), "{steps:?}");
+    let steps = world.decide().writes;
+    assert!(matches!(&steps[..], [Write::Apply { name, .. }] if name == "main-config"), "{steps:?}");
     assert_eq!(world.settle(), []);
     assert_eq!(replicas(&world), 1);
 }
@@ -227,7 +227,7 @@ fn after_migration() -> World {
 fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     let mut world = after_migration();
     let steps = world.settle();
-    let [Step::RequestEviction(pod, request)] = &steps[..] else { panic!("{steps:?}") };
+    let [Write::RequestEviction(pod, request)] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((pod.name.as_str(), request.name.as_str()), ("main-0", "src-0"));
     assert_eq!(request.peer_urls, ["http://10.0.0.1:2380"]);
     assert_eq!(scaling(&world).1, "BootstrapMembersRemoval");
@@ -235,7 +235,7 @@ fn members_of_the_source_leave_when_the_spec_no_longer_lists_them() {
     world.pods[0].eviction_requested = Some(request.member);
     of(&mut world.pods[0]).eviction = Some(Eviction { member: request.member, waiting: None });
     unlist(&mut world, request.member);
-    assert!(matches!(&world.settle()[..], [Step::RevokeRequests(pod)] if pod.name == "main-0"));
+    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"));
     world.pods[0].eviction_requested = None;
     assert_eq!(world.settle(), []);
     assert!(world.etcd.status.is_true("SourcesLeft"));
@@ -253,11 +253,11 @@ fn endpoints_of_a_source_that_has_left_go_with_the_next_change() {
     world.settle();
     assert!(world.etcd.status.is_true("SourcesLeft"));
     world.objects[at] = set;
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     let set = steps.iter().find_map(|step| match step {
-        Step::Apply { kind: Kind::StatefulSet, object, .. } => Some(object.to_string()),
+        Write::Apply { kind: Kind::StatefulSet, object, .. } => Some(object.to_string()),
         _ => None,
     });
     assert!(!set.unwrap().contains("10.0.0.1"), "{steps:?}");
@@ -276,7 +276,7 @@ fn source_stays_while_a_member_is_unhealthy() {
     // A dead member of the source doesn't keep itself from being removed.
     world.pods[2].is_ready = true;
     world.pods.iter_mut().for_each(|pod| of(pod).members[3].unhealthy = true);
-    assert!(matches!(&world.settle()[..], [Step::RequestEviction(..)]));
+    assert!(matches!(&world.settle()[..], [Write::RequestEviction(..)]));
 }
 
 /// The record of the join names them, and a person may still need them.
@@ -300,9 +300,8 @@ fn source_member_is_stopped_only_if_a_quorum_remains() {
         world.settle();
         world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
         let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
-        world.more.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
-        assert_eq!(world.settle(), []);
-        assert_eq!(world.reconcile().stop.is_some(), is_stopped, "{members:?}");
+        world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+        assert_eq!(matches!(world.settle()[..], [Write::StopSource(..)]), is_stopped, "{members:?}");
         assert_eq!(scaling(&world).2.contains("raise spec.replicas"), !is_stopped, "{:?}", scaling(&world));
     }
 }

@@ -8,19 +8,19 @@ use crate::member::Alarm;
 fn restart_is_requested() -> World {
     let mut world = at_rest(&three());
     world.request("restart", &json!({"restart": {}}));
-    world.etcd.status = world.reconcile_once().decision.status;
+    world.etcd.status = world.reconcile_once().status;
     world
 }
 
-fn is_restart(steps: &[Step]) -> bool {
-    matches!(steps, [Step::ReplacePod { .. }])
+fn is_restart(steps: &[Write]) -> bool {
+    matches!(steps, [Write::ReplacePod { .. }])
 }
 
 #[test]
 fn nothing_restarts_while_a_member_defragments() {
     let mut world = at_rest(&three());
     world.request("defragment", &json!({"defragment": {}}));
-    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.request("restart", &json!({"restart": {}}));
     world.pods[2].revision = "main-old".to_owned();
@@ -38,7 +38,7 @@ fn nothing_restarts_while_a_member_defragments() {
 fn nothing_restarts_while_a_member_leaves() {
     let mut world = at_rest(&three());
     world.etcd.spec.replicas = 2;
-    assert!(matches!(&world.settle()[..], [Step::RequestRemoval(..)]));
+    assert!(matches!(&world.settle()[..], [Write::RequestRemoval(..)]));
     world.pods[2].removal_requested = Some(MemberId(2));
     world.request("restart", &json!({"restart": {}}));
     assert_eq!(world.settle(), []);
@@ -48,13 +48,13 @@ fn nothing_restarts_while_a_member_leaves() {
 #[test]
 fn evictions_are_held_back_before_a_voter_is_taken() {
     let mut world = restart_is_requested();
-    let [Step::Apply { object, .. }] = &world.reconcile_once().decision.steps[..] else { panic!() };
+    let [Write::Apply { object, .. }] = &world.reconcile_once().writes[..] else { panic!() };
     assert_eq!(
         (&world.budget()["spec"]["minAvailable"], &object["spec"]["minAvailable"]),
         (&json!(2), &json!(3))
     );
     *world.budget() = object.clone();
-    assert!(is_restart(&world.reconcile_once().decision.steps));
+    assert!(is_restart(&world.reconcile_once().writes));
 
     world.budget()["status"] = json!({"disruptedPods": {"main-0": "2026-11-29T20:10:00Z"}});
     assert_eq!(world.settle(), []);
@@ -81,7 +81,7 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     let relate = |world: &mut World, other: &mut World| {
         world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods)];
         let budget = other.budget().clone();
-        world.more.neighbours = vec![Neighbour::new(&other.etcd, &other.pods, Some(&budget))];
+        world.neighbours = vec![Neighbour::new(&other.etcd, &other.pods, Some(&budget))];
     };
     relate(&mut world, &mut other);
     assert_eq!(world.settle(), []);
@@ -110,7 +110,7 @@ fn full_with_a_lost_disk() -> World {
 fn remedies_of_a_full_database_wait_for_no_joiner() {
     let mut world = full_with_a_lost_disk();
     world.request("restart", &json!({"restart": {}}));
-    assert!(matches!(&world.settle()[..], [Step::RequestTask(pod, _)] if pod.name == "main-1"));
+    assert!(matches!(&world.settle()[..], [Write::RequestTask(pod, _)] if pod.name == "main-1"));
 
     let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();
     let present = set.object["spec"]["template"]["metadata"]["annotations"][CONFIG_HASH].clone();
@@ -128,8 +128,8 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         let service = world.objects.iter_mut().find(|object| object.name == "main-client").unwrap();
         service.object.pointer_mut(field).unwrap().take();
         world.failures = vec![Problem::new(ProblemCode::Sync(Kind::Service), "denied by a policy")];
-        let Decision { status, mut steps, .. } = world.decide();
-        assert!(matches!(steps.pop(), Some(Step::Apply { kind: Kind::Service, .. })), "it is tried again");
+        let Outcome { status, writes: mut steps, .. } = world.decide();
+        assert!(matches!(steps.remove(0), Write::Apply { kind: Kind::Service, .. }), "it is tried again");
         assert_eq!(is_restart(&steps), restarts, "{field}");
         assert_eq!(status.operations[0].message.contains("denied by a policy"), !restarts, "{status:?}");
         assert_eq!(status.last_errors.len(), 1);

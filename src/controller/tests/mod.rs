@@ -1,5 +1,6 @@
 //! Tests the controller's decisions, with examples and with random states.
 
+mod adapters;
 mod autoscaling;
 mod bootstrap;
 mod chance;
@@ -7,6 +8,7 @@ mod deletion;
 mod departure;
 mod effects;
 mod gate;
+mod model;
 mod operations;
 mod ops_task;
 mod recommendations;
@@ -23,17 +25,15 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::decide::{Decision, Reconciliation, decide, reconcile};
-use super::diff::marked;
+use super::decide::{Outcome, decide};
+use super::diff::with_hash;
 use super::etcd::Etcd;
 use super::kind::Kind;
-use super::observe::{
-    Claim, Facts, HeldPermit, KnownTask, LiveObject, MoreFacts, Observed, Pod, RelatedEtcd, ReportState,
-};
-use super::ops_task::OpsTask;
-use super::plan::Step;
+use super::observe::{Claim, HeldPermit, Inputs, LiveObject, Observed, Pod, RelatedEtcd, ReportState};
+use super::ops_task::{KnownTask, OpsTask};
+use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
-use super::render::{Hold, Installation, RenderInputs, Settings, render_for};
+use super::render::{Hold, Installation, Settings, Target, config, render_for};
 use crate::etcd::LEAVE_FINALIZER;
 use crate::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts, Volume,
@@ -47,20 +47,7 @@ const TEMPLATE: &str = "main-new";
 type Change = fn(&mut World);
 
 /// An Etcd with its rendered objects, and with pods whose agents wait for a bootstrap permit.
-#[derive(Clone)]
-struct World {
-    etcd: Etcd,
-    objects: Vec<LiveObject>,
-    pods: Vec<Pod>,
-    related_etcds: Vec<RelatedEtcd>,
-    failures: Vec<Problem>,
-    last_reports: Vec<(String, SeenStarts)>,
-    namespace_ends: bool,
-    definition_ends: bool,
-    ops_tasks: Option<BTreeMap<String, KnownTask>>,
-    more: MoreFacts,
-    now: Timestamp,
-}
+type World = Inputs;
 
 fn settings() -> Settings {
     Settings { etcd_image: Some("etcd:v3.6.4".to_owned()), agent_image: "etcd-warden:1".to_owned() }
@@ -169,16 +156,9 @@ impl World {
         let etcd = etcd(spec);
         let mut world = Self {
             etcd,
-            objects: Vec::new(),
-            pods: Vec::new(),
-            related_etcds: Vec::new(),
-            failures: Vec::new(),
-            last_reports: Vec::new(),
-            namespace_ends: false,
-            definition_ends: false,
-            ops_tasks: None,
-            more: MoreFacts::default(),
+            installation: Installation { settings: settings(), ..Installation::default() },
             now: "2026-11-29T20:10:00.5Z".parse().unwrap(),
+            ..Self::default()
         };
         world.make();
         world.pods = (0..world.etcd.spec.replicas).map(|ordinal| pod(ordinal, report(ordinal))).collect();
@@ -189,7 +169,7 @@ impl World {
     fn with_the_word() -> (Self, BootstrapPermit) {
         let mut world = Self::new(&three());
         let steps = world.settle();
-        let Some(Step::GrantBootstrap(_, permit)) = steps.first().cloned() else { panic!("{steps:?}") };
+        let Some(Write::GrantBootstrap(_, permit)) = steps.first().cloned() else { panic!("{steps:?}") };
         for pod in &mut world.pods {
             pod.permit = Some(HeldPermit::Valid(permit.clone()));
         }
@@ -205,23 +185,21 @@ impl World {
 
     /// Replaces the objects with those that the controller renders now. Keeps the record of the cluster.
     fn make(&mut self) {
-        let (installation, etcd, inputs) =
-            Observed::with(&self.facts(), &self.more, &Installation::default(), |observed| {
-                (observed.installation.clone(), observed.etcd.clone(), observed.render_inputs.clone())
-            });
+        let mut observed = Observed::new(self.clone());
+        super::change::shape(&mut observed);
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
         let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
         let record: Vec<LiveObject> =
             self.objects.drain(..).filter(|object| object.name == "main-cluster").collect();
-        self.objects = render_for(&installation, &etcd, &settings(), &inputs)
+        self.objects = render_for(&self.installation, &self.etcd, &observed.target)
             .unwrap()
             .into_iter()
             .map(|mut rendered| {
                 let is_budget = rendered.kind == Kind::PodDisruptionBudget;
                 if is_budget {
-                    Hold::of(&budget).apply(&mut rendered, etcd.spec.replicas);
+                    Hold::of(&budget).apply(&mut rendered, observed.target.pods);
                 }
-                let mut object = marked(&rendered);
+                let mut object = with_hash(rendered.object);
                 if is_budget {
                     object["status"] = budget["status"].clone();
                 }
@@ -239,7 +217,7 @@ impl World {
     fn revoke(&mut self) {
         let revoked = self.settle();
         assert!(
-            !revoked.is_empty() && revoked.iter().all(|step| matches!(step, Step::RevokeBootstrap(_))),
+            !revoked.is_empty() && revoked.iter().all(|step| matches!(step, Write::RevokeBootstrap(_))),
             "{revoked:?}"
         );
         self.pods.iter_mut().for_each(|pod| pod.permit = None);
@@ -257,33 +235,18 @@ impl World {
         map.unwrap().object["data"][key].as_str().unwrap()
     }
 
-    fn facts(&self) -> Facts<'_> {
-        static SETTINGS: std::sync::LazyLock<Settings> = std::sync::LazyLock::new(settings);
-        Facts {
-            etcd: &self.etcd,
-            objects: &self.objects,
-            pods: &self.pods,
-            last_reports: &self.last_reports,
-            namespace_ends: self.namespace_ends,
-            definition_ends: self.definition_ends,
-            ops_tasks: self.ops_tasks.as_ref(),
-            related_etcds: &self.related_etcds,
-            settings: &SETTINGS,
-            failures: &self.failures,
-            now: self.now,
-        }
-    }
-
     /// Decides as it would after its budget holds evictions back, or doesn't any more.
-    fn decide(&self) -> Decision {
-        self.clone().reconcile().decision
+    fn decide(&self) -> Outcome {
+        self.clone().reconcile()
     }
 
     /// Does the same, and keeps the budget.
-    fn reconcile(&mut self) -> Reconciliation {
+    fn reconcile(&mut self) -> Outcome {
         let decided = self.reconcile_once();
-        let Some(Step::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) =
-            decided.decision.steps.first()
+        let Some(Write::Apply { kind: Kind::PodDisruptionBudget, uid: Some(_), object, .. }) = decided
+            .writes
+            .iter()
+            .find(|write| matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }))
         else {
             return decided;
         };
@@ -296,8 +259,8 @@ impl World {
         self.reconcile_once()
     }
 
-    fn reconcile_once(&self) -> Reconciliation {
-        reconcile(&self.facts(), &self.more)
+    fn reconcile_once(&self) -> Outcome {
+        decide(self.clone())
     }
 
     fn budget(&mut self) -> &mut Value {
@@ -306,7 +269,7 @@ impl World {
 
     /// Creates an `EtcdOpsTask`, a second after the last one.
     fn request(&mut self, name: &str, config: &Value) {
-        let tasks = self.more.tasks.get_or_insert_default();
+        let tasks = self.tasks.get_or_insert_default();
         let created = format!("2026-11-29T20:09:{:02}Z", tasks.len());
         let task = json!({
             "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "EtcdOpsTask",
@@ -325,7 +288,7 @@ impl World {
     /// Lets every member report this usage.
     fn uses(&mut self, usage: &Value) {
         for pod in &self.pods {
-            self.more.pods.entry(pod.name.clone()).or_default().usage =
+            self.details.entry(pod.name.clone()).or_default().usage =
                 serde_json::from_value(usage.clone()).unwrap();
         }
     }
@@ -336,13 +299,13 @@ impl World {
 
     /// Decides repeatedly. Stores the status and applies objects in between. Stops when the controller plans another
     /// kind of step, or nothing is left to write.
-    fn settle(&mut self) -> Vec<Step> {
+    fn settle(&mut self) -> Vec<Write> {
         for _ in 0..5 {
-            let decision = self.reconcile().decision;
-            let is_settled = decision.status == self.etcd.status && decision.steps.is_empty();
+            let decision = self.reconcile();
+            let is_settled = decision.status == self.etcd.status && decision.writes.is_empty();
             self.etcd.status = decision.status;
-            if is_settled || !decision.steps.iter().all(|step| matches!(step, Step::Apply { .. })) {
-                return decision.steps;
+            if is_settled || !decision.writes.iter().all(|step| matches!(step, Write::Apply { .. })) {
+                return decision.writes;
             }
             self.make();
         }
@@ -377,9 +340,9 @@ fn joining() -> Value {
         "members": [{"name": "src-0", "peerUrls": ["http://10.0.0.1:2380"]}], "clientEndpoints": ["http://10.0.0.1:2379"]}}})
 }
 
-fn given(steps: &[Step]) -> Vec<(String, String)> {
-    let grant = |step: &Step| match step {
-        Step::GrantBootstrap(pod, permit) => Some((pod.name.clone(), permit.token.clone())),
+fn given(steps: &[Write]) -> Vec<(String, String)> {
+    let grant = |step: &Write| match step {
+        Write::GrantBootstrap(pod, permit) => Some((pod.name.clone(), permit.token.clone())),
         _ => None,
     };
     steps.iter().filter_map(grant).collect()

@@ -2,23 +2,23 @@
 
 use super::*;
 use crate::etcd::{DEFRAGMENT, LEAD, RESTART};
-use crate::member::{Alarm, Task, TaskRequest, TaskResult};
+use crate::member::{Action, ActionRequest, Alarm, Task, TaskResult};
 
 fn world() -> World {
     at_rest(&three())
 }
 
 /// Lets every member do what it is asked to. Returns who was asked, in this order, and the task of the last one.
-fn carried_out(world: &mut World) -> (Vec<String>, Option<TaskRequest>) {
+fn carried_out(world: &mut World) -> (Vec<String>, Option<ActionRequest>) {
     let (mut asked, mut last) = (Vec::new(), None);
-    while let [Step::RequestTask(pod, request)] = &world.settle()[..] {
+    while let [Write::RequestTask(pod, request)] = &world.settle()[..] {
         let at = world.pods.iter().position(|other| other.name == pod.name).unwrap();
         world.pods[at].task_requested = Some(request.occasion.clone());
         assert_eq!(world.settle(), [], "one at a time");
         let (occasion, message) = (request.occasion.clone(), "done".to_owned());
         let kind = request.task.kind().to_owned();
         of(&mut world.pods[at]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
-        assert!(matches!(&world.settle()[..], [Step::RevokeRequests(done)] if done.name == pod.name));
+        assert!(matches!(&world.settle()[..], [Write::RevokeRequests(done)] if done.name == pod.name));
         world.pods[at].task_requested = None;
         asked.push(pod.name.clone());
         last = Some(request.clone());
@@ -39,7 +39,7 @@ fn databases_are_defragmented_on_schedule_and_on_request() {
         world.etcd.spec.etcd.defragmentation_schedule = Some(schedule.to_owned());
         let (asked, last) = carried_out(&mut world);
         assert_eq!(asked, if is_due { &all[..] } else { &[] }, "{schedule}");
-        assert!(last.is_none_or(|last| last.task == Task::Defragment { seconds: 900 }));
+        assert!(last.is_none_or(|last| last.task == Action::Task(Task::Defragment { seconds: 900 })));
     }
     for (time, is_due) in
         [("2026-11-29T20:09:00Z", true), ("2026-11-29T19:09:00Z", false), ("2026-11-29T20:11:00Z", false)]
@@ -80,7 +80,7 @@ fn member_is_asked_to_lead() {
     let mut world = world();
     annotate(&mut world, LEAD, "main-2 2026-11-29T20:09:00Z");
     let (asked, last) = carried_out(&mut world);
-    assert_eq!((asked, last.unwrap().task), (vec!["main-2".to_owned()], Task::Lead));
+    assert_eq!((asked, last.unwrap().task), (vec!["main-2".to_owned()], Action::Task(Task::Lead)));
 }
 
 #[test]
@@ -90,7 +90,7 @@ fn members_restart_on_request() {
     world.pods.iter_mut().for_each(|pod| pod.created = Some(early));
     annotate(&mut world, RESTART, "2026-11-29T20:05:00Z");
     let steps = world.settle();
-    let [Step::ReplacePod { pod, because }] = &steps[..] else { panic!("{steps:?}") };
+    let [Write::ReplacePod { pod, because }] = &steps[..] else { panic!("{steps:?}") };
     assert_eq!((pod.name.as_str(), *because), ("main-2", "a restart was requested"));
     world.pods.iter_mut().for_each(|pod| pod.created = Some("2026-11-29T20:06:00Z".parse().unwrap()));
     assert_eq!(world.settle(), []);
@@ -119,10 +119,10 @@ fn operation_is_stored_before_any_member_is_asked() {
     world.request("a", &json!({"defragment": {}}));
     for _ in 0..2 {
         // As with a CRD that drops the field.
-        let decided = world.reconcile_once().decision;
-        assert_eq!((decided.steps, decided.status.operations[0].state.as_str()), (vec![], "Pending"));
+        let decided = world.reconcile_once();
+        assert_eq!((decided.writes, decided.status.operations[0].state.as_str()), (vec![], "Pending"));
     }
-    assert!(matches!(&world.settle()[..], [Step::RequestTask(..)]));
+    assert!(matches!(&world.settle()[..], [Write::RequestTask(..)]));
     let stored = &world.etcd.status.operations[0];
     assert_eq!(
         (stored.member.as_deref(), stored.deadline.as_deref()),
@@ -154,14 +154,14 @@ fn impossible_request_is_rejected_at_once() {
 fn cancelled_operation_ends_after_the_member_at_work() {
     let mut world = world();
     world.request("a", &json!({"defragment": {}}));
-    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
     world.pods[1].task_requested = Some(request.occasion.clone());
-    world.more.tasks = Some(Vec::new());
+    world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert_eq!(world.operation("a").0, "InProgress");
     let (kind, occasion, message) = (String::new(), request.occasion.clone(), "done".to_owned());
     of(&mut world.pods[1]).tasks = vec![TaskResult { kind, occasion, message, failed: false }];
-    assert!(matches!(&world.settle()[..], [Step::RevokeRequests(_)]));
+    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(_)]));
     assert_eq!(world.operation("a").0, "Cancelled");
 }
 
@@ -186,12 +186,12 @@ fn operation_fails_at_its_deadline_and_says_why() {
 fn request_of_a_silent_member_is_revoked_at_the_deadline() {
     let mut world = world();
     world.request("a", &json!({"lead": {"member": "main-1"}}));
-    let [Step::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
+    let [Write::RequestTask(_, request)] = &world.settle()[..] else { panic!() };
     world.pods[1].task_requested = Some(request.occasion.clone());
     world.pass(179);
     assert_eq!(world.settle(), []);
     world.pass(1);
-    assert!(matches!(&world.settle()[..], [Step::RevokeRequests(pod)] if pod.name == "main-1"));
+    assert!(matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-1"));
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
     (0..8).for_each(|number| world.request(&number.to_string(), &json!({"reboot": {}})));
     world.settle();
     assert_eq!(world.etcd.status.operations.len(), 9, "no task has its result yet");
-    world.more.tasks = Some(Vec::new());
+    world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert_eq!(world.etcd.status.operations.len(), 6);
     assert_eq!(carried_out(&mut world).0, [""; 0]);
@@ -213,10 +213,10 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
 fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
-    let [Step::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
+    let [Write::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
     assert_eq!((pod.name.as_str(), request.member), ("main-0", MemberId(1)));
     world.pods[0].eviction_requested = Some(MemberId(1));
-    world.more.tasks = Some(Vec::new());
+    world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     assert!(!world.operation("a").1.contains("kubectl delete"), "its data may still be needed");
     of(&mut world.pods[0]).eviction = Some(crate::member::Eviction { member: MemberId(1), waiting: None });
@@ -236,4 +236,25 @@ fn definition_of_tasks_has_every_kind_and_no_other() {
     let kinds: Vec<&String> =
         spec["properties"]["config"]["properties"].as_object().unwrap().keys().collect();
     assert_eq!(kinds, crate::controller::operation_kinds().collect::<Vec<_>>());
+}
+
+#[test]
+fn failed_defragmentation_of_a_full_database_is_repeated_once() {
+    let mut world = world();
+    of(&mut world.pods[0]).alarms = vec![Alarm { kind: "NOSPACE".to_owned(), member: MemberId(0) }];
+    for _ in 0..20 {
+        let Some(Write::RequestTask(seen, ActionRequest { occasion, task })) = world.settle().pop() else {
+            continue;
+        };
+        let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
+        of(pod).tasks = vec![TaskResult {
+            kind: task.kind().to_owned(),
+            occasion,
+            message: "broken pipe".to_owned(),
+            failed: true,
+        }];
+    }
+    let states: Vec<&str> =
+        world.etcd.status.operations.iter().map(|operation| operation.state.as_str()).collect();
+    assert_eq!(states, ["Failed"; 2]);
 }

@@ -3,7 +3,6 @@
 use super::*;
 use crate::controller::ops_task::TaskStep;
 use crate::etcd::operation::State;
-use crate::member::format::decode;
 use crate::member::{BackupReport, SnapshotRequest, TaskResult};
 
 fn full() -> Value {
@@ -19,11 +18,13 @@ fn backed_up() -> Value {
 /// Settles, and writes the next request for a snapshot to its pod. Returns the pod with the request.
 fn ask(world: &mut World) -> Option<(String, SnapshotRequest)> {
     world.settle();
-    let request = world.reconcile().requests.into_iter().find(|request| request.value.is_some())?;
-    let asked: SnapshotRequest = decode(&request.value?).unwrap();
-    let pod = world.pods.iter_mut().find(|pod| pod.name == request.pod.name)?;
+    let (seen, asked) = world.reconcile().writes.into_iter().find_map(|write| match write {
+        Write::RequestSnapshot(pod, request) => Some((pod, request?)),
+        _ => None,
+    })?;
+    let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name)?;
     pod.snapshot_requested = Some(asked.occasion.clone());
-    Some((request.pod.name, asked))
+    Some((seen.name, asked))
 }
 
 fn answer(world: &mut World, pod: usize, occasion: &str, failed: bool) {
@@ -84,7 +85,7 @@ fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
         assert_eq!(task.read().state(), Some(State::InProgress), "that was another task of this name");
         assert_eq!(task.update(&world, true), None);
         answer(&mut world, 1, &request.occasion, failed);
-        assert!(matches!(&world.reconcile().requests[..], [revoked] if revoked.value.is_none()));
+        assert!(matches!(&world.reconcile().writes[..], [Write::RequestSnapshot(_, None)]));
         task.update(&world, true);
         let state = if failed { State::Failed } else { State::Succeeded };
         assert_eq!((task.read().state(), task.read().message()), (Some(state), "main-1: so it was"));
@@ -160,7 +161,7 @@ fn task_without_an_etcd_is_rejected_or_has_failed() {
 fn members_that_are_about_to_hibernate_take_a_snapshot() {
     let mut world = backed_up_world();
     world.etcd.spec.replicas = 0;
-    let [Step::CreateOpsTask(name)] = &world.settle()[..] else { panic!() };
+    let [Write::CreateOpsTask(name)] = &world.settle()[..] else { panic!() };
     world.ops_tasks = Some([(name.clone(), KnownTask { created: world.now, has_ended: false })].into());
     world.request(name, &full());
     assert_eq!(ask(&mut world).unwrap().0, "main-1");
@@ -197,7 +198,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
     ] {
         let mut world = backed_up_world();
         change(&mut world);
-        assert_eq!(world.settle(), [Step::CreateOpsTask(name.to_owned())]);
+        assert_eq!(world.settle(), [Write::CreateOpsTask(name.to_owned())]);
         let task = |created: &str, has_ended| {
             Some([(name.to_owned(), KnownTask { created: created.parse().unwrap(), has_ended })].into())
         };
@@ -240,11 +241,11 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
         world.etcd.spec.replicas = 0;
         change(&mut world);
         // The task is tried again, and nothing waits for it.
-        let is_awaited = |step: &Step| matches!(step, Step::CreateOpsTask(_)) && world.failures.is_empty();
-        let steps = world.decide().steps;
+        let is_awaited = |step: &Write| matches!(step, Write::CreateOpsTask(_)) && world.failures.is_empty();
+        let steps = world.decide().writes;
         assert!(!steps.iter().any(is_awaited), "{why}");
         let scaled = steps.iter().find_map(|step| match step {
-            Step::Apply { kind: Kind::StatefulSet, object, .. } => object["spec"]["replicas"].as_u64(),
+            Write::Apply { kind: Kind::StatefulSet, object, .. } => object["spec"]["replicas"].as_u64(),
             _ => None,
         });
         assert_eq!(scaled, Some(0), "{why}");
@@ -258,8 +259,8 @@ fn members_that_leave_are_not_wanted_again_before_a_hibernation() {
     world.settle();
     world.make();
     world.etcd.spec.replicas = 0;
-    let steps = world.decide().steps;
-    assert!(!steps.iter().any(|step| matches!(step, Step::CreateOpsTask(_))), "{steps:?}");
+    let steps = world.decide().writes;
+    assert!(!steps.iter().any(|step| matches!(step, Write::CreateOpsTask(_))), "{steps:?}");
 }
 
 #[test]

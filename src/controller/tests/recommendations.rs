@@ -1,20 +1,20 @@
 //! Each recommendation appears with its evidence, and not without.
 
 use super::*;
+use crate::controller::status::recommend;
 
 #[test]
 fn each_recommendation_needs_its_evidence() {
     let store = json!({"provider": "aws", "container": "all", "prefix": "main"});
-    let mut sound =
-        at_rest(&json!({"replicas": 3, "backup": {"store": store, "verificationSchedule": "0 4 * * *"}}));
+    let mut sound = at_rest(&json!({"replicas": 3, "backup": {"store": store}}));
+    sound.etcd.spec.backup.verification_schedule = Some("0 4 * * *".to_owned());
     sound.etcd.spec.security = serde_json::from_value(json!({"tls": {}, "authentication": {}})).unwrap();
     sound.uses(&json!({"memoryBytes": 100 << 20}));
     for pod in &mut sound.pods {
         of(pod).etcd_version = Some("3.6.12".to_owned());
-        sound.more.pods.get_mut(&pod.name).unwrap().node = Some(pod.name.clone());
+        sound.details.get_mut(&pod.name).unwrap().node = Some(pod.name.clone());
     }
-    let found =
-        |world: &World| crate::controller::recommendations(&world.etcd, &world.pods, &world.more, world.now);
+    let found = |world: &World| recommend(world, &Target::of(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
     let cases: [(&str, &str, Change); 9] = [
         ("KnownDataFault", "etcd:v3.5.26", |world| {
@@ -24,7 +24,7 @@ fn each_recommendation_needs_its_evidence() {
             of(&mut world.pods[1]).quota_used = Some(80);
         }),
         ("VotersOnOneNode", "DoNotSchedule", |world| {
-            world.more.pods.get_mut("main-1").unwrap().node = Some("main-0".to_owned());
+            world.details.get_mut("main-1").unwrap().node = Some("main-0".to_owned());
         }),
         ("EvenVoters", r#""replicas":5"#, |world| world.etcd.spec.replicas = 4),
         ("BackupNotVerified", "verificationSchedule", |world| {

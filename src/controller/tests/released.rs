@@ -9,10 +9,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{World, live_object, pod, three};
+use super::{World, Write, live_object, pod, three};
 use crate::controller::operation::{Request, check_cancellable, operation_kinds};
 use crate::controller::render::protection::Protection;
-use crate::controller::{Etcd, Kind, Pod, Secret, Step};
+use crate::controller::{Etcd, Kind, Pod, Secret};
 use crate::etcd::Operation;
 use crate::etcd::operation::State;
 use crate::member::format::{decode, encode};
@@ -203,11 +203,11 @@ fn open_cluster(stored: &Value) -> World {
         now: stored["time"].as_str().unwrap().parse().unwrap(),
         ..World::new(&three())
     };
-    world.more.secrets = Some(list("secrets").map(read_secret).collect());
+    world.secrets = Some(list("secrets").map(read_secret).collect());
     for (ordinal, member) in (0..).zip(list("pods")) {
         let report = member["report"].as_str().unwrap();
         let pod = pod(ordinal, Report::read(report).unwrap());
-        world.more.security.insert(pod.name.clone(), SecurityReport::read(report));
+        world.details.entry(pod.name.clone()).or_default().security = SecurityReport::read(report);
         world.pods.push(Pod { is_ready: true, revision: typed(&member["revision"]), ..pod });
     }
     world
@@ -229,7 +229,7 @@ fn status_and_config_maps_are_read_whole() {
 #[test]
 fn cluster_record_names_the_present_and_former_clusters() {
     for world in read_stored("secure-clusters.jsonl").iter().map(open_cluster) {
-        let data = typed(&world.facts().cluster_record().unwrap().object["data"]);
+        let data = typed(&world.cluster_record().unwrap().object["data"]);
         let present = ClusterRecord::read(Some(&data)).unwrap().cluster;
         assert_eq!(Some(present), world.pods[0].report().unwrap().cluster);
         let former: Vec<String> = read_former(Some(&data)).iter().map(ToString::to_string).collect();
@@ -247,12 +247,12 @@ fn secure_cluster_gets_no_new_ca_certificate_or_password() {
     };
     for world in read_stored("secure-clusters.jsonl").iter().map(open_cluster) {
         let decided = world.reconcile_once();
-        assert_eq!(decided.secrets, []);
-        let status = &decided.decision.status;
+        assert!(!decided.writes.iter().any(|write| matches!(write, Write::PutSecret(_))));
+        let status = &decided.status;
         assert!(status.is_true("TLSReady") && status.is_true("AuthenticationReady"), "{status:?}");
         assert_eq!(list_active(&status.operations), list_active(&world.etcd.status.operations));
-        for step in &decided.decision.steps {
-            if let Step::Apply { kind: Kind::ConfigMap, name, object, .. } = step {
+        for step in &decided.writes {
+            if let Write::Apply { kind: Kind::ConfigMap, name, object, .. } = step {
                 let written = parse(object["data"][SECURITY].as_str().unwrap());
                 assert_kept(&parse(world.object_text(name, SECURITY)), &written);
             }

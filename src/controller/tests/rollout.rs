@@ -4,7 +4,7 @@ use super::*;
 
 fn replaced(world: &mut World) -> Option<String> {
     match &world.settle()[..] {
-        [Step::ReplacePod { pod, .. }] => Some(pod.name.clone()),
+        [Write::ReplacePod { pod, .. }] => Some(pod.name.clone()),
         [] => None,
         other => panic!("{other:?}"),
     }
@@ -75,7 +75,7 @@ fn rollout_waits_if_quorum_is_at_risk() {
         world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
         hinder(&mut world);
         let decision = world.decide();
-        assert_eq!(decision.steps, [], "{expected}");
+        assert_eq!(decision.writes, [], "{expected}");
         let updated = decision.status.condition("AllMembersUpdated").unwrap();
         assert!(
             updated.status == "False" && updated.message.contains(expected),
@@ -94,7 +94,7 @@ fn changed_ca_restarts_members_one_by_one() {
     }
     let steps = world.settle();
     assert!(
-        matches!(&steps[..], [Step::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("authority")),
+        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("authority")),
         "{steps:?}"
     );
 }
@@ -119,7 +119,10 @@ fn leader_with_changed_ca_is_restarted_last() {
     world.objects.push(config);
     // The wait is limited: a member that has started since the Secret changed has no change to report.
     let later = World { now: "2026-11-29T20:13:01Z".parse().unwrap(), ..world.clone() }.decide();
-    assert!(matches!(&later.steps[..], [Step::ReplacePod { pod, .. }] if pod.name == "main-0"), "{later:?}");
+    assert!(
+        matches!(&later.writes[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-0"),
+        "{later:?}"
+    );
     for at in [1, 2] {
         of(&mut world.pods[at]).ca_changed = true;
         assert_eq!(replaced(&mut world), Some(format!("main-{at}")));
@@ -227,7 +230,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
         report_v2_entries(&mut world.pods, holds);
         world.make();
         assert_eq!(image(&world), "etcd:v3.6.4", "{expected}");
-        assert_eq!(world.decide().steps, [], "{expected}");
+        assert_eq!(world.decide().writes, [], "{expected}");
         let (status, _, message) = world.condition("AllMembersUpdated");
         assert!(status == "False" && message.contains(expected), "{expected}: {message}");
         assert!(message.ends_with("until then etcd:v3.6.4 stays"), "{message}");
@@ -242,7 +245,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     (world.etcd.spec.replicas, world.pods) = (3, awake);
     world.make();
     report_v2_entries(&mut world.pods, [Some(false); 3]);
-    assert!(matches!(&world.decide().steps[..], [Step::Apply { kind: Kind::StatefulSet, .. }]));
+    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
     world.make();
     assert_eq!(image(&world), "etcd:v3.7.3");
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());

@@ -4,21 +4,22 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::effects::issuers::signed;
-use super::{Kind, Step, World};
-use crate::controller::observe::security::DORMANT;
+use super::{Kind, World, Write};
+use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
 
 fn secured(security: &Value) -> World {
     let mut world = World::new(&json!({"replicas": 3, "security": security}));
-    world.more.secrets = Some(Vec::new());
+    world.secrets = Some(Vec::new());
     world
 }
 
 /// Stores what the controller writes, and returns the names.
 fn write_secrets(world: &mut World) -> Vec<String> {
-    let written = world.reconcile_once().secrets;
-    let stored = world.more.secrets.get_or_insert_default();
+    let secret = |write| if let Write::PutSecret(secret) = write { Some(secret) } else { None };
+    let written: Vec<Secret> = world.reconcile_once().writes.into_iter().filter_map(secret).collect();
+    let stored = world.secrets.get_or_insert_default();
     stored.retain(|stored| written.iter().all(|secret| secret.name != stored.name));
     stored.extend(written.iter().map(|secret| Secret { version: Some("1".to_owned()), ..secret.clone() }));
     written.into_iter().map(|secret| secret.name).collect()
@@ -39,7 +40,7 @@ fn certificates_and_cas_are_renewed_when_due_and_not_before() {
 #[test]
 fn a_secret_of_another_owner_is_named_and_never_written() {
     let mut world = secured(&json!({"tls": {}}));
-    world.more.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);
+    world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);
     assert_eq!(write_secrets(&mut world), ["main-binding"]);
     let status = world.decide().status;
     assert!(
@@ -67,8 +68,10 @@ fn each_field_changes_the_objects_or_the_secrets() {
         world.make();
         let writes = |world: &World| {
             let decided = world.reconcile_once();
-            let applies = decided.decision.steps.iter().filter(|step| matches!(step, Step::Apply { .. }));
-            applies.count() + decided.secrets.len() + decided.certificates.len()
+            let applies = decided.writes.iter().filter(|step| {
+                matches!(step, Write::Apply { .. } | Write::PutSecret(_) | Write::ApplyCertificate(_))
+            });
+            applies.count()
         };
         assert_eq!(writes(&world), 0, "{before}");
         world.etcd.spec.security = serde_json::from_value(after.clone()).unwrap();
@@ -82,7 +85,7 @@ fn a_reference_that_was_ignored_enables_nothing_by_an_upgrade() {
     let message = format!("{DORMANT}no credentials are read");
     world.etcd.status.conditions =
         vec![OwnedCondition { kind: "Supported".to_owned(), message, ..OwnedCondition::default() }];
-    world.more.secrets = Some(Vec::new());
+    world.secrets = Some(Vec::new());
     for _ in 0..2 {
         assert_eq!(write_secrets(&mut world), [""; 0]);
         world.etcd.status = world.decide().status;
@@ -119,10 +122,10 @@ fn peers_get_no_certificate_that_etcd_would_reject() {
     ] {
         let mut world = super::at_rest(&super::three());
         let secret = signed("peer", "ca", [WILDCARD, other_name].map(str::to_owned).into_iter(), world.now);
-        world.more.secrets = Some(vec![secret]);
+        world.secrets = Some(vec![secret]);
         let tls = json!({"tlsCASecretRef": {"name": "peer"}, "serverTLSSecretRef": {"name": "peer"}, "skipClientSANVerification": skips_names});
         world.etcd.spec.etcd.peer_url_tls = serde_json::from_value(tls).unwrap();
-        assert_eq!(!world.decide().steps.is_empty(), is_used, "{other_name}");
+        assert_eq!(!world.decide().writes.is_empty(), is_used, "{other_name}");
         assert_eq!(
             world.condition("TLSReady").2.contains("add the name of each pod"),
             !is_used,

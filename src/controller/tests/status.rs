@@ -7,7 +7,7 @@ use crate::member::{Alarm, BackupReport};
 #[test]
 fn a_cluster_is_recorded_once_it_has_quorum() {
     let mut world = World::running(&three());
-    assert!(world.settle().contains(&Step::RecordCluster(ClusterId(9))));
+    assert!(world.settle().contains(&Write::RecordCluster(ClusterId(9))));
     let status = &world.etcd.status;
     assert_eq!((status.ready, status.phase.as_deref()), (Some(false), Some("Bootstrapping")));
     world.record("9");
@@ -23,9 +23,9 @@ fn a_cluster_is_recorded_once_it_has_quorum() {
         (Some("Running"), None)
     );
     // The controller writes nothing while nothing changes.
-    let later = decide(&Facts { now: "2027-01-01T00:00:00Z".parse().unwrap(), ..world.facts() });
+    let later = decide(World { now: "2027-01-01T00:00:00Z".parse().unwrap(), ..world.clone() });
     assert_eq!(
-        (later.status, later.steps, later.events),
+        (later.status, later.writes, later.events),
         (world.etcd.status.clone(), Vec::new(), Vec::new())
     );
 }
@@ -70,7 +70,7 @@ fn join_completes_only_with_proof() {
         assert_eq!(world.etcd.status.bootstrap_with_existing_cluster, None);
     }
     let mut world = World::running(&joining());
-    assert_eq!(world.settle(), [Step::RecordCluster(ClusterId(9))]);
+    assert_eq!(world.settle(), [Write::RecordCluster(ClusterId(9))]);
     assert_eq!(world.condition(crate::etcd::BOOTSTRAPPED).0, "False");
     world.record("9");
     let decision = world.decide();
@@ -226,7 +226,7 @@ fn nothing_is_applied_over_a_configuration_of_a_later_release() {
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
     let decision = world.decide();
-    assert_eq!(decision.steps, []);
+    assert_eq!(decision.writes, []);
     let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
     assert!(error.code == "ERR_CONFIG_MAP" && error.description.contains("format 2"), "{error:?}");
 }
@@ -240,7 +240,7 @@ fn configuration_of_a_later_release_is_kept_on_deletion() {
     world.etcd.is_terminating = true;
     let config = world.objects.iter_mut().find(|object| object.name == "main-config").unwrap();
     config.object["data"]["member.json"] = r#"{"format":2}"#.into();
-    assert_eq!(world.decide().steps, []);
+    assert_eq!(world.decide().writes, []);
     let (status, _, message) = world.condition("Left");
     assert!(status == "False" && message.contains("format 2"), "{message}");
 }
@@ -412,7 +412,7 @@ fn object_of_another_owner_is_kept_and_reported() {
     // The controller doesn't create pods that would depend on an object of another owner.
     world.objects.retain(|object| object.kind != Kind::StatefulSet);
     let decision = world.decide();
-    assert_eq!(decision.steps, []);
+    assert_eq!(decision.writes, []);
     let [error] = &decision.status.last_errors[..] else { panic!("{:?}", decision.status.last_errors) };
     assert_eq!(error.code, "ERR_FOREIGN_OBJECT");
     assert!(error.description.contains("kubectl delete service main-peer -n shop"), "{}", error.description);
@@ -426,9 +426,9 @@ fn a_foreign_change_is_fixed_by_uid() {
     world.record("9");
     let at = world.objects.iter().position(|object| object.name == "main-client").unwrap();
     world.objects[at].object["spec"]["ports"][0]["port"] = 1.into();
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Step::Apply { kind: Kind::Service, uid: Some(uid), .. }] if uid == "uid-main-client")
+        matches!(&steps[..], [Write::Apply { kind: Kind::Service, uid: Some(uid), .. }] if uid == "uid-main-client")
     );
 }
 

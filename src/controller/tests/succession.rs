@@ -2,21 +2,21 @@
 
 use super::*;
 use crate::etcd::FormerCluster;
-use crate::member::{Action, ActionRequest, LastEntry, TaskResult, format};
+use crate::member::{Action, ActionRequest, LastEntry, TaskResult};
 
 /// Lets the members answer with these terms and indices. Returns the pod that is asked to prepare the new cluster.
 #[allow(clippy::unwrap_in_result, reason = "`None` is no error")]
 fn inspect(world: &mut World, logs: [Option<(u64, u64)>; 3]) -> Option<String> {
     for _ in 0..20 {
         let decided = world.reconcile();
-        world.etcd.status = decided.decision.status;
-        for step in decided.decision.steps {
-            let Step::RevokeRequests(done) = step else { continue };
+        world.etcd.status = decided.status;
+        for step in &decided.writes {
+            let Write::RevokeRequests(done) = step else { continue };
             world.pods.iter_mut().find(|pod| pod.name == done.name).unwrap().task_requested = None;
         }
-        for request in decided.requests {
-            let ActionRequest { occasion, task } = format::decode(&request.value.unwrap()).unwrap();
-            let pod = world.pods.iter_mut().find(|pod| pod.name == request.pod.name).unwrap();
+        for write in decided.writes {
+            let Write::RequestTask(seen, ActionRequest { occasion, task }) = write else { continue };
+            let pod = world.pods.iter_mut().find(|pod| pod.name == seen.name).unwrap();
             pod.task_requested = Some(occasion.clone());
             if matches!(task, Action::Prepare(_)) {
                 return Some(pod.name.clone());
@@ -53,7 +53,7 @@ fn recovery_ends_if_the_quorum_or_more_data_returns() {
         of(&mut world.pods[0]).tasks =
             vec![TaskResult { kind: "prepare".to_owned(), occasion, message: String::new(), failed: false }];
         assert!(
-            matches!(&world.settle()[..], [Step::RevokeRequests(pod)] if pod.name == "main-0"),
+            matches!(&world.settle()[..], [Write::RevokeRequests(pod)] if pod.name == "main-0"),
             "its etcd runs again"
         );
         let (state, message) = world.operation("it");

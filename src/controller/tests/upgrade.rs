@@ -2,26 +2,29 @@
 
 use super::*;
 
-/// Returns a cluster whose StatefulSet has just got the new agent.
+/// Returns a cluster whose controller has just been upgraded.
 fn upgraded(before: Change) -> World {
     let mut world = at_rest(&three());
     before(&mut world);
-    let set = world.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
-    set.object["spec"]["template"]["spec"]["initContainers"][0]["image"] = "etcd-warden:0".into();
+    "etcd-warden:2".clone_into(&mut world.installation.settings.agent_image);
     world.etcd.status = world.decide().status;
-    world.make();
-    world.pods.iter_mut().for_each(|pod| "main-old".clone_into(&mut pod.revision));
     world
 }
 
 fn restarts(world: &mut World) -> bool {
-    matches!(world.settle()[..], [Step::ReplacePod { .. }])
+    let Outcome { status, writes, .. } = world.decide();
+    world.etcd.status = status;
+    if writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. })) {
+        world.make();
+        world.pods.iter_mut().for_each(|pod| "main-old".clone_into(&mut pod.revision));
+    }
+    matches!(world.settle()[..], [Write::ReplacePod { .. }])
 }
 
 #[test]
 fn upgrade_waits_for_its_turn_and_the_window_only() {
     let waits: [(Change, &str); 2] = [
-        (|world| world.more.upgrade_waits = Some("others come first".to_owned()), "others come first"),
+        (|world| world.upgrade_waits = Some("others come first".to_owned()), "others come first"),
         (
             |world| {
                 world.etcd.spec.maintenance_window =
@@ -30,11 +33,10 @@ fn upgrade_waits_for_its_turn_and_the_window_only() {
             "is closed",
         ),
     ];
-    let ends: [Change; 4] = [
-        |world| (world.more.upgrade_waits, world.etcd.spec.maintenance_window) = (None, None),
+    let ends: [Change; 3] = [
+        |world| (world.upgrade_waits, world.etcd.spec.maintenance_window) = (None, None),
         |world| world.etcd.generation += 1,
         |world| of(&mut world.pods[1]).ca_changed = true,
-        |world| (world.pods[1].is_ready, world.pods[1].is_running) = (false, false),
     ];
     for ((wait, why), end) in waits.into_iter().flat_map(|wait| ends.map(|end| (wait, end))) {
         let mut world = upgraded(wait);
@@ -60,4 +62,11 @@ fn member_that_does_not_return_stalls_the_upgrade() {
     world.pods.iter_mut().for_each(|pod| (pod.revision, pod.is_ready) = (TEMPLATE.to_owned(), true));
     world.settle();
     assert_eq!(world.etcd.status.upgrade, None);
+}
+
+#[test]
+fn member_that_fails_during_the_wait_keeps_the_former_agent() {
+    let mut world = upgraded(|world| world.upgrade_waits = Some("others come first".to_owned()));
+    (world.pods[1].is_ready, world.pods[1].is_running) = (false, false);
+    assert_eq!(world.decide().writes, []);
 }

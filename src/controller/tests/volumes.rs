@@ -16,9 +16,9 @@ fn wanting(size: &str) -> World {
 }
 
 fn grown(world: &World) -> Option<(String, String)> {
-    match &world.decide().steps[..] {
+    match &world.decide().writes[..] {
         [] => None,
-        [Step::GrowVolume { claim, size, .. }] => Some((claim.name.clone(), size.clone())),
+        [Write::GrowVolume { claim, size, .. }] => Some((claim.name.clone(), size.clone())),
         other => panic!("{other:?}"),
     }
 }
@@ -71,22 +71,22 @@ fn rejected_growth_is_told_and_hinders_nothing_else() {
     let mut world = wanting("32Gi");
     let why = "only dynamically provisioned pvc can be resized";
     world.failures = vec![Problem::new(ProblemCode::GrowVolume(1), why)];
-    let ordinals = |steps: &[Step]| -> Vec<u32> {
-        let ordinal = |step: &Step| match step {
-            Step::GrowVolume { ordinal, .. } => Some(*ordinal),
+    let ordinals = |steps: &[Write]| -> Vec<u32> {
+        let ordinal = |step: &Write| match step {
+            Write::GrowVolume { ordinal, .. } => Some(*ordinal),
             _ => None,
         };
         steps.iter().filter_map(ordinal).collect()
     };
-    assert_eq!(ordinals(&world.decide().steps), [2, 1], "the next, and the rejected one again");
+    assert_eq!(ordinals(&world.decide().writes), [2, 1], "the next, and the rejected one again");
     world.failures = (0..3).map(|ordinal| Problem::new(ProblemCode::GrowVolume(ordinal), why)).collect();
     let (status, _, message) = world.condition("Supported");
     assert!(status == "False" && message.contains("main-1 stays 16Gi: only dynamically"), "{message}");
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
     assert_eq!(world.decide().status.last_errors, []);
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
-    let steps = world.decide().steps;
-    assert!(matches!(steps[0], Step::ReplacePod { .. }) && ordinals(&steps).len() == 3, "{steps:?}");
+    let steps = world.decide().writes;
+    assert!(matches!(steps[0], Write::ReplacePod { .. }) && ordinals(&steps).len() == 3, "{steps:?}");
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn driver_that_fails_harms_one_member() {
     failing.requested = "32Gi".to_owned();
     failing.awaits_node = Some("2026-11-29T19:30:00Z".parse().unwrap());
     failing.fault = Some("resize2fs has failed".to_owned());
-    assert_eq!(world.decide().steps, [], "neither another volume nor another pod");
+    assert_eq!(world.decide().writes, [], "neither another volume nor another pod");
     assert!(world.condition("AllMembersUpdated").2.ends_with("grows to 32Gi: resize2fs has failed"));
 }
 
@@ -130,9 +130,9 @@ fn driver_that_grows_only_unmounted_volumes_gets_another_pod() {
         pending.awaits_node = Some("2026-11-29T20:04:00Z".parse().unwrap());
         world.pods[ordinal].created = Some("2026-11-29T20:00:00Z".parse().unwrap());
     }
-    let steps = world.decide().steps;
+    let steps = world.decide().writes;
     assert!(
-        matches!(&steps[..], [Step::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("mounted again")),
+        matches!(&steps[..], [Write::ReplacePod { pod, because }] if pod.name == "main-2" && because.contains("mounted again")),
         "{steps:?}"
     );
 }
@@ -169,15 +169,15 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
     let wanted = json!({"requests": {"cpu": "2", "memory": "1Gi"}});
     let mut world = resized(&wanted, |_| {});
     for ordinal in [2, 1, 0] {
-        let steps = world.decide().steps;
+        let steps = world.decide().writes;
         // If the spec goes back now, the pod must not count as updated.
         assert!(
-            matches!(&steps[..], [Step::MarkRevision(_, revision)] if revision == "resizing"),
+            matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == "resizing"),
             "{steps:?}"
         );
         world.pods[ordinal].revision = "resizing".to_owned();
-        let steps = world.decide().steps;
-        let [Step::ResizePod { pod, containers }] = &steps[..] else { panic!("{steps:?}") };
+        let steps = world.decide().writes;
+        let [Write::ResizePod { pod, containers }] = &steps[..] else { panic!("{steps:?}") };
         assert_eq!(pod.name, format!("main-{ordinal}"));
         assert_eq!(
             (&containers[0]["name"], &containers[0]["resources"]["requests"]),
@@ -187,11 +187,14 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
             pod["spec"]["containers"][0]["resources"] = wanted.clone();
             pod["status"]["conditions"] = json!([{"type": "PodResizeInProgress", "status": "True"}]);
         });
-        assert_eq!(world.decide().steps, [], "one at a time");
+        assert_eq!(world.decide().writes, [], "one at a time");
         assert_eq!(world.condition("AllMembersUpdated").0, "False");
         edit(&mut world, ordinal, |pod| pod["status"]["conditions"] = Value::Null);
-        let steps = world.decide().steps;
-        assert!(matches!(&steps[..], [Step::MarkRevision(_, revision)] if revision == TEMPLATE), "{steps:?}");
+        let steps = world.decide().writes;
+        assert!(
+            matches!(&steps[..], [Write::MarkRevision(_, revision)] if revision == TEMPLATE),
+            "{steps:?}"
+        );
         world.pods[ordinal].revision = TEMPLATE.to_owned();
     }
     assert_eq!(world.condition("AllMembersUpdated").0, "True");
@@ -201,7 +204,7 @@ fn cpu_and_memory_change_without_a_restart_one_pod_at_a_time() {
 fn pod_that_can_not_be_resized_is_replaced() {
     let more = json!({"requests": {"cpu": "2", "memory": "1Gi"}});
     let cases: [(&str, Edit); 7] = [
-        ("another image", |pod| pod["spec"]["containers"][0]["image"] = "other".into()),
+        ("another command", |pod| pod["spec"]["containers"][0]["command"] = json!(["other"])),
         ("something that isn't rendered any more", |pod| {
             pod["metadata"]["annotations"][POD_HASH] = "other".into();
         }),
@@ -228,9 +231,9 @@ fn pod_that_can_not_be_resized_is_replaced() {
             set.object["spec"]["template"]["metadata"]["annotations"]["kubectl.kubernetes.io/restartedAt"] =
                 "now".into();
         }
-        let steps = world.decide().steps;
+        let steps = world.decide().writes;
         assert!(
-            matches!(&steps[..], [Step::ReplacePod { pod, .. }] if pod.name == "main-2"),
+            matches!(&steps[..], [Write::ReplacePod { pod, .. }] if pod.name == "main-2"),
             "{why}: {steps:?}"
         );
     }
@@ -242,11 +245,11 @@ fn pod_is_replaced_only_if_the_api_server_never_resizes_it() {
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
     world.failures = vec![Problem::new(ProblemCode::ResizePod, "exceeded quota")];
     let decision = world.decide();
-    assert!(matches!(&decision.steps[..], [Step::ResizePod { .. }]), "{:?}", decision.steps);
+    assert!(matches!(&decision.writes[..], [Write::ResizePod { .. }]), "{:?}", decision.writes);
     assert_eq!(decision.status.last_errors[0].description, "exceeded quota");
     world.failures = vec![Problem::new(ProblemCode::ResizeUnsupported, "pods/resize isn't found")];
     let decision = world.decide();
-    assert!(matches!(&decision.steps[..], [Step::ReplacePod { .. }]), "{:?}", decision.steps);
+    assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
     assert_eq!(decision.status.last_errors, []);
 }
 
@@ -258,8 +261,8 @@ fn raised_limit_raises_the_request_that_it_implies() {
         pod["spec"]["containers"][0]["resources"] = implied;
     });
     world.pods.iter_mut().for_each(|pod| pod.revision = "resizing".to_owned());
-    let steps = world.decide().steps;
-    let [Step::ResizePod { containers, .. }] = &steps[..] else { panic!("{steps:?}") };
+    let steps = world.decide().writes;
+    let [Write::ResizePod { containers, .. }] = &steps[..] else { panic!("{steps:?}") };
     let resized = json!({"requests": {"cpu": "1", "memory": "2Gi"}, "limits": {"memory": "2Gi"}});
     assert_eq!(containers[0]["resources"], resized);
 }
@@ -271,6 +274,6 @@ fn foreign_service_that_members_do_not_need_hinders_no_update() {
     service.object["metadata"]["annotations"] = json!({});
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
     let decision = world.decide();
-    assert!(matches!(&decision.steps[..], [Step::ReplacePod { .. }]), "{:?}", decision.steps);
+    assert!(matches!(&decision.writes[..], [Write::ReplacePod { .. }]), "{:?}", decision.writes);
     assert_eq!(decision.status.last_errors[0].code, "ERR_FOREIGN_OBJECT");
 }

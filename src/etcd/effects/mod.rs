@@ -187,3 +187,15 @@ fn advertised(entries: &Value, members: u64) -> BTreeSet<(u64, String)> {
     });
     entries.collect()
 }
+
+/// Whether a container requests as much CPU and memory as its limits allow, which the `QoS` class `Guaranteed` needs.
+pub(crate) fn is_guaranteed(resources: &Value) -> bool {
+    let size = |kind: &str, name: &str| {
+        let size = resources.get(kind)?.get(name)?;
+        Quantity::read(&size.as_str().map_or_else(|| size.to_string(), str::to_owned))
+    };
+    ["cpu", "memory"].iter().all(|name| {
+        size("limits", name)
+            .is_some_and(|limit| size("requests", name).is_none_or(|request| request == limit))
+    })
+}

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::backups::{self, DEFAULT_RETENTION, LIMIT, PERIOD, POLICY, RETENTION, STORE};
+use super::is_guaranteed;
 use super::{Cluster, Edit, Effect, Effects, SERVER_PORT, access, changes_peer_port, declared, quantity};
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
@@ -70,10 +71,10 @@ fn in_pods(field: &str, value: &Value) -> Value {
         RETENTION => or(value, DEFAULT_RETENTION),
         PERIOD => backups::keeps_all(value).into(),
         BACKUP_RESOURCES => sizes(value, false),
-        // The init container has the same kinds of limits.
+        // The init container has the same kinds of limits, and the same class.
         RESOURCES => {
             let limits = at(value, "limits").as_object().into_iter().flatten().map(|(name, _)| name.as_str());
-            json!([sizes(value, false), limits.collect::<Value>()])
+            json!([sizes(value, false), limits.collect::<Value>(), is_guaranteed(value)])
         }
         _ if [json!(false), json!(""), json!([]), json!({})].contains(value) => Value::Null,
         _ => value.clone(),

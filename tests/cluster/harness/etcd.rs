@@ -206,7 +206,13 @@ impl<'a> Etcd<'a> {
     /// Waits until a condition has this status, and a message that contains `text`. Returns the message.
     #[track_caller]
     pub fn until(&self, kind: &str, status: &str, text: &str) -> String {
-        eventually(SOON, &format!("{kind} of {} is {status}: {text}", self.name), || {
+        self.until_within(SOON, kind, status, text)
+    }
+
+    /// Does the same for something that takes longer.
+    #[track_caller]
+    pub fn until_within(&self, time: Duration, kind: &str, status: &str, text: &str) -> String {
+        eventually(time, &format!("{kind} of {} is {status}: {text}", self.name), || {
             let (is, message) = self.condition(kind);
             if is == status && message.contains(text) { Ok(message) } else { Err(format!("{is}: {message}")) }
         })

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::strict::Strict;
 use super::{Bed, Namespace, Options, Output, eventually, mislabelled};
 
 /// The server's namespace.
@@ -170,6 +171,7 @@ impl Installed {
     pub fn namespace(&self) -> Namespace<'_> {
         let mut namespace = self.bed.namespace();
         namespace.and_of = Some(HOME);
+        namespace.strict = std::env::var_os("ETCD_WARDEN_STRICT").map(|_| Strict::on(&namespace));
         namespace
     }
 

@@ -19,6 +19,7 @@ mod load;
 mod manual;
 mod namespace;
 mod source;
+mod strict;
 mod traces;
 mod volume;
 mod wait;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::kubectl::Output;
+use super::strict::Strict;
 use super::{Bed, eventually};
 
 /// A namespace, deleted when dropped.
@@ -13,12 +14,13 @@ pub struct Namespace<'a> {
     pub name: String,
     /// Another namespace to print with this one.
     pub and_of: Option<&'static str>,
+    pub(super) strict: Option<Strict>,
 }
 
 impl<'a> Namespace<'a> {
     pub fn new(bed: &'a Bed, name: String) -> Self {
         bed.kubectl(&["create", "namespace", &name]).ok();
-        Self { bed, name, and_of: None }
+        Self { bed, name, and_of: None, strict: None }
     }
 
     fn inside<'b>(&'b self, arguments: &[&'b str]) -> Vec<&'b str> {

@@ -80,6 +80,20 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     settle(&main);
     assert_eq!([0, 1, 2].map(|ordinal| main.pod_uid(ordinal)), pods);
 
+    // The peers' CA gets a new key, and signs their certificate.
+    let former = value(&shop, "peers", "tls.crt");
+    shop.kubectl(&["delete", "secret", "peers"]).ok();
+    eventually(SOON, "the CA is issued again", || shop.kubectl(&["get", "secret", "peers"]).attempt());
+    let peers = names.split(' ').find(|name| name.contains("-peer")).unwrap();
+    shop.kubectl(&["delete", "secret", peers]).ok();
+    let authority = value(&shop, "peers", "tls.crt");
+    assert_ne!(authority, former);
+    eventually(5 * SOON, "the peers trust only the new CA", || {
+        assert_eq!(main.condition("Ready").0, "True");
+        value(&shop, "main-peer-bundle", "ca.crt") == authority
+    });
+    settle(&main);
+
     // Applications move to the controller's CA.
     main.change(&json!({"security": {"tls": {"issuerRef": null}}}));
     eventually(2 * SOON, "applications have another CA", || {

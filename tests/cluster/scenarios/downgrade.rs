@@ -57,8 +57,23 @@ fn a_single_member_goes_back_from_3_7() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let writer = Writer::of(&main, 1);
+    main.until("BackupReady", "True", "");
+    writer.until_more_than(writer.count() + 20);
+    let before = format!("--at={:.0}", jiff::Timestamp::now());
     main.change(&json!({"etcd": {"image": IMAGE_3_6, "allowDowngrade": true}}));
     until_back_at(&main, "3.6");
     assert!(version(&main, 0).starts_with("3.6."));
     writer.nothing_is_lost_by(&main, 0);
+
+    let restore = |flag| {
+        Output::of(
+            &mut without_proxy(main.program(&["restore", "main", &before, flag, "--namespace", &shop.name])),
+            "",
+        )
+    };
+    let refusal = restore("--dry-run").rejected();
+    assert!(refusal.contains("Name an image of etcd 3.7"), "{refusal}");
+    main.change(&json!({"etcd": {"image": IMAGE_3_7}}));
+    main.until_ready();
+    restore("--yes").ok();
 }

@@ -93,12 +93,11 @@ fn pods_of_the_namespace_are_restricted(installed: &Installed) {
 }
 
 /// Method and path of requests that a stolen token must not allow.
-const FORBIDDEN: [(&str, &str); 21] = [
+const FORBIDDEN: [(&str, &str); 20] = [
     ("GET", "/api/v1/namespaces/etcd-warden/secrets"),
     ("DELETE", "/api/v1/namespaces/etcd-warden/secrets/etcd-warden-ca"),
     ("GET", "/api/v1/secrets"),
     ("POST", "/api/v1/namespaces/etcd-warden/serviceaccounts/etcd-warden/token"),
-    ("POST", "/api/v1/namespaces/etcd-warden/pods"),
     ("POST", "/api/v1/namespaces/kube-system/pods/another/exec"),
     ("PUT", "/api/v1/namespaces/kube-system/pods/another"),
     ("POST", "/apis/apps/v1/namespaces/kube-system/daemonsets"),
@@ -118,7 +117,8 @@ const FORBIDDEN: [(&str, &str); 21] = [
 ];
 
 /// What only the controller's token allows.
-const FORBIDDEN_TO_THE_SERVER: [(&str, &str); 4] = [
+const FORBIDDEN_TO_THE_SERVER: [(&str, &str); 5] = [
+    ("POST", "/api/v1/namespaces/etcd-warden/pods"),
     ("POST", "/api/v1/namespaces/etcd-warden/secrets"),
     ("GET", "/api/v1/namespaces/etcd-warden/secrets/another"),
     ("GET", "/api/v1/namespaces/kube-system/secrets/etcd-warden-ca"),

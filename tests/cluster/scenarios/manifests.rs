@@ -136,7 +136,7 @@ const OF_THE_SERVER: [Asked; 5] = [
     ("patch", "mutatingwebhookconfigurations/etcd-warden", ""),
 ];
 
-const OF_THE_CONTROLLER: [Asked; 20] = [
+const OF_THE_CONTROLLER: [Asked; 22] = [
     ("delete", "etcdopstasks.druid.gardener.cloud", OTHER),
     ("patch", "etcdopstasks.druid.gardener.cloud/status", OTHER),
     ("get", "etcds.druid.gardener.cloud", OTHER),
@@ -148,6 +148,8 @@ const OF_THE_CONTROLLER: [Asked; 20] = [
     ("create", "rolebindings.rbac.authorization.k8s.io", OTHER),
     ("create", "configmaps", OTHER),
     ("patch", "pods", OTHER),
+    ("create", "pods", OWN),
+    ("list", "resourcequotas", OTHER),
     ("delete", "pods", OTHER),
     ("patch", "pods/resize", OTHER),
     ("patch", "persistentvolumeclaims", OTHER),
@@ -159,7 +161,7 @@ const OF_THE_CONTROLLER: [Asked; 20] = [
     ("create", "events.events.k8s.io", OTHER),
 ];
 
-const OF_NEITHER: [Asked; 14] = [
+const OF_NEITHER: [Asked; 13] = [
     ("update", "etcds.druid.gardener.cloud", ""),
     ("delete", "etcds.druid.gardener.cloud", ""),
     ("list", "secrets", OWN),
@@ -169,7 +171,6 @@ const OF_NEITHER: [Asked; 14] = [
     ("patch", "validatingwebhookconfigurations/another", ""),
     ("delete", "validatingwebhookconfigurations/etcd-warden", ""),
     ("create", "mutatingwebhookconfigurations", ""),
-    ("create", "pods", OWN),
     ("create", "clusterrolebindings.rbac.authorization.k8s.io", ""),
     ("escalate", "roles.rbac.authorization.k8s.io", OTHER),
     ("bind", "roles.rbac.authorization.k8s.io", OTHER),
@@ -209,6 +210,17 @@ fn each_may_do_what_it_does_and_no_more(bed: &Bed) {
         check(user, others, false);
         check(user, &OF_NEITHER, false);
     }
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"generateName": "a"}, "spec": {"containers": [{"name": "a", "image": "a"}]}});
+    let create = |dry_run| {
+        bed.kubectl_with(
+            &["create", "--as", CONTROLLER, "--namespace=default", dry_run, "--filename=-"],
+            &pod.to_string(),
+        )
+    };
+    eventually(Duration::from_secs(30), "the policy applies", || {
+        create("--dry-run=none").stderr.contains("only as a dry run")
+    });
+    create("--dry-run=server").ok();
 }
 
 /// Checks which annotations each client may write: a member, the member next to it, the controller, the admission

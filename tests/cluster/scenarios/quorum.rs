@@ -5,16 +5,33 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::upkeep::asked;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, Writer, eventually, joining, spec};
+use crate::harness::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Namespace, Volume, Writer, eventually, joining, spec,
+};
 use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(2);
 
-#[test]
-#[ignore = "needs a test bed: tests/run scenarios"]
-fn the_last_source_member_stops_only_next_to_two_others() {
-    let installed = Installed::with_controller();
-    let shop = installed.namespace();
+/// etcd rejects both names from a peer. With the second, only a handshake shows that.
+pub(super) const WILDCARD: [&str; 2] = ["*.main-peer", "main-client"];
+const PODS: [&str; 3] = ["main-0.main-peer", "main-1.main-peer", "main-2.main-peer"];
+
+/// Issues a certificate for hosts in the namespace, and names it in the spec.
+pub(super) fn name_peer_certificate(main: &Etcd<'_>, authority: &Authority, secret: &str, hosts: &[&str]) {
+    let pair = authority
+        .sign_hosts(&hosts.iter().map(|host| format!("{host}.{}.svc", main.shop.name)).collect::<Vec<_>>());
+    let (name, data) = (
+        json!({"name": secret}),
+        json!({"ca.crt": authority.pem, "tls.crt": pair.chain, "tls.key": pair.key}),
+    );
+    main.shop.apply(
+        &json!({"apiVersion": "v1", "kind": "Secret", "metadata": name, "stringData": data}).to_string(),
+    );
+    main.change(&json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": name, "serverTLSSecretRef": name}}}));
+}
+
+/// Lets one member join a StatefulSet of one, which the controller may scale down.
+pub(super) fn join_a_chart_of_one<'a>(shop: &'a Namespace<'a>) -> Etcd<'a> {
     let url = |port: u16| format!("http://src-0.src.{}.svc:{port}", shop.name);
     let command = format!(
         "etcd --name=src-0 --data-dir=/data --listen-client-urls=http://0.0.0.0:2379 --listen-peer-urls=http://0.0.0.0:2380 \
@@ -22,13 +39,15 @@ fn the_last_source_member_stops_only_next_to_two_others() {
         url(2379),
         peer = url(2380)
     );
-    let container =
-        json!({"name": "etcd", "image": IMAGE_3_6, "command": command.split(' ').collect::<Vec<_>>()});
+    let claim = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}});
+    let mounts = json!([{"name": "data", "mountPath": "/data"}]);
+    let container = json!({"name": "etcd", "volumeMounts": mounts, "image": IMAGE_3_6, "command": command.split(' ').collect::<Vec<_>>()});
     let (labels, owner) =
         (json!({"app": "src"}), json!({"etcd-warden.dev/replaced-by": format!("{}/main", shop.name)}));
     let items = json!([
         {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "src"}, "spec": {"clusterIP": "None", "selector": labels}},
         {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "src", "annotations": owner}, "spec": {
+            "volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}],
             "serviceName": "src", "selector": {"matchLabels": labels},
             "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}}}},
     ]);
@@ -36,8 +55,17 @@ fn the_last_source_member_stops_only_next_to_two_others() {
     shop.rolled_out("statefulset/src");
     let source =
         json!({"members": [{"name": "src-0", "peerUrls": [url(2380)]}], "clientEndpoints": [url(2379)]});
-    let main = Etcd::create(&shop, "main", &joining(1, IMAGE_3_6, &source));
+    let main = Etcd::create(shop, "main", &joining(1, IMAGE_3_6, &source));
     main.until_joined();
+    main
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn the_last_source_member_stops_only_next_to_two_others() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let main = join_a_chart_of_one(&shop);
     let writer = Writer::of(&main, 1);
 
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
@@ -60,23 +88,12 @@ fn a_wildcard_that_peers_would_reject_reaches_no_member() {
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
     let (writer, authority, pod) = (Writer::of(&main, 1), Authority::new("CA"), main.pod_uid(2));
-    let issue = |pods: &[&str]| {
-        let pair = authority.sign_hosts(
-            &pods.iter().map(|pod| format!("{pod}.main-peer.{}.svc", shop.name)).collect::<Vec<_>>(),
-        );
-        let data = json!({"ca.crt": authority.pem, "tls.crt": pair.chain, "tls.key": pair.key});
-        shop.apply(
-            &json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "peer"}, "stringData": data})
-                .to_string(),
-        );
-    };
-    issue(&["*"]);
-    main.change(&json!({"etcd": {"peerUrlTls": {"tlsCASecretRef": {"name": "peer"}, "serverTLSSecretRef": {"name": "peer"}}}}));
+    name_peer_certificate(&main, &authority, "peer", &WILDCARD[..1]);
     main.until("TLSReady", "False", "add the name of each pod");
     writer.until_more_than(writer.count() + 10);
     assert_eq!(main.pod_uid(2), pod);
 
-    issue(&["main-0", "main-1", "main-2"]);
+    name_peer_certificate(&main, &authority, "peer", &PODS);
     eventually(3 * SOON, "the peers use TLS", || main.condition("TLSReady").0 == "True");
     main.until_ready();
     writer.nothing_is_lost_by(&main, 0);
@@ -119,4 +136,23 @@ fn a_policy_that_rejects_services_blocks_no_recovery() {
     main.until("AllMembersReady", "True", "");
     writer.nothing_is_lost_by(&main, 0);
     assert!(is_reported());
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_failed_peer_handshake_stops_at_the_first_member() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_5));
+    main.until_ready();
+    let writer = Writer::of(&main, 1);
+    name_peer_certificate(&main, &Authority::new("CA"), "peer", &WILDCARD);
+    println!("{}", main.until_within(4 * SOON, "Stalled", "True", "no peer handshake"));
+    assert_eq!(main.condition("Ready").0, "True");
+    writer.until_more_than(writer.count() + 10);
+
+    name_peer_certificate(&main, &Authority::new("another CA"), "corrected", &PODS);
+    main.until_within(4 * SOON, "TLSReady", "True", "peers use TLS");
+    main.until_ready();
+    println!("the longest pause was {:.1?}", writer.longest_pause());
+    writer.nothing_is_lost_by(&main, 0);
 }

@@ -5,9 +5,15 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::quorum::{WILDCARD, join_a_chart_of_one, name_peer_certificate};
 use super::security::{until_password_is, value};
+use super::successors::{limit_memory, request};
+use super::upkeep::asked;
 use crate::harness::installed::with_image;
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Options, Writer, eventually, secure, spec};
+use crate::harness::{
+    Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually, secure, spec,
+};
+use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(3);
 
@@ -144,6 +150,86 @@ fn upgrade_from_b04934c_keeps_cas_and_passwords() {
     assert_eq!((read_secrets(), main.members(0)), (secrets, members));
     writer.until_more_than(writer.count() + 5);
     writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
+    let installed = install_release("b04934c");
+    let shops = [installed.namespace(), installed.namespace()];
+    let etcds = shops.each_ref().map(|shop| Etcd::create(shop, "main", &spec(3, IMAGE_3_5)));
+    etcds.iter().for_each(Etcd::until_ready);
+    let (writers, [rolling, operating]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
+    let updated = || {
+        (0..3).filter(|ordinal| rolling.pod(*ordinal)["spec"]["containers"][0]["image"] == IMAGE_3_6).count()
+    };
+    let operation = || operating.object()["status"]["operations"][0].take();
+    rolling.change(&json!({"etcd": {"image": IMAGE_3_6}}));
+    eventually(SOON, "one pod is replaced", || updated() > 0);
+    asked(operating, &["replace-member", "main", "main-1", "--no-wait"]);
+    eventually(SOON, "the member is being removed", || operation()["stage"].is_string());
+    installed.kubectl(&["delete", "deployment/etcd-warden-controller"]).ok();
+    installed.kill_controllers();
+    assert!(updated() < 3 && operation()["endedAt"].is_null(), "{}", operation());
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    for (etcd, writer) in etcds.iter().zip(writers) {
+        until_upgraded(etcd, 3, &writer);
+    }
+    assert_eq!((updated(), &operation()["state"]), (3, &json!("Succeeded")));
+}
+
+fn until_upgraded(etcd: &Etcd<'_>, size: u32, writer: &Writer<'_>) {
+    eventually(3 * SOON, "it is ready with this release's agents", || {
+        has_agents_of(etcd, size, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))?;
+        let status = etcd.object()["status"].take();
+        if status["ready"] == true { Ok(()) } else { Err(status.to_string()) }
+    });
+    println!("{} acknowledged writes, none lost", writer.nothing_is_lost_by(etcd, 0).0);
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn clusters_that_b04934c_has_broken_come_back() {
+    let installed = install_release("b04934c");
+    let shops = [(); 4].map(|()| installed.namespace());
+    let split =
+        [(0, IMAGE_3_5), (1, IMAGE_3_6)].map(|(at, image)| Etcd::create(&shops[at], "main", &spec(3, image)));
+    limit_memory(&shops[2]);
+    let (limited, moved) =
+        (Etcd::create(&shops[2], "main", &spec(1, IMAGE_3_6)), join_a_chart_of_one(&shops[3]));
+    let all = [(&split[0], 3), (&split[1], 3), (&limited, 1), (&moved, 2)];
+    let writers = all.map(|(etcd, _)| {
+        etcd.until_ready();
+        Writer::of(etcd, 1)
+    });
+    request(&limited, "1Gi", 5000);
+    moved.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
+    for etcd in &split {
+        name_peer_certificate(etcd, &Authority::new("CA"), "peer", &WILDCARD[..1]);
+    }
+    for etcd in split.iter().chain([&moved]) {
+        etcd.until_within(3 * SOON, "Ready", "False", "no member answers");
+    }
+    assert!(limited.pod(0).is_null());
+
+    installed.apply("crd");
+    installed.apply("standalone");
+    installed.validates();
+    for etcd in &split {
+        etcd.change(&json!({"etcd": {"peerUrlTls": null}}));
+    }
+    limited.until("AllMembersUpdated", "False", "memory limit");
+    request(&limited, "16Mi", 5000);
+    let advice = moved.until("ScaleOperationComplete", "False", "kubectl scale");
+    Shell::new(moved.shop, IMAGE_3_6).run(&advice[advice.find("kubectl scale").unwrap()..]).ok();
+    moved.until_within(SOON, "ScaleOperationComplete", "False", "raise spec.replicas");
+    moved.change(&json!({"replicas": 2}));
+    for ((etcd, size), writer) in all.into_iter().zip(writers) {
+        until_upgraded(etcd, size, &writer);
+    }
+    moved.until("SourcesLeft", "True", "");
 }
 
 /// Runs the controller and the admission server of a release, and gives its agents to the members.

@@ -349,3 +349,23 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
     println!("the longest pause was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 0);
 }
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_takeover_follows_a_corrected_image() {
+    let shop = Installed::with_controller().namespace();
+    let druid = Druid { shop: &shop, spec: spec(3, IMAGE_3_5) };
+    let main = druid.start();
+    let (before, writer) = (druid.identity(&main), Writer::of(&main, 1));
+    let shell = Shell::new(&shop, "docker.io/local/none:3.5");
+    shell.run("etcd-warden takeover main -n shop --no-wait").ok();
+    main.until("TakenOver", "False", "main-0 can't start its container etcd");
+    let scaled =
+        shop.kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"spec": {"replicas": 5}}"#]);
+    assert!(scaled.rejected().contains("[takeover-frozen]"));
+    main.change(&json!({"etcd": {"image": IMAGE_3_5}}));
+    main.until_within(SOON, "TakenOver", "True", "");
+    main.until_ready();
+    assert_eq!(druid.identity(&main), before);
+    writer.nothing_is_lost_by(&main, 0);
+}

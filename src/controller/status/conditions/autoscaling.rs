@@ -1,16 +1,19 @@
 //! The condition about autoscaling. An Etcd has it only if its spec asks for that.
 
-use super::{Finding, Reason, finding};
+use super::reason::Reason;
+use super::{Finding, finding};
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Limit, Plan};
 
-pub(super) fn autoscaling(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    let wanted = &observed.written.autoscaling;
+pub(super) fn autoscaling(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    let wanted = &observed.etcd.spec.autoscaling;
     if wanted.storage.is_none() && wanted.compute.is_none() {
         return None;
     }
-    let limits = plan.autoscaling.limits.iter().map(|limit| match limit {
+    let limits = plan.limits.iter().map(|limit| match limit {
         Limit::UpperBound(why) => (Reason::AtUpperBound, why.as_str()),
+        Limit::Namespace(why) => (Reason::NamespaceLimit, why.as_str()),
+        Limit::Rate(why) => (Reason::RateLimited, why.as_str()),
         Limit::Volume(why) => (Reason::VolumeNotGrown, why.as_str()),
         Limit::OtherAutoscaler(why) => (Reason::OtherAutoscaler, why.as_str()),
     });
@@ -18,7 +21,7 @@ pub(super) fn autoscaling(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Fi
     if let Some(reason) = reasons.first() {
         return Some(finding(*reason, messages.join("; ")));
     }
-    let (scaled, spec) = (plan.autoscaling.status.clone().unwrap_or_default(), observed.written);
+    let (scaled, spec) = (plan.status.autoscaling.clone().unwrap_or_default(), &observed.etcd.spec);
     let storage = [
         ("quota", scaled.quota, &spec.etcd.quota),
         ("volumes", scaled.storage_capacity, &spec.storage_capacity),

@@ -2,10 +2,13 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Finding, Reason, finding, stopped};
+use super::reason::Reason;
+use super::{Finding, finding, stopped};
+use crate::controller::change::verification::{failed_verification, is_verifying};
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::Plan;
+use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::render::{Destination, verification_name};
+use crate::controller::safeguard::Safeguard;
 use crate::etcd::OwnedBackup;
 use crate::etcd::checks::{Duration, Schedule};
 
@@ -16,18 +19,18 @@ const VERIFIED_LONG_AGO: SignedDuration = SignedDuration::from_hours(8 * 24);
 
 /// An Etcd that names a store expects backups.
 /// They have failed if no member's backup works, or if the newest moment that can be recovered is too old.
-pub(super) fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
-    match Destination::of(observed.etcd) {
+pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
+    match Destination::of(&observed.etcd) {
         Destination::None => return None,
         Destination::Unsupported(provider) => {
             let message =
                 format!("no backups are taken to {provider}: use a store of aws, azure, gcp or Local");
             return Some(finding(Reason::NotSupported, message));
         }
-        Destination::Store(..) if let Some(why) = &observed.installation.refused_store => {
+        Destination::Store(..) if let Some(why) = &observed.target.refused_store => {
             return Some(finding(Reason::NotSupported, format!("no backups are taken: {why}")));
         }
-        Destination::Store(..) if observed.etcd.spec.replicas == 0 => return Some(stopped(observed)),
+        Destination::Store(..) if observed.target.pods == 0 => return Some(stopped(observed)),
         Destination::Store(..) => {}
     }
     let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
@@ -57,6 +60,12 @@ pub(super) fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Find
                 format!("no member is backed up, and the last reported backup is of {until:.0}{because}");
             finding(Reason::BackupFailed, message)
         }
+        Some((until, _)) if !observed.pods.iter().any(works) && Safeguard::PresentEvidence.is_on() => {
+            finding(
+                Reason::NotReported,
+                format!("no member that is ready reports a backup, and the last one is of {until:.0}"),
+            )
+        }
         Some((until, from)) => {
             let message = format!("every second from {from} to {until:.0} can be recovered, at least");
             finding(Reason::BackupSucceeded, message)
@@ -66,21 +75,25 @@ pub(super) fn backup_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Find
     })
 }
 
-pub(super) fn verification_scheduled(_: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    Some(match plan.verification.scheduled.as_ref()? {
-        Ok(name) => finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")),
-        Err(why) => finding(Reason::NotScheduled, why),
-    })
+pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if let Some(why) = plan.progress(Mechanism::Verification).message() {
+        return Some(finding(Reason::NotScheduled, why));
+    }
+    observed.etcd.spec.backup.verification_schedule.as_ref().filter(|_| !observed.etcd.is_terminating)?;
+    Some(finding(
+        Reason::Scheduled,
+        format!("the CronJob {} verifies the backups", verification_name(&observed.etcd.name)),
+    ))
 }
 
 /// Only where the backup was ever proved, or its job has failed: a person who has set that up expects it to go on.
-pub(super) fn backup_verified(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
     let times = observed
         .pods
         .iter()
         .filter_map(|pod| pod.backup.as_ref()?.verified.as_ref()?.parse::<Timestamp>().ok());
-    let (verified, etcd) = (times.max(), observed.etcd);
-    if let Some(began) = plan.verification.failed.filter(|began| verified < Some(*began)) {
+    let (verified, etcd) = (times.max(), &observed.etcd);
+    if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(
             "the verification of {began:.0} has failed: kubectl logs -n {} -l app.kubernetes.io/name={}",
             etcd.namespace,
@@ -91,7 +104,7 @@ pub(super) fn backup_verified(observed: &Observed<'_>, plan: &Plan<'_>) -> Optio
     // A failure stands until the next run has ended.
     let before =
         etcd.status.condition("BackupVerified").filter(|before| before.reason == "VerificationFailed");
-    if let Some(before) = before.filter(|_| plan.verification.is_running) {
+    if let Some(before) = before.filter(|_| is_verifying(observed)) {
         return Some(finding(Reason::VerificationFailed, &before.message));
     }
     let verified = verified?;

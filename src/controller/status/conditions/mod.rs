@@ -1,33 +1,36 @@
 //! The conditions: what is proved, what isn't so, and what can't be seen.
+#![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
 
 mod autoscaling;
 mod backup;
+mod progress;
+mod reason;
 mod security;
 
 use std::collections::BTreeSet;
 
-use super::phase::in_progress;
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
-use super::{MESSAGE_MAX, time, up_to_date};
-use crate::controller::kind::Kind;
-use crate::controller::observe::membership::{dead, has_only_own_members, missing_quorum, new_members};
-use crate::controller::observe::replacement::REPLACE_VOLUMES;
-use crate::controller::observe::upgrade::is_waiting;
+use super::{MESSAGE_MAX, time};
+use crate::controller::change::bootstrap::incomplete_bootstrap;
+use crate::controller::change::growth::growth;
+use crate::controller::change::operation::DEFRAGMENTATION;
+use crate::controller::change::takeover::TAKEN_OVER;
+use crate::controller::change::verification::VERIFICATION_SCHEDULED;
+use crate::controller::observe::membership::{dead, has_only_own_members, has_quorum, missing_quorum};
 use crate::controller::observe::{Join, Observed, Pod, clusters};
-use crate::controller::plan::{
-    BootstrapPlan, DeletionPlan, DeparturePlan, Plan, RolloutPlan, VERIFICATION_SCHEDULED,
-    incomplete_bootstrap,
-};
-use crate::controller::problem::ProblemCode;
-use crate::controller::render::current_revision;
+use crate::controller::plan::{Mechanism, Plan};
+use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
 use crate::etcd::{BOOTSTRAPPED, OwnedCondition, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use crate::member::{Alarm, ClusterId, Volume, WaitReason};
 use crate::text::{escaped, shortened};
 use backup::{backup_ready, backup_verified, verification_scheduled};
+use progress::{all_members_updated, left, reconciling, scale_operation_complete, stalled};
+use reason::Reason;
 use security::{authentication_ready, tls_ready};
 
 pub(in crate::controller) const AUTOSCALING: &str = "Autoscaling";
+pub(in crate::controller) const STALLED: &str = "Stalled";
 pub(in crate::controller) const TLS_READY: &str = "TLSReady";
 pub(in crate::controller) const AUTHENTICATION_READY: &str = "AuthenticationReady";
 
@@ -42,10 +45,10 @@ fn finding(reason: Reason, message: impl Into<String>) -> Finding {
 }
 
 /// One condition: its type, and the function that checks it. The condition doesn't apply where that returns nothing.
-type Check = fn(&Observed<'_>, &Plan<'_>) -> Option<Finding>;
+type Check = fn(&Observed, &Plan) -> Option<Finding>;
 
 /// Every condition that the controller writes. Conditions of others are left as they are.
-const CONDITIONS: [(&str, Check); 18] = [
+const CONDITIONS: [(&str, Check); 19] = [
     ("AllMembersReady", all_members_ready),
     ("AllMembersUpdated", all_members_updated),
     (AUTHENTICATION_READY, authentication_ready),
@@ -60,6 +63,7 @@ const CONDITIONS: [(&str, Check); 18] = [
     ("Reconciling", reconciling),
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
     (SOURCES_LEFT, sources_left),
+    (STALLED, stalled),
     ("Supported", supported),
     (TLS_READY, tls_ready),
     (VERIFICATION_SCHEDULED, verification_scheduled),
@@ -68,153 +72,32 @@ const CONDITIONS: [(&str, Check); 18] = [
 
 /// Lists the types of the conditions that the controller writes.
 pub fn conditions_written() -> impl Iterator<Item = &'static str> {
-    CONDITIONS.iter().map(|(kind, _)| *kind).chain([crate::controller::takeover::TAKEN_OVER])
-}
-
-/// Why a condition has its status. Each reason belongs to one status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reason {
-    AllFieldsSupported,
-    AllMembersReady,
-    AllMembersUpdated,
-    AllObjectsDeleted,
-    AsWanted,
-    AtUpperBound,
-    BackupFailed,
-    BackupSucceeded,
-    BackupVerified,
-    BackupVerifiedLongAgo,
-    BootstrapInProgress,
-    BootstrapMembersRemoval,
-    BootstrapSucceeded,
-    Changing,
-    EnabledByHand,
-    FieldsNotSupported,
-    GivingUp,
-    Hibernated,
-    InProgress,
-    InvalidSecret,
-    LeaveInProgress,
-    MembersDiffer,
-    MultipleClusterIDsDetected,
-    NoAlarm,
-    NoClusterIDDetected,
-    NoClusterIDMismatchDetected,
-    NoMembersInStatus,
-    NothingInProgress,
-    NoScaleOperation,
-    NoSpace,
-    NotAllMembersReady,
-    NotAllMembersUpdated,
-    NotQuorate,
-    NotQuorateYet,
-    NotReported,
-    NotScheduled,
-    NotSupported,
-    ObjectsBeingDeleted,
-    OtherAutoscaler,
-    OtherBackupsFound,
-    Quorate,
-    QuorumLost,
-    Restoring,
-    ScalingIn,
-    ScalingOut,
-    Scheduled,
-    SharedCluster,
-    SourceMembersRemoved,
-    StatefulSetNotFound,
-    Terminating,
-    UpgradePending,
-    VerificationFailed,
-    VolumeNotGrown,
-    VolumeUnreadable,
-    VolumesMounted,
-    WithinBounds,
-}
-
-impl Reason {
-    const fn status(self) -> &'static str {
-        match self {
-            Self::AllFieldsSupported
-            | Self::AllMembersReady
-            | Self::AllMembersUpdated
-            | Self::AllObjectsDeleted
-            | Self::AsWanted
-            | Self::BackupSucceeded
-            | Self::BackupVerified
-            | Self::BootstrapSucceeded
-            | Self::InProgress
-            | Self::MultipleClusterIDsDetected
-            | Self::NoAlarm
-            | Self::NoScaleOperation
-            | Self::ObjectsBeingDeleted
-            | Self::Quorate
-            | Self::Scheduled
-            | Self::SourceMembersRemoved
-            | Self::VolumesMounted
-            | Self::WithinBounds => "True",
-            Self::AtUpperBound
-            | Self::BackupFailed
-            | Self::BackupVerifiedLongAgo
-            | Self::BootstrapInProgress
-            | Self::BootstrapMembersRemoval
-            | Self::Changing
-            | Self::EnabledByHand
-            | Self::FieldsNotSupported
-            | Self::GivingUp
-            | Self::InvalidSecret
-            | Self::LeaveInProgress
-            | Self::MembersDiffer
-            | Self::NoClusterIDMismatchDetected
-            | Self::NoSpace
-            | Self::NothingInProgress
-            | Self::NotAllMembersReady
-            | Self::NotAllMembersUpdated
-            | Self::NotScheduled
-            | Self::NotSupported
-            | Self::OtherAutoscaler
-            | Self::OtherBackupsFound
-            | Self::QuorumLost
-            | Self::Restoring
-            | Self::ScalingIn
-            | Self::ScalingOut
-            | Self::SharedCluster
-            | Self::UpgradePending
-            | Self::VerificationFailed
-            | Self::VolumeNotGrown
-            | Self::VolumeUnreadable => "False",
-            Self::Hibernated
-            | Self::NoClusterIDDetected
-            | Self::NoMembersInStatus
-            | Self::NotQuorate
-            | Self::NotQuorateYet
-            | Self::NotReported
-            | Self::StatefulSetNotFound
-            | Self::Terminating => "Unknown",
-        }
-    }
+    CONDITIONS.iter().map(|(kind, _)| *kind).chain([TAKEN_OVER])
 }
 
 /// Checks every condition, and keeps those of others.
-pub(super) fn conditions(observed: &Observed<'_>, plan: &Plan<'_>) -> Vec<OwnedCondition> {
+pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition> {
     let before = &observed.etcd.status;
     let is_foreign = |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
     let mut conditions: Vec<OwnedCondition> = before.conditions.iter().filter(is_foreign).cloned().collect();
-    for (kind, check) in CONDITIONS {
-        let found = check(observed, plan);
-        conditions
-            .extend(found.map(|found| condition(kind, &found, before.condition(kind), &time(observed.now))));
-    }
+    conditions.extend(CONDITIONS.iter().filter_map(|(kind, _)| check(observed, plan, kind)));
     conditions.sort_by(|one, other| one.kind.cmp(&other.kind));
     conditions
 }
 
-/// Writes a condition. Its times change only if something else does.
-fn condition(kind: &str, found: &Finding, before: Option<&OwnedCondition>, now: &str) -> OwnedCondition {
-    written(kind, (found.reason.status(), format!("{:?}", found.reason)), &found.message, before, now)
+/// Checks one condition.
+pub(super) fn check(observed: &Observed, plan: &Plan, kind: &str) -> Option<OwnedCondition> {
+    let Finding { reason, message } = CONDITIONS.iter().find(|(known, _)| *known == kind)?.1(observed, plan)?;
+    Some(written(
+        kind,
+        (reason.status(), format!("{reason:?}")),
+        &message,
+        observed.etcd.status.condition(kind),
+        &time(observed.now),
+    ))
 }
 
-/// Does the same for any status and reason.
+/// Writes a condition. Its times change only if something else does.
 pub(in crate::controller) fn written(
     kind: &str,
     (status, reason): (&str, String),
@@ -242,13 +125,13 @@ pub(in crate::controller) fn written(
 
 /// A member is ready only as a voter that answers a linearizable read, so that one ready member proves quorum. A member that
 /// reports otherwise itself proves nothing, even if its node hasn't noticed yet.
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    if let Some(operation) = observed.succession.filter(|it| it.is_between_clusters()).map(|it| it.operation)
+fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if let Some(operation) =
+        observed.succession().filter(|it| it.is_between_clusters()).map(|it| it.operation)
     {
         return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
     }
-    if observed.etcd.spec.replicas == 0 {
+    if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
     let ready = observed.pods.iter().filter(|pod| pod.proves_quorum()).count();
@@ -259,10 +142,10 @@ fn ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
         return Some(finding(Reason::QuorumLost, message));
     }
     Some(if ready > 0 {
-        let (all, dead) = (observed.etcd.spec.replicas, dead_voters(observed));
+        let (all, dead) = (observed.target.pods, dead_voters(observed));
         finding(Reason::Quorate, format!("{ready} of {all} members answer linearizable reads{dead}"))
     } else if !observed.has_members {
-        finding(Reason::NoMembersInStatus, no_cluster_yet(observed, plan))
+        finding(Reason::NoMembersInStatus, no_cluster_yet(plan))
     } else if observed.etcd.is_terminating {
         finding(Reason::Terminating, format!("it is being deleted; {}", waits(observed)))
     } else if observed.record.is_none() {
@@ -277,7 +160,7 @@ fn ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
 }
 
 /// Names voters of others that don't answer: the cluster survives fewer further failures with them.
-fn dead_voters(observed: &Observed<'_>) -> String {
+fn dead_voters(observed: &Observed) -> String {
     let dead: Vec<String> = dead(observed).iter().map(|(id, name)| format!("{name} ({id})")).collect();
     if dead.is_empty() {
         return String::new();
@@ -290,9 +173,8 @@ fn dead_voters(observed: &Observed<'_>) -> String {
 }
 
 /// etcd rejects writes while an alarm is raised, and still answers reads.
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    if observed.etcd.spec.replicas == 0 {
+fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if observed.target.pods == 0 {
         return Some(stopped(observed));
     }
     let voters = || observed.pods.iter().filter(|pod| pod.is_voter());
@@ -314,7 +196,7 @@ fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
             "Raise spec.etcd.quota; or delete keys, run etcd-warden compact {name} -n {namespace}, and then etcd-warden \
              defragment {name} -n {namespace}"
         );
-        let next = match plan.operations.defragmentation() {
+        let next = match plan.status.latest_operation(DEFRAGMENTATION) {
             Some(last) if last.is_active() => {
                 format!("The members defragment their databases: {}", last.message)
             }
@@ -329,7 +211,7 @@ fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
             raised.join(", ")
         );
         finding(Reason::NoSpace, message)
-    } else if voters().any(Pod::proves_quorum) {
+    } else if has_quorum(observed) {
         finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
     } else {
         finding(Reason::NotQuorate, "no member answers linearizable reads")
@@ -337,8 +219,8 @@ fn writable(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
 }
 
 /// Says why there are no pods.
-fn stopped(observed: &Observed<'_>) -> Finding {
-    match observed.succession {
+fn stopped(observed: &Observed) -> Finding {
+    match observed.succession() {
         Some(succession) => {
             finding(Reason::NotQuorate, format!("{} has stopped the members", succession.operation.title()))
         }
@@ -346,25 +228,12 @@ fn stopped(observed: &Observed<'_>) -> Finding {
     }
 }
 
-fn no_cluster_yet(observed: &Observed<'_>, plan: &Plan<'_>) -> String {
-    let restores =
-        |pod: &&Pod| matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed));
-    let restoring = observed.pods.iter().find(restores);
-    let restoring = restoring.and_then(Pod::waits_for);
-    match &plan.bootstrap {
-        _ if observed.security.is_pending => "no cluster is formed before its Secrets are issued".to_owned(),
-        BootstrapPlan::Granted if restoring.is_some() => restoring.unwrap_or_default(),
-        BootstrapPlan::Waits(waits) if !waits.is_empty() => {
-            format!("no cluster is formed yet; {}", waits.join("; "))
-        }
-        BootstrapPlan::Granted => "the bootstrap has started, and the members are starting".to_owned(),
-        BootstrapPlan::NotNeeded => "no member has an id yet".to_owned(),
-        _ => "no cluster is formed yet".to_owned(),
-    }
+fn no_cluster_yet(plan: &Plan) -> &str {
+    plan.progress(Mechanism::Bootstrap).message().unwrap_or("no member has an id yet")
 }
 
 /// Lists who waits for what.
-fn waits(observed: &Observed<'_>) -> String {
+fn waits(observed: &Observed) -> String {
     let waits = observed.waits(|pod| {
         let reason = || pod.waits_for().unwrap_or_else(|| format!("{} is not ready", pod.name));
         (!(pod.is_ready && pod.is_voter())).then(reason)
@@ -372,14 +241,13 @@ fn waits(observed: &Observed<'_>) -> String {
     waits.join("; ")
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn all_members_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    let wanted = observed.etcd.spec.replicas;
+fn all_members_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    let wanted = observed.target.pods;
     if wanted == 0 {
         return Some(stopped(observed));
     }
     if !observed.has_members && observed.pods.iter().all(|pod| !pod.is_ready) {
-        return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(observed, plan)));
+        return Some(finding(Reason::NoMembersInStatus, no_cluster_yet(plan)));
     }
     let waits = waits(observed);
     Some(if waits.is_empty() {
@@ -389,75 +257,9 @@ fn all_members_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding
     })
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn all_members_updated(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    let Some(set) = observed.stateful_set() else {
-        let message = format!("there is no StatefulSet {}", observed.etcd.name);
-        return Some(finding(Reason::StatefulSetNotFound, message));
-    };
-    let upgrade = observed.upgrade.as_ref().filter(|upgrade| is_waiting(Some(upgrade)));
-    let current = if upgrade.is_some() { super::count(observed.pods.len()) } else { up_to_date(observed) };
-    let (current, wanted) = (i64::from(current), i64::from(observed.etcd.spec.replicas));
-    let moving = plan
-        .operations
-        .latest(REPLACE_VOLUMES)
-        .filter(|last| last.is_active() || observed.wants_other_volumes());
-    let is_known = current_revision(&set.object).is_some();
-    let message = match &plan.rollout {
-        RolloutPlan::Waits(why) => format!("waits: {why}"),
-        RolloutPlan::Replace(pod, because) => format!("{} is being replaced: {because}", pod.name),
-        RolloutPlan::Resize(pod, _) | RolloutPlan::Mark(pod, _) => {
-            format!("{} gets its new CPU and memory", pod.name)
-        }
-        RolloutPlan::Done if let Some(restart) = plan.operations.restart() => {
-            format!("a restart was requested: {}", restart.message)
-        }
-        RolloutPlan::Done if let Some(moving) = moving => {
-            format!("the volumes are replaced ({}): {}", moving.state, moving.message)
-        }
-        RolloutPlan::Done if !plan.is_set_current || !is_known => {
-            let code = ProblemCode::Sync(Kind::StatefulSet);
-            let failure = observed
-                .failures
-                .iter()
-                .chain(&plan.problems)
-                .find(|problem| problem.code == code || problem.code == ProblemCode::Render);
-            failure.map_or_else(
-                || "the last change is being carried out".to_owned(),
-                |failure| format!("the last change can't be carried out: {}", failure.message),
-            )
-        }
-        RolloutPlan::Done if current > wanted => format!("there are {current} pods, of which {wanted} stay"),
-        // A pod that is missing, for whatever reason, is as bad as one that is outdated.
-        RolloutPlan::Done if current != wanted => {
-            format!("{current} of {wanted} pods exist as the spec wants them")
-        }
-        RolloutPlan::Done => {
-            let starting = observed.pods.iter().find(|pod| pod.is_starting());
-            match (starting, &plan.growth.waits, plan.growth.next) {
-                (Some(pod), ..) => format!("{} is starting", pod.name),
-                (None, Some(why), _) => why.clone(),
-                (None, None, Some((pod, _))) => format!("the volume of {} is about to grow", pod.name),
-                (None, None, None) if let Some(upgrade) = upgrade => {
-                    let message = format!(
-                        "the members have yet to restart for this release of etcd-warden: {}",
-                        upgrade.message
-                    );
-                    return Some(finding(Reason::UpgradePending, message));
-                }
-                (None, None, None) => {
-                    return Some(finding(Reason::AllMembersUpdated, "every pod is as the spec wants it"));
-                }
-            }
-        }
-    };
-    Some(finding(Reason::NotAllMembersUpdated, message))
-}
-
 /// A container that runs has its volume, and the agent reports what is in it.
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn data_volumes_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
-    let wanted = observed.etcd.spec.replicas;
+fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
+    let wanted = observed.target.pods;
     if wanted == 0 {
         return Some(stopped(observed));
     }
@@ -468,7 +270,19 @@ fn data_volumes_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> 
     if let Some(unreadable) = unreadable {
         return Some(finding(Reason::VolumeUnreadable, unreadable));
     }
-    let has_reported = |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some());
+    // Until a new cluster answers, an empty volume looks lost.
+    let is_lost = |pod: &&Pod| {
+        matches!(pod.wait_reason(), Some(WaitReason::DataLost | WaitReason::ForeignData))
+            && observed.succession().is_none()
+    };
+    if let Some(lost) = observed.pods.iter().find(is_lost).filter(|_| Safeguard::PresentEvidence.is_on()) {
+        return Some(finding(Reason::DataLost, lost.waits_for()?));
+    }
+    // Only an etcd that answers shows that the data of a member can be read.
+    let is_proved =
+        |pod: &Pod| pod.role().is_some() || !observed.lists(pod) || !Safeguard::PresentEvidence.is_on();
+    let has_reported =
+        |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod));
     let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
     let missing: Vec<String> = missing.map(|ordinal| format!("{}-{ordinal}", observed.etcd.name)).collect();
     Some(if missing.is_empty() {
@@ -478,8 +292,7 @@ fn data_volumes_ready(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> 
     })
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn cluster_id_mismatch(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
+fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Finding> {
     let reported = observed.pods.iter().filter_map(Pod::report).flat_map(clusters);
     let recorded = observed.record.iter().flatten().map(|record| record.cluster);
     let ids: BTreeSet<ClusterId> = reported.collect();
@@ -499,16 +312,16 @@ fn cluster_id_mismatch(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding>
 }
 
 /// `True` only on proof, and after the cluster is recorded. It stays so once the record of the join exists.
-fn bootstrapped(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
+fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     let done =
         || finding(Reason::BootstrapSucceeded, "All members have successfully joined the existing cluster");
     if observed.is_joined() {
         return Some(done());
     }
     let progress = |message: String| finding(Reason::BootstrapInProgress, message);
-    let wanted = observed.etcd.spec.replicas;
-    Some(match (observed.join.as_ref()?, &observed.record) {
-        (Join::Complete(cluster), Some(Ok(record))) if record.cluster == *cluster => done(),
+    let wanted = observed.target.pods;
+    Some(match (observed.join()?, &observed.record) {
+        (Join::Complete(cluster), Some(Ok(record))) if record.cluster == cluster => done(),
         (Join::Complete(cluster), Some(Ok(record))) => progress(format!(
             "{wanted}/{wanted} joined cluster {cluster}, but {} is recorded",
             record.cluster
@@ -521,7 +334,7 @@ fn bootstrapped(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
 }
 
 /// Stays `True`: a member that joins the cluster later doesn't belong to the source.
-fn sources_left(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
+fn sources_left(observed: &Observed, _: &Plan) -> Option<Finding> {
     let is_known = observed.etcd.status.is_true(SOURCES_LEFT);
     (is_known || observed.is_joined() && has_only_own_members(observed)).then(|| {
         finding(
@@ -531,88 +344,12 @@ fn sources_left(observed: &Observed<'_>, _: &Plan<'_>) -> Option<Finding> {
     })
 }
 
-/// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD: `Ready` stays `True` meanwhile.
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn reconciling(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    Some(match in_progress(observed, plan) {
-        Some(phase) => finding(Reason::InProgress, format!("the phase is {phase}")),
-        None => finding(Reason::NothingInProgress, "the spec is carried out"),
-    })
-}
-
-/// Reasons and type are etcd-druid's, for programs that wait for it. It is there before any member leaves, since admission then
-/// knows that a controller takes members out.
-fn scale_operation_complete(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    if observed.etcd.is_terminating {
-        return None;
-    }
-    if observed.etcd.spec.replicas == 0 {
-        return Some(stopped(observed));
-    }
-    let (wanted, present) = (observed.wanted, observed.etcd.spec.replicas);
-    let next = match &plan.departure {
-        DeparturePlan::Done => None,
-        DeparturePlan::Waits(why) => Some(why.clone()),
-        DeparturePlan::Stop(member, _) => Some(format!("{member} is being stopped")),
-        DeparturePlan::RequestRemoval(pod, request) => {
-            Some(format!("{} ({}) is asked to leave the cluster", pod.name, request.member))
-        }
-        DeparturePlan::RequestEviction(pod, request) => {
-            Some(format!("{} is asked to remove {} ({})", pod.name, request.name, request.member))
-        }
-    };
-    let new: Vec<String> = new_members(observed).collect();
-    let is_joining = observed.join.is_some() && !observed.is_joined();
-    Some(match next {
-        Some(next) if wanted < present => {
-            finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
-        }
-        Some(next) => {
-            finding(Reason::BootstrapMembersRemoval, format!("members of the source cluster leave: {next}"))
-        }
-        None if is_joining || observed.record.is_some() && !new.is_empty() => {
-            let joining = if new.is_empty() {
-                "the join is being completed".to_owned()
-            } else {
-                format!("{} will join the cluster", new.join(", "))
-            };
-            finding(Reason::ScalingOut, joining)
-        }
-        None => finding(Reason::NoScaleOperation, "no member joins or leaves"),
-    })
-}
-
-/// How far the members of an Etcd that is being deleted are with leaving.
-fn left(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    let progress = |message: String| finding(Reason::LeaveInProgress, message);
-    let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
-    Some(match plan.deletion.as_ref()? {
-        DeletionPlan::StopJoins(_) => {
-            progress(format!("the members' configuration is changed, so that none joins any more{failed}"))
-        }
-        DeletionPlan::Waits(why) => progress(why.clone()),
-        DeletionPlan::GivesUp(why, _) => finding(Reason::GivingUp, why.clone()),
-        DeletionPlan::RepairPods(_) => {
-            progress(format!("pods are created that can take their members out{failed}"))
-        }
-        DeletionPlan::RequestRemoval(pod, member, _) => {
-            progress(format!("{} ({member}) is asked to leave the cluster", pod.name))
-        }
-        DeletionPlan::Terminating(what) => finding(Reason::ObjectsBeingDeleted, what.clone()),
-        DeletionPlan::DeleteObjects(_) => {
-            finding(Reason::ObjectsBeingDeleted, "no member has to leave a cluster any more")
-        }
-        DeletionPlan::RemoveFinalizer => finding(Reason::AllObjectsDeleted, "nothing is left"),
-    })
-}
-
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-fn supported(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
-    // This comes first, since the message is read back, and may be shortened.
+fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
+    // This comes first, since an earlier release reads the message back, and it may be shortened.
     let mut unsupported = unsupported_security(&observed.security);
-    unsupported.extend(unsupported_fields(observed.etcd, &observed.render_inputs));
-    unsupported.extend(observed.installation.platform.refusals(observed.etcd));
-    unsupported.extend(unsupported_sizes(observed, &plan.growth));
+    unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
+    unsupported.extend(observed.installation.platform.refusals(&observed.etcd));
+    unsupported.extend(unsupported_sizes(observed, &growth(observed)));
     Some(if unsupported.is_empty() {
         finding(Reason::AllFieldsSupported, "every field of the spec is supported")
     } else {

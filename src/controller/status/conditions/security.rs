@@ -1,25 +1,24 @@
 //! The conditions about TLS and authentication. An Etcd has each only if it uses the feature, or is to.
 
-use super::{Finding, Reason, finding};
-use crate::controller::observe::Observed;
-use crate::controller::plan::Plan;
-use crate::controller::plan::operation::{
+use super::reason::Reason;
+use super::{Finding, finding};
+use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
+use crate::controller::change::tls::failed_handshake;
+use crate::controller::observe::Observed;
+use crate::controller::observe::membership::has_quorum;
+use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::{Level, Port};
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
 /// Returns why a Secret can't be read, written or issued. That is the cause of whatever is wrong with its content.
-fn cause<'a>(observed: &'a Observed<'_>, plan: &'a Plan<'_>) -> Option<&'a String> {
-    observed.more.secrets_fault.as_ref().or_else(|| plan.secrets.faults.first())
+fn cause(plan: &Plan) -> Option<&String> {
+    if let Progress::Stalled(why) = plan.progress(Mechanism::Secrets) { Some(why) } else { None }
 }
 
-fn is_being_written(plan: &Plan<'_>) -> bool {
-    !plan.secrets.writes.is_empty() || !plan.secrets.certificates.is_empty()
-}
-
-pub(super) fn tls_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let security = &observed.security;
     let is_used = |port| security.next.side(port).before.max(security.wanted.side(port).level) > Level::Plain;
     if !Port::ALL.into_iter().any(is_used) {
@@ -37,11 +36,12 @@ pub(super) fn tls_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Find
         };
         format!("{} use {how}", port.name())
     };
-    Some(match (cause(observed, plan), fault) {
-        (None, Some(_)) if is_being_written(plan) => {
+    Some(match (cause(plan), fault) {
+        (None, Some(_)) if plan.is_open(Mechanism::Secrets) => {
             finding(Reason::Changing, "the certificates are being issued")
         }
         (Some(why), _) | (None, Some(why)) => finding(Reason::InvalidSecret, why),
+        _ if let Some(why) = failed_handshake(observed) => finding(Reason::Changing, why),
         (None, None) if !switching.is_empty() => finding(
             Reason::Changing,
             format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")),
@@ -50,11 +50,14 @@ pub(super) fn tls_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Find
             Reason::SharedCluster,
             format!("{} while the cluster has members of others", describe(Port::Peers)),
         ),
+        (None, None) if !has_quorum(observed) => {
+            finding(Reason::NotReported, "no quorum shows that it works")
+        }
         (None, None) => finding(Reason::AsWanted, Port::ALL.map(describe).join("; ")),
     })
 }
 
-pub(super) fn authentication_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> Option<Finding> {
+pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
     const STOPPED: &str = "backups, operations, scaling and the repair of a lost disk have stopped";
     let security = &observed.security;
     let is_denied = security.authentication == Some(Authentication::Denied);
@@ -67,14 +70,14 @@ pub(super) fn authentication_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> 
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
     }
     let last = plan
+        .status
         .operations
-        .records
         .iter()
         .rfind(|operation| operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION);
-    let is_applied = authentication_revision(observed, &plan.operations.records)
+    let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;
-    Some(match (&security.passwords, cause(observed, plan)) {
-        (Some(Err(_)), None) if is_being_written(plan) => {
+    Some(match (&security.passwords, cause(plan)) {
+        (Some(Err(_)), None) if plan.is_open(Mechanism::Secrets) => {
             finding(Reason::Changing, "the passwords are being generated")
         }
         (Some(Err(_)), Some(why)) | (Some(Err(why)), None) => finding(Reason::InvalidSecret, why),
@@ -83,6 +86,7 @@ pub(super) fn authentication_ready(observed: &Observed<'_>, plan: &Plan<'_>) -> 
             format!("until a member has restarted with its credentials, its {STOPPED}"),
         ),
         _ if observed.pods.is_empty() => finding(Reason::NotReported, "no member runs"),
+        _ if !has_quorum(observed) => finding(Reason::NotReported, "no quorum shows that it works"),
         _ if security.is_shared => match (security.authentication, &security.wanted.authentication) {
             (Some(Authentication::Enabled), Some(_)) => finding(
                 Reason::AsWanted,

@@ -4,13 +4,10 @@ use std::collections::BTreeSet;
 
 use super::super::*;
 use super::issuers;
-use crate::controller::decide::reconcile_for;
 use crate::controller::observe::ClaimFacts;
-use crate::controller::observe::replacement::SPARE;
-use crate::controller::plan::{JobWrite, PodRequest, VolumeWrite};
 use crate::controller::render::image;
-use crate::member::format::decode;
-use crate::member::{Action, ActionRequest, Authentication, PasswordRef, TaskResult};
+use crate::etcd::operation::Stage;
+use crate::member::{Action, ActionRequest, Authentication, BackupReport, PasswordRef, TaskResult};
 
 #[derive(Clone)]
 pub(super) struct Cluster {
@@ -27,7 +24,8 @@ impl Cluster {
         let mut world = World::running(spec);
         world.record("9");
         world.pods.clear();
-        world.more.secrets = Some(issuers::secrets_of_user(world.now));
+        world.set_tasks(Some(Vec::new()));
+        world.secrets = Some(issuers::secrets_of_user(world.now));
         let members = world
             .etcd
             .spec
@@ -42,7 +40,7 @@ impl Cluster {
     }
 
     pub(super) fn stateful_set(&self) -> &Value {
-        &self.world.facts().stateful_set().unwrap().object
+        &self.world.stateful_set().unwrap().object
     }
 
     /// Gives the members PVCs of this size, as autoscaling or an earlier spec may have.
@@ -50,20 +48,19 @@ impl Cluster {
         for pod in &mut self.world.pods {
             let claim = pod.claim.as_mut().unwrap();
             (claim.requested, claim.capacity) = (size.to_owned(), Some(size.to_owned()));
-            self.world.more.claims.get_mut(&pod.name).unwrap().claim = claim.clone();
+            self.world.claims.get_mut(&pod.name).unwrap().claim = claim.clone();
         }
     }
 
     /// Reconciles until nothing changes.
     pub(super) fn run(&mut self) {
-        let mut installation = Installation::default();
-        installation.platform.allowances.service_accounts = vec!["other".to_owned()];
+        self.world.installation.platform.allowances.service_accounts = vec!["other".to_owned()];
         let mut last = None;
         for _ in 0..60 {
             self.run_pods();
-            let decided = reconcile_for(&installation, &self.world.facts(), &self.world.more);
+            let decided = self.world.reconcile_once();
             if last.as_ref() == Some(&decided) {
-                return assert_eq!(decided.decision.steps, []);
+                return assert_eq!(decided.writes, []);
             }
             last = Some(decided.clone());
             self.write(decided);
@@ -71,51 +68,17 @@ impl Cluster {
         panic!("the controller never comes to rest: {last:?}");
     }
 
-    fn write(&mut self, decided: Reconciliation) {
-        let Reconciliation {
-            decision: Decision { status, steps, events: _ },
-            requests,
-            volumes,
-            secrets,
-            certificates,
-            verification,
-            stop,
-            has_deadline: _,
-            changes_security: _,
-        } = decided;
-        assert_eq!(stop, None, "no StatefulSet runs the source members");
+    fn write(&mut self, Outcome { status, writes, .. }: Outcome) {
         self.world.etcd.status = status;
-        for secret in secrets {
-            issuers::store(&mut self.world, secret);
-        }
-        for certificate in certificates {
-            issuers::issue(&mut self.world, certificate);
-        }
-        for step in steps {
-            self.take(step);
-        }
-        for request in requests {
-            self.answer(request);
-        }
-        for write in volumes {
-            match write {
-                VolumeWrite::RenewStatefulSet { object, .. } => self.apply(Kind::StatefulSet, "main", object),
-                VolumeWrite::DeleteClaim { .. } => self.has_lost_volumes = true,
-            }
-        }
-        match verification {
-            Some(JobWrite::Apply(job, _)) => {
-                self.world.more.verification.insert(job)["metadata"]["uid"] = "job".into();
-            }
-            Some(JobWrite::Delete(_)) => self.world.more.verification = None,
-            None => {}
+        for write in writes {
+            self.take(write);
         }
         for operation in
             self.world.etcd.status.operations.clone().iter().filter(|operation| operation.is_active())
         {
-            match (operation.kind.as_str(), operation.stage.as_deref()) {
+            match (operation.kind.as_str(), operation.stage()) {
                 // The model of the cluster follows the later stages, which end with new PVCs for all members.
-                ("replaceVolumes", Some(SPARE)) => {
+                ("replaceVolumes", Some(Stage::Spare)) => {
                     self.has_lost_volumes = true;
                     self.world.etcd.status.operations.retain(|other| other.id != operation.id);
                     self.world.pods.iter_mut().for_each(|pod| pod.claim = None);
@@ -126,12 +89,12 @@ impl Cluster {
         }
     }
 
-    fn take(&mut self, step: Step) {
+    fn take(&mut self, step: Write) {
         match step {
-            Step::Apply { kind, name, object, .. } => self.apply(kind, &name, object),
-            Step::GrowVolume { size, .. } => self.set_volumes(&size),
-            Step::RequestEviction(_, request) => assert!(self.members.remove(&request.name)),
-            Step::RequestRemoval(pod, _) => {
+            Write::Apply { kind, name, object, .. } => self.apply(kind, &name, object),
+            Write::GrowVolume { size, .. } => self.set_volumes(&size),
+            Write::RequestEviction(_, request) => assert!(self.members.remove(&request.name)),
+            Write::RequestRemoval(pod, _) => {
                 let ordinal = self.pod(&pod.name).ordinal;
                 assert!(self.members.remove(&self.world.etcd.member(ordinal)));
                 let pod = self.pod(&pod.name);
@@ -139,28 +102,40 @@ impl Cluster {
                 let report = of(pod);
                 (report.left, report.role, report.waiting) = (true, None, waits(WaitReason::Removed));
             }
-            Step::RevokeRequests(pod) => self.pod(&pod.name).task_requested = None,
+            Write::PutSecret(secret) => issuers::store(&mut self.world, secret),
+            Write::ApplyCertificate(certificate) => issuers::issue(&mut self.world, certificate),
+            Write::OrphanPods { successor, .. } => self.apply(Kind::StatefulSet, "main", successor.unwrap()),
+            Write::DeleteClaim { .. } => self.has_lost_volumes = true,
+            Write::ApplyJob(job, _) => self.world.verification.insert(job)["metadata"]["uid"] = "job".into(),
+            Write::DeleteJob(_) => self.world.verification = None,
+            Write::RequestTask(pod, request) => self.answer(&pod.name, request),
+            Write::CreateOpsTask(name) => {
+                let task = json!({"metadata": {"name": name}, "status": {"state": "Succeeded"}});
+                let mut tasks = self.world.tasks.take().unwrap();
+                tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
+                self.world.set_tasks(Some(tasks));
+            }
+            Write::RevokeRequests(pod) | Write::RevokeTask(pod) => self.pod(&pod.name).task_requested = None,
             // Pods follow their template at once here, so these would have another cause.
-            Step::ReplacePod { .. }
-            | Step::ResizePod { .. }
-            | Step::MarkRevision(..)
-            | Step::Delete { .. }
-            | Step::AddFinalizer
-            | Step::RemoveFinalizer
-            | Step::GrantBootstrap(..)
-            | Step::RevokeBootstrap(_)
-            | Step::CreateOpsTask(_)
-            | Step::RequestTask(..)
-            | Step::ClearQuorumLossPermission
-            | Step::RecordCluster(_) => {
+            Write::ReplacePod { .. }
+            | Write::ResizePod { .. }
+            | Write::MarkRevision(..)
+            | Write::Delete { .. }
+            | Write::AddFinalizer
+            | Write::RemoveFinalizer
+            | Write::GrantBootstrap(..)
+            | Write::RevokeBootstrap(_)
+            | Write::RequestSnapshot(..)
+            | Write::StopSource(..)
+            | Write::HandOver(_)
+            | Write::ClearQuorumLossPermission
+            | Write::RecordCluster(_) => {
                 panic!("no warning announces {step:?}")
             }
         }
     }
 
-    fn answer(&mut self, request: PodRequest) {
-        let Some(text) = request.value else { return self.pod(&request.pod.name).task_requested = None };
-        let ActionRequest { occasion, task } = decode(&text).unwrap();
+    fn answer(&mut self, pod: &str, ActionRequest { occasion, task }: ActionRequest) {
         let kind = task.kind().to_owned();
         match task {
             Action::EnableAuthentication { root, .. } => self.root = Some(root),
@@ -175,7 +150,7 @@ impl Cluster {
             | Action::Discard { .. }
             | Action::Task(_) => panic!("no warning announces {task:?}"),
         }
-        let pod = self.pod(&request.pod.name);
+        let pod = self.pod(pod);
         pod.task_requested = Some(occasion.clone());
         of(pod).tasks = vec![TaskResult { kind, occasion, message: "done".to_owned(), failed: false }];
     }
@@ -200,7 +175,7 @@ impl Cluster {
             (&mut self.world, u32::try_from(set["spec"]["replicas"].as_u64().unwrap()).unwrap());
         world.pods.retain(|pod| pod.ordinal < replicas);
         for ordinal in (0..replicas).skip(world.pods.len()) {
-            world.pods.push(Pod { claim: None, ..voter(ordinal) });
+            world.pods.push(Pod { claim: None, backup: Some(BackupReport::default()), ..voter(ordinal) });
             self.members.insert(world.etcd.member(ordinal));
         }
         let listed = self.members.iter().map(|name| {
@@ -221,9 +196,9 @@ impl Cluster {
                     ..claim(&pod.name)
                 });
                 let class = template["storageClassName"].as_str().unwrap_or("standard").to_owned();
-                world.more.claims.insert(pod.name.clone(), ClaimFacts::new(new.clone(), Some(class)));
+                world.claims.insert(pod.name.clone(), ClaimFacts::new(new.clone(), Some(class)));
             }
-            world.more.security.entry(pod.name.clone()).or_default().authentication =
+            world.details.entry(pod.name.clone()).or_default().security.authentication =
                 has_token_key.then_some(authentication);
             let report = of(pod);
             report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);

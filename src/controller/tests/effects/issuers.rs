@@ -42,7 +42,7 @@ pub(super) fn secrets_of_user(now: Timestamp) -> Vec<Secret> {
 }
 
 pub(super) fn store(world: &mut World, secret: Secret) {
-    let stored = world.more.secrets.get_or_insert_default();
+    let stored = world.secrets.get_or_insert_default();
     stored.retain(|other| other.name != secret.name);
     stored.push(Secret { version: Some("1".to_owned()), ..secret });
 }
@@ -54,5 +54,5 @@ pub(super) fn issue(world: &mut World, mut certificate: Value) {
     let hosts = spec["dnsNames"].as_array().unwrap().iter().map(|host| host.as_str().unwrap().to_owned());
     store(world, signed(&name, &spec["issuerRef"].to_string(), hosts, world.now));
     certificate["status"] = json!({"conditions": [{"type": "Ready", "status": "True"}]});
-    world.more.certificates.insert(name, certificate);
+    world.certificates.insert(name, certificate);
 }

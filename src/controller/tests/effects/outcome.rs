@@ -52,7 +52,7 @@ fn deletes_backups(old: &Cluster, new: &Cluster) -> bool {
 }
 
 fn locks_clients_out(old: &Cluster, new: &Cluster) -> bool {
-    let [before, after] = [old, new].map(|cluster| cluster.world.facts().config().unwrap());
+    let [before, after] = [old, new].map(|cluster| cluster.world.config().unwrap());
     let [had, has] = [old, new].map(|cluster| cluster.side(Port::Clients).level);
     let restricts =
         |setting| new.flag(setting).is_some() && old.flag(setting).is_none() && old.flag(MINIMUM).is_none();
@@ -96,7 +96,7 @@ fn lowers_protection(old: &Cluster, new: &Cluster) -> bool {
         || old_peers.level == Level::Tls && !skips_names(&old_peers) && skips_names(&new_peers)
         || old_clients.level > Level::Plain && loses(&|cluster| cluster.flag(MINIMUM).is_some())
         || loses(&|cluster| cluster.template()["spec"]["securityContext"]["runAsNonRoot"] == true)
-        || new.store().is_some() && loses(&|cluster| cluster.world.more.verification.is_some())
+        || new.store().is_some() && loses(&|cluster| cluster.world.verification.is_some())
 }
 
 impl Cluster {
@@ -134,7 +134,7 @@ impl Cluster {
     /// Returns the certificate that the pods mount for a port.
     fn pair(&self, port: Port) -> Option<Pair<'_>> {
         let SecretNames { ca, ca_key, server, .. } = self.side(port).secrets()?.clone();
-        let secrets = self.world.more.secrets.as_ref()?;
+        let secrets = self.world.secrets.as_ref()?;
         let value = |name: &str, key: &str| {
             secrets.iter().find(|secret| secret.name == name).unwrap().get(key).unwrap()
         };
@@ -169,7 +169,7 @@ impl Cluster {
             .world
             .pods
             .iter()
-            .any(|pod| self.world.more.claims[&pod.name].class.as_deref() != class.or(Some("standard")));
+            .any(|pod| self.world.claims[&pod.name].class.as_deref() != class.or(Some("standard")));
         named.chain(keeps_class.then_some("spec.storageClass")).collect()
     }
 }

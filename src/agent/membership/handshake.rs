@@ -1,0 +1,50 @@
+//! Proves that a member with TLS for peers and each other voter connect to each other. One direction is enough for etcd, so
+//! readiness doesn't show a certificate that peers reject.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::join_all;
+
+use crate::agent::etcd::peer;
+use crate::agent::etcd::tls::Mounted;
+use crate::agent::membership::promotion::not_reached;
+use crate::agent::process::child::Child;
+use crate::etcd_client::{Fault, List};
+use crate::member::MemberId;
+
+/// The voters with which both directions have worked since etcd has started.
+#[derive(Debug, Default)]
+pub(in crate::agent) struct Handshakes(BTreeSet<MemberId>);
+
+impl Handshakes {
+    /// Tries the remaining voters. Returns what has failed first.
+    pub(in crate::agent) async fn check(
+        &mut self,
+        mounted: &Mounted,
+        etcd: &Child,
+        own: MemberId,
+        list: &List,
+    ) -> Option<String> {
+        for voter in list.members.iter().filter(|member| !member.is_learner && member.id != own.0) {
+            let id = MemberId(voter.id);
+            if self.0.contains(&id) {
+                continue;
+            }
+            if !etcd.is_reached_by(id) {
+                return not_reached(std::slice::from_ref(&voter.name), etcd.rejected().as_deref())
+                    .map(|blocked| blocked.message);
+            }
+            if let Err(fault) = dial(mounted, &voter.peer_urls).await {
+                return Some(format!("it can't dial {}: {fault}", voter.name));
+            }
+            self.0.insert(id);
+        }
+        None
+    }
+}
+
+/// Connects to a member as etcd does. One of its URLs must answer, since the others may be private.
+pub(super) async fn dial(mounted: &Mounted, urls: &[String]) -> Result<(), Fault> {
+    let answers = join_all(urls.iter().map(|url| peer::ask(mounted, url))).await;
+    answers.into_iter().map(|answer| answer.map(drop)).min_by_key(Result::is_err).unwrap_or(Ok(()))
+}

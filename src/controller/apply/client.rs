@@ -1,0 +1,156 @@
+//! Requests for the objects of one namespace. Their errors name verb, resource and object.
+
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota, Secret};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
+use kube::{Api, Client};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+
+use crate::controller::kind::Resource;
+use crate::controller::ops_task::{TASKS, ops_tasks};
+use crate::controller::plan::VersionedRef;
+use crate::controller::render::MANAGER;
+use crate::etcd::raw::at;
+use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
+use crate::kubernetes::{CallError, Target};
+
+/// Describes Etcds for the API server's client.
+pub fn etcds() -> ApiResource {
+    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(GROUP, VERSION, KIND), RESOURCE)
+}
+
+impl Resource {
+    /// Returns its description for the client, and its name in errors.
+    pub(super) fn describe(self) -> (ApiResource, &'static str) {
+        match self {
+            Self::Object(kind) => (kind.api_resource(), kind.resource()),
+            Self::Pod => (ApiResource::erase::<Pod>(&()), "pods"),
+            Self::Claim => (ApiResource::erase::<PersistentVolumeClaim>(&()), "persistentvolumeclaims"),
+            Self::Secret => (ApiResource::erase::<Secret>(&()), "secrets"),
+            Self::Quota => (ApiResource::erase::<ResourceQuota>(&()), "resourcequotas"),
+            Self::Job => (ApiResource::erase::<CronJob>(&()), "cronjobs.batch"),
+            Self::Certificate => (
+                ApiResource::from_gvk(&GroupVersionKind::gvk("cert-manager.io", "v1", "Certificate")),
+                "certificates.cert-manager.io",
+            ),
+            Self::Etcd => (etcds(), DEFINITION),
+            Self::Task => (ops_tasks(), TASKS),
+        }
+    }
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Namespaced<'a> {
+    pub(super) client: &'a Client,
+    pub(super) namespace: &'a str,
+}
+
+impl Namespaced<'_> {
+    pub(super) fn request(
+        self,
+        verb: &'static str,
+        resource: Resource,
+        name: &str,
+    ) -> (Api<DynamicObject>, Target) {
+        let (resource, title) = resource.describe();
+        (
+            Api::namespaced_with(self.client.clone(), self.namespace, &resource),
+            Target::in_namespace(verb, title, self.namespace, name),
+        )
+    }
+
+    pub(super) async fn get(
+        self,
+        resource: Resource,
+        name: &str,
+    ) -> Result<Option<DynamicObject>, CallError> {
+        let (api, target) = self.request("get", resource, name);
+        unless_gone(target.call(api.get(name)).await)
+    }
+
+    /// Returns whole objects. Typed ones lack what a later Kubernetes adds.
+    pub(super) async fn list(self, resource: Resource, labels: &str) -> Result<Vec<Value>, CallError> {
+        let (api, target) = self.request("list", resource, "");
+        let listed =
+            Target { name: None, ..target }.call(api.list(&ListParams::default().labels(labels))).await?;
+        Ok(listed.items.iter().map(|object| json!(object)).collect())
+    }
+
+    pub(super) async fn create(
+        self,
+        resource: Resource,
+        object: &Value,
+        dry_run: bool,
+    ) -> Result<DynamicObject, CallError> {
+        let (api, target) = self.request("create", resource, name(object));
+        let object =
+            DynamicObject::deserialize(object).map_err(|error| target.clone().odd(error.to_string()))?;
+        target.call(api.create(&PostParams { dry_run, field_manager: None }, &object)).await
+    }
+
+    /// Applies an existing object by its UID, and a new one without force: another owner's object that was created in between
+    /// is a conflict.
+    pub(super) async fn apply(
+        self,
+        resource: Resource,
+        object: &Value,
+        uid: Option<&String>,
+    ) -> Result<Value, CallError> {
+        let (api, target) = self.request("patch", resource, name(object));
+        let params = PatchParams {
+            force: uid.is_some() || resource == Resource::Certificate,
+            ..PatchParams::apply(MANAGER)
+        };
+        let mut patch = object.clone();
+        json_patch::merge(&mut patch, &json!({"metadata": {"uid": uid}}));
+        match target.clone().call(api.patch(name(object), &params, &Patch::Apply(patch))).await {
+            Err(error) if error.is_not_found() && resource == Resource::Certificate => {
+                Err(target.odd("the resource doesn't exist: install cert-manager"))
+            }
+            answer => Ok(json!(answer?)),
+        }
+    }
+
+    /// Sends a merge patch, which fails if the object has changed since it was observed.
+    pub(super) async fn merge(
+        self,
+        resource: Resource,
+        object: &VersionedRef,
+        mut patch: Value,
+    ) -> Result<(), CallError> {
+        let (api, target) = self.request("patch", resource, &object.name);
+        json_patch::merge(&mut patch, &json!({"metadata": version(object)}));
+        unless_gone(target.call(api.patch(&object.name, &PatchParams::default(), &Patch::Merge(patch))).await)
+            .map(drop)
+    }
+
+    /// Deletes the object with this UID, and with this version if it has one.
+    pub(super) async fn delete(
+        self,
+        resource: Resource,
+        object: &VersionedRef,
+        params: DeleteParams,
+    ) -> Result<(), CallError> {
+        let (api, target) = self.request("delete", resource, &object.name);
+        let resource_version = Some(object.resource_version.clone()).filter(|version| !version.is_empty());
+        let params = params.preconditions(Preconditions { uid: Some(object.uid.clone()), resource_version });
+        unless_gone(target.call(api.delete(&object.name, &params)).await).map(drop)
+    }
+}
+
+fn name(object: &Value) -> &str {
+    at(object, "metadata.name").as_str().unwrap_or_default()
+}
+
+pub(super) fn version(object: &VersionedRef) -> Value {
+    json!({"uid": object.uid, "resourceVersion": object.resource_version})
+}
+
+fn unless_gone<T>(answer: Result<T, CallError>) -> Result<Option<T>, CallError> {
+    match answer {
+        Err(error) if error.is_not_found() => Ok(None),
+        answer => answer.map(Some),
+    }
+}

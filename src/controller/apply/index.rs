@@ -1,0 +1,34 @@
+//! The keys by which the Etcds of one cluster are found in the caches.
+
+use kube::core::DynamicObject;
+use serde_json::Value;
+
+use super::cache::Key;
+use crate::controller::observe::clusters;
+use crate::etcd::MemberUrl;
+use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
+
+/// Returns the places of the members that an Etcd joins, or has joined.
+pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
+    let lists =
+        ["/spec/etcd/bootstrapWithExistingCluster/members", "/status/bootstrapWithExistingCluster/members"];
+    let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
+    let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
+    urls.filter_map(Value::as_str).map(source).collect()
+}
+
+pub(super) fn source(url: &str) -> Key {
+    Key::Source(MemberUrl::read(url).place().map_or_else(|| url.to_owned(), |place| format!("{place:?}")))
+}
+
+pub(super) fn recorded_cluster(map: &DynamicObject) -> Vec<Key> {
+    let id = map.data.get("data").and_then(|data| data.get(ClusterRecord::KEY)?.as_str());
+    id.map(|id| Key::Cluster(id.to_owned())).into_iter().collect()
+}
+
+/// Returns the clusters of a pod's member, unless it has left.
+pub(super) fn reported_clusters(pod: &DynamicObject) -> Vec<Key> {
+    let text = crate::renamed::annotation(pod.metadata.annotations.as_ref(), MEMBER_REPORT);
+    let report = text.and_then(|text| Report::read(text).ok()).filter(|report| !report.left);
+    report.iter().flat_map(clusters).map(|cluster| Key::Cluster(cluster.to_string())).collect()
+}

@@ -1,0 +1,42 @@
+//! Tries a pod: by a dry run at the API server, and by reading the Secrets and `ConfigMaps` that it names.
+
+use serde_json::Value;
+
+use super::client::Namespaced;
+use crate::controller::kind::Resource;
+use crate::controller::observe::quota::{Demand, Trial};
+use crate::controller::observe::trial::{Reference, references};
+use crate::etcd::raw::at;
+
+impl Namespaced<'_> {
+    /// A check for which the controller has no permission is left out.
+    pub(super) async fn try_pod(self, pod: &Value) -> Trial {
+        for Reference { resource, name, keys } in references(at(pod, "spec")) {
+            let title = format!("the {} {name}", resource.describe().0.kind);
+            let found = match self.get(resource, name).await {
+                Err(error) if error.is_forbidden() => continue,
+                found => found
+                    .map_err(|error| error.to_string())?
+                    .ok_or_else(|| format!("{title} doesn't exist"))?,
+            };
+            let lacks = |key: &&str| {
+                ["data", "binaryData"].iter().all(|part| at(&found.data, part).get(key).is_none())
+            };
+            keys.into_iter().find(lacks).map_or(Ok(()), |key| Err(format!("{title} has no key {key}")))?;
+        }
+        match self.create(Resource::Pod, pod, true).await {
+            Ok(admitted) => Ok(Demand::of(&admitted.data)),
+            Err(error) if error.is_forbidden() => {
+                tracing::warn!(%error, "pods are replaced without a dry run");
+                Ok(Demand::default())
+            }
+            Err(error) => over_quota(&error.to_string()).ok_or_else(|| error.to_string()),
+        }
+    }
+}
+
+/// Reads what a pod takes from its rejection by a quota, which the API server checks last, and reports in no other form.
+fn over_quota(error: &str) -> Option<Demand> {
+    let (_, rest) = error.split_once("exceeded quota: ")?.1.split_once(", requested: ")?;
+    Some(rest.split_once(", used: ")?.0.split(',').filter_map(|entry| entry.split_once('=')).collect())
+}

@@ -1,0 +1,193 @@
+//! Lets the requests for CPU and memory follow what the members use: up at once, and down by half after a quiet day.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::highest;
+use crate::controller::observe::Observed;
+use crate::controller::observe::quota::{Demand, quantity, rooms};
+use crate::controller::plan::Limit;
+use crate::controller::render::{CONTAINER, default_resources};
+use crate::etcd::checks::Quantity;
+use crate::etcd::raw::{at, items_of};
+use crate::etcd::{Autoscaled, IntOrText, OwnedCompute};
+use crate::member::Usage;
+
+/// Above this share of its request, in percent, a member gets more.
+const HIGH: u64 = 90;
+/// Below this share, half the request is enough.
+const LOW: u64 = 40;
+/// The most changes within a day.
+const CHANGES_MAX: usize = 4;
+const HOUR: SignedDuration = SignedDuration::from_hours(1);
+const DAY: SignedDuration = SignedDuration::from_hours(24);
+
+/// CPU in thousandths, or memory in bytes.
+struct Resource {
+    name: &'static str,
+    read: fn(Quantity) -> Option<u64>,
+    write: fn(u64) -> String,
+    /// A request is a multiple of this.
+    step: u64,
+    used: fn(&Usage) -> u64,
+    bound: fn(&OwnedCompute) -> Option<&IntOrText<'static>>,
+    /// Its request in the status, and when it was last busy.
+    status: fn(&mut Autoscaled) -> [&mut Option<String>; 2],
+}
+
+const RESOURCES: [Resource; 2] = [
+    Resource {
+        name: "cpu",
+        read: Quantity::thousandths,
+        write: |thousandths| format!("{thousandths}m"),
+        step: 10,
+        used: |usage| usage.cpu_millicores,
+        bound: |bounds| bounds.cpu.as_ref(),
+        status: |status| [&mut status.cpu, &mut status.cpu_busy_at],
+    },
+    Resource {
+        name: "memory",
+        read: Quantity::rounded_up,
+        write: quantity,
+        step: 16 << 20,
+        used: |usage| usage.memory_bytes,
+        bound: |bounds| bounds.memory.as_ref(),
+        status: |status| [&mut status.memory, &mut status.memory_busy_at],
+    },
+];
+
+impl Resource {
+    fn amount(&self, text: &str) -> Option<u64> {
+        (self.read)(Quantity::read(text)?)
+    }
+
+    /// Returns the spec's request, and the lowest and the highest one. `None` if it isn't scaled.
+    fn bounds(&self, observed: &Observed) -> Option<[u64; 3]> {
+        let bounds = observed.etcd.spec.autoscaling.compute.as_ref()?;
+        let bound = |bounds| self.amount(&(self.bound)(bounds)?.as_text());
+        let resources = observed.etcd.spec.etcd.resources.clone().unwrap_or_else(default_resources);
+        let [request, limit] =
+            [resources.requests, resources.limits].map(|all| self.amount(&all?.get(self.name)?.0));
+        let most = bound(&bounds.max_allowed)?.min(limit.unwrap_or(u64::MAX));
+        let least = bound(&bounds.min_allowed).or(request).unwrap_or(self.step).min(most);
+        Some([request.or(limit).unwrap_or(least), least, most])
+    }
+
+    /// Returns the lowest request or limit that etcd has in the present pods.
+    fn in_pods(&self, observed: &Observed, kind: &str) -> Option<u64> {
+        let containers =
+            observed.whole_pods().into_iter().flat_map(|pod| items_of(at(pod, "spec.containers")));
+        let of_etcd = containers.filter(|container| container["name"] == CONTAINER);
+        of_etcd
+            .filter_map(|container| {
+                self.amount(at(container, "resources").get(kind)?.get(self.name)?.as_str()?)
+            })
+            .min()
+    }
+
+    /// Returns the highest request that the namespace allows for all members, and what sets that bound.
+    fn ceiling(&self, observed: &Observed) -> Option<(u64, String)> {
+        let (pods, name) = (observed.whole_pods(), format!("requests.{}", self.name));
+        let present = self.in_pods(observed, "requests")?;
+        let of_pod = pods.iter().map(|pod| Demand::of(pod).get(&name)).min()?;
+        let quotas = rooms(&observed.quotas, observed.template()?, &pods)
+            .into_iter()
+            .filter(|room| room.resource == name);
+        let quotas = quotas.map(|room| {
+            let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
+            let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
+            (most / self.step * self.step, format!("the ResourceQuota {}", room.quota))
+        });
+        quotas
+            .chain(self.in_pods(observed, "limits").map(|limit| (limit, "the limit of the pods".to_owned())))
+            .min()
+    }
+}
+
+/// Says why no pod can be created with the requests that are in force. They then go back to those of the running pods.
+fn refusal(observed: &Observed) -> Option<String> {
+    // A quota still counts a pod for a moment after it is gone.
+    let missing = (0..observed.target.pods)
+        .find(|ordinal| observed.pod(*ordinal).is_none() && observed.etcd.status.is_true("Stalled"));
+    observed
+        .refusal
+        .clone()
+        .or_else(|| observed.check_successor(&format!("{}-{}", observed.etcd.name, missing?)).err())
+}
+
+pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
+    let (now, time) = (observed.now, format!("{:.0}", observed.now));
+    let is_within = |time: Option<&String>, span: SignedDuration| {
+        time.and_then(|time| time.parse::<Timestamp>().ok())
+            .is_some_and(|time| now.duration_since(time) <= span)
+    };
+    let has_rival = observed.details.values().any(|pod| pod.has_vertical_autoscaler);
+    let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY)).count();
+    let refusal = refusal(observed);
+    let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR);
+    let may_fall = recent == 0 && observed.is_maintenance_time() && observed.etcd.status.ready == Some(true);
+    let (mut limits, mut reasons, mut has_fallen) = (Vec::new(), Vec::new(), false);
+    for resource in &RESOURCES {
+        let ([scaled, busy_at], name) = ((resource.status)(status), resource.name);
+        let Some([written, least, most]) = resource.bounds(observed).filter(|_| !has_rival) else {
+            (*scaled, *busy_at) = (None, None);
+            continue;
+        };
+        let request =
+            scaled.as_ref().and_then(|scaled| resource.amount(scaled)).unwrap_or(written).clamp(least, most);
+        let (used, is_known) = highest(observed, resource.used);
+        let exceeds = |percent: u64| used.saturating_mul(100) > request.saturating_mul(percent);
+        // Only time in which a lower request was possible, and known to be enough, counts as quiet.
+        if request == least {
+            *busy_at = None;
+        } else if busy_at.is_none() || (exceeds(LOW) || !is_known) && !is_within(busy_at.as_ref(), HOUR) {
+            *busy_at = Some(time.clone());
+        }
+        let rounded =
+            |amount: u64| amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most);
+        let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
+        let next = match () {
+            () if refusal.is_some() => {
+                resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
+            }
+            () if exceeds(HIGH) && may_rise => rounded(used.saturating_mul(3) / 2).min(ceiling.max(request)),
+            () if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR) => {
+                rounded(request / 2).min(request)
+            }
+            () => request,
+        };
+        *scaled = Some((resource.write)(next));
+        if next != request {
+            let [used, request, next] =
+                [used.div_ceil(resource.step) * resource.step, request, next].map(resource.write);
+            let cause = refusal.clone().unwrap_or_else(|| format!("a member used {used}"));
+            reasons.push(format!("{name} {request} became {next}, since {cause}"));
+        } else if exceeds(HIGH) && request == most {
+            limits.push(Limit::UpperBound(format!(
+                "a member uses over {HIGH} % of its {name}, and {} is the upper bound: raise spec.autoscaling.compute.maxAllowed.{name}",
+                (resource.write)(most)
+            )));
+        } else if exceeds(HIGH) && request >= ceiling {
+            let request = (resource.write)(request);
+            limits.push(Limit::Namespace(format!(
+                "a member uses over {HIGH} % of its {name}, and {bound} allows no more than {request}"
+            )));
+        } else if exceeds(HIGH) && !may_rise {
+            limits.push(Limit::Rate(format!("a member uses over {HIGH} % of its {name}, and the request changes at most {CHANGES_MAX} times a day, and not \
+                 within an hour after it was lowered")));
+        }
+        has_fallen |= next < request;
+    }
+    if !reasons.is_empty() {
+        status.compute_reason = Some(reasons.join("; "));
+        status.lowered_at = has_fallen.then(|| time.clone());
+        status.compute_changes.push(time);
+        status.compute_changes.drain(..status.compute_changes.len().saturating_sub(CHANGES_MAX));
+    } else if status.cpu.is_none() && status.memory.is_none() {
+        (status.compute_reason, status.lowered_at, status.compute_changes) = Default::default();
+    }
+    if has_rival && observed.etcd.spec.autoscaling.compute.is_some() {
+        let message = "a VerticalPodAutoscaler decides the requests: remove it, or spec.autoscaling.compute";
+        limits.push(Limit::OtherAutoscaler(message.to_owned()));
+    }
+    limits
+}

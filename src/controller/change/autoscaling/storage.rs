@@ -1,0 +1,89 @@
+//! Doubles the quota before the database is full. The volumes grow first: a full disk is worse than a full database.
+
+use super::{bytes, highest};
+use crate::controller::observe::Observed;
+use crate::controller::observe::quota::quantity;
+use crate::controller::plan::Limit;
+use crate::controller::problem::ProblemCode;
+use crate::etcd::Autoscaled;
+use crate::etcd::checks::Quantity;
+use crate::text::size;
+
+/// From this share of the quota, in percent, the volumes grow for the next one.
+const PREPARES: u64 = 50;
+/// From this share the database gets room. The rest must last until all members have restarted.
+const ACTS: u64 = 60;
+/// From this share the quota rises, also if a defragmentation would help.
+const URGENT: u64 = 80;
+/// The most room that a volume gets for the WAL, next to two copies of the database.
+const WAL: u64 = 1 << 30;
+
+fn reaches(database: u64, percent: u64, quota: u64) -> bool {
+    database.saturating_mul(100) >= quota.saturating_mul(percent)
+}
+
+/// Whether the database needs room, and a defragmentation would free half of it.
+pub(in crate::controller::change) fn wants_defragmentation(observed: &Observed) -> bool {
+    let ((database, _), (in_use, _)) =
+        (highest(observed, |it| it.database_bytes), highest(observed, |it| it.in_use_bytes));
+    let needs_room = bytes(&observed.target.quota).is_some_and(|quota| reaches(database, ACTS, quota));
+    observed.etcd.spec.autoscaling.storage.is_some() && needs_room && in_use < database / 2
+}
+
+pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Option<Limit> {
+    let (written, in_force) = (&observed.etcd.spec, &observed.target);
+    let (least, quota) = (bytes(&written.etcd.quota)?, bytes(&in_force.quota)?);
+    let (smallest, capacity) = (bytes(&written.storage_capacity)?, bytes(&in_force.storage_capacity)?);
+    let (database, is_known) = highest(observed, |usage| usage.database_bytes);
+    let most = written.autoscaling.storage.as_ref().and_then(|bounds| bytes(bounds.max_quota.as_ref()?));
+    // Without autoscaling, the spec counts again once the database fits into its quota.
+    let is_over = most.is_none() && is_known && !reaches(database, URGENT, least);
+    status.quota.take_if(|_| is_over || quota == least);
+    status.storage_capacity.take_if(|_| is_over || capacity == smallest);
+    status.storage_reason.take_if(|_| status.quota.is_none() && status.storage_capacity.is_none());
+    let most = most?;
+    let is_mostly_unused = highest(observed, |usage| usage.in_use_bytes).0 < database / 2;
+    let [prepares, acts] = if is_mostly_unused { [URGENT; 2] } else { [PREPARES, ACTS] }
+        .map(|share| reaches(database, share, quota));
+    if !prepares || quota >= most && !acts {
+        return None;
+    }
+    if quota >= most {
+        return Some(Limit::UpperBound(format!(
+            "the database uses over {ACTS} % of the quota of {}, which is the upper bound, and etcd rejects writes when it is \
+             full: raise spec.autoscaling.storage.maxQuota, or delete keys",
+            quantity(quota)
+        )));
+    }
+    let next = quota.saturating_mul(2).min(most);
+    let without_copy = next.saturating_add(smallest.saturating_sub(least.saturating_mul(2)).min(WAL));
+    let needed = without_copy.saturating_add(next);
+    let reason = format!("the database had {} of a quota of {}", size(database), quantity(quota));
+    if capacity < needed {
+        (status.storage_capacity, status.storage_reason) = (Some(quantity(needed)), Some(reason));
+        return None;
+    }
+    let is_below =
+        |size: Option<Quantity>, least| size.and_then(Quantity::rounded_up).is_some_and(|size| size < least);
+    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let claims: Vec<_> = staying.filter_map(|pod| Some((pod, pod.claim.as_ref()?))).collect();
+    let small = || claims.iter().filter(|(_, claim)| is_below(claim.capacity(), needed));
+    let rejected =
+        observed.failures.iter().find(|failure| matches!(failure.code, ProblemCode::GrowVolume(_)));
+    let fault = small()
+        .find_map(|(pod, claim)| Some((pod, rejected.map(|it| &it.message).or(claim.fault.as_ref())?)));
+    if let Some((pod, why)) = fault {
+        return Some(Limit::Volume(format!(
+            "the quota stays {} until the volume of {} has {}: {why}",
+            quantity(quota),
+            pod.name,
+            quantity(needed)
+        )));
+    }
+    // Volumes grow one after the other, which takes minutes. Until then, only the room for a defragmentation may be missing.
+    let has_begun = claims.iter().any(|(_, claim)| !is_below(claim.requested(), needed));
+    if acts && has_begun && small().all(|(_, claim)| !is_below(claim.capacity(), without_copy)) {
+        (status.quota, status.storage_reason) = (Some(quantity(next)), Some(reason));
+    }
+    None
+}

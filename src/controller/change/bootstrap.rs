@@ -1,0 +1,272 @@
+//! The bootstrap permit: it is given only while no cluster can have come of an earlier one, and to each member that missed
+//! it while that member can't have started by it.
+//!
+//! An attempt is for certain volumes, which status names by the UIDs of their claims before any permit is given. An agent
+//! notes on its volume that it uses a permit before it does so. So an empty volume of that very claim was never started,
+//! whatever became of pods, writes and controllers in between.
+
+use std::collections::BTreeSet;
+
+use super::record::record_write;
+use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
+use crate::controller::plan::{Need, Plan, Progress, Write};
+use crate::controller::render::{restore_request, selector};
+use crate::member::{BootstrapPermit, ClusterId, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
+
+/// Whether, and how, a cluster is bootstrapped.
+#[derive(Clone, Debug, PartialEq)]
+enum BootstrapPlan<'a> {
+    /// No cluster is bootstrapped here: there is one, or one is joined, or no member is wanted.
+    NotNeeded,
+    /// Not yet; who waits for what.
+    Waits(Vec<String>),
+    /// An attempt is to be recorded before its permit is granted, with the volumes that it is for.
+    RecordAttempt(u32, Vec<String>),
+    /// Permits of earlier attempts are to be revoked.
+    Revoke(Vec<&'a Pod>),
+    /// The permit is to be granted.
+    Grant(BootstrapPermit, Vec<&'a Pod>),
+    /// All have the permit.
+    Granted,
+}
+
+/// Grants permits, and records the cluster. It is done once a quorum, or the complete join, is proved.
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let config = observed.next_config().filter(|_| plan.unmet(&Need::ALL).is_none());
+    let mut message = "no cluster is formed yet".to_owned();
+    match config.map_or(BootstrapPlan::Waits(Vec::new()), |config| decide(observed, &config)) {
+        BootstrapPlan::NotNeeded => "no member has an id yet".clone_into(&mut message),
+        BootstrapPlan::Waits(waits) => {
+            message = [message].into_iter().chain(waits).collect::<Vec<_>>().join("; ");
+        }
+        BootstrapPlan::RecordAttempt(attempt, volumes) => {
+            (plan.status.bootstrap_attempt, plan.status.bootstrap_volumes) = (Some(attempt), volumes);
+        }
+        BootstrapPlan::Revoke(pods) => plan.provide(
+            observed,
+            Need::Requests,
+            pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into())),
+        ),
+        BootstrapPlan::Grant(permit, pods) => {
+            plan.provide(
+                observed,
+                Need::Requests,
+                pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone())),
+            );
+        }
+        BootstrapPlan::Granted => {
+            let restores = |pod: &&Pod| {
+                matches!(pod.wait_reason(), Some(WaitReason::Restoring | WaitReason::RestoreFailed))
+            };
+            let restoring = observed.pods.iter().find(restores).and_then(Pod::waits_for);
+            message = restoring
+                .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned());
+        }
+    }
+    plan.provide(observed, Need::Configuration, record_write(observed));
+    match () {
+        () if observed.target.pods == 0
+            || observed.has_members && (observed.record.is_some() || observed.is_joined()) =>
+        {
+            Progress::Done
+        }
+        () if observed.security.is_pending => {
+            Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
+        }
+        () => Progress::Working(message),
+    }
+}
+
+/// Plans it. Nothing here depends on the order of anything but the attempts, which only rise.
+fn decide<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
+    if !may_bootstrap(observed) {
+        return BootstrapPlan::NotNeeded;
+    }
+    if has_begun(observed) {
+        return late(observed, config);
+    }
+    let restore = match restore_request(&observed.etcd) {
+        Ok(Some(_)) if let Some(why) = &observed.target.refused_store => {
+            return BootstrapPlan::Waits(vec![why.clone()]);
+        }
+        Ok(restore) => restore,
+        Err(why) => return BootstrapPlan::Waits(vec![why]),
+    };
+    let mut pods: Vec<&Pod> = match ready_to_bootstrap(observed) {
+        Ok(pods) => pods,
+        Err(waits) => return BootstrapPlan::Waits(waits),
+    };
+    let members = bootstrapping(config, restore.as_ref());
+    pods.truncate(usize::try_from(members).unwrap_or(usize::MAX));
+    let volumes: Vec<String> = pods.iter().filter_map(|pod| pod.claim_uid().cloned()).collect();
+    let (uid, recorded) = (&observed.etcd.uid, observed.etcd.status.bootstrap_attempt.unwrap_or_default());
+    let permit = BootstrapPermit {
+        token: BootstrapPermit::token(uid, recorded),
+        initial_cluster: config.initial_cluster_of(members),
+        restore,
+    };
+    let is_for_others = observed.etcd.status.bootstrap_volumes != volumes;
+    if recorded == 0 || is_for_others || pods.iter().any(|pod| is_spent(pod, &permit)) {
+        // A member that used an earlier permit now would be alone: no other member could follow it.
+        let held: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_some()).collect();
+        if !held.is_empty() {
+            return BootstrapPlan::Revoke(held);
+        }
+        let seen = pods.iter().filter_map(|pod| last_attempt(pod, uid)).max().unwrap_or_default();
+        return BootstrapPlan::RecordAttempt(recorded.max(seen).saturating_add(1), volumes);
+    }
+    let present = HeldPermit::Valid(permit.clone());
+    let holds_another = |pod: &&Pod| pod.permit.as_ref().is_some_and(|held| *held != present);
+    let others: Vec<&'a Pod> = pods.iter().copied().filter(holds_another).collect();
+    let without: Vec<&'a Pod> = pods.iter().copied().filter(|pod| pod.permit.is_none()).collect();
+    match (others.is_empty(), without.is_empty()) {
+        (false, _) => BootstrapPlan::Revoke(others),
+        (true, false) => BootstrapPlan::Grant(permit, without),
+        (true, true) => BootstrapPlan::Granted,
+    }
+}
+
+/// Returns how many members begin the cluster. A backup is recovered by the first one, and the others join it.
+const fn bootstrapping(config: &Config, restore: Option<&RestoreRequest>) -> u32 {
+    if restore.is_some() { 1 } else { config.replicas }
+}
+
+/// Whether this Etcd may have a cluster of its own that isn't recorded yet. Once one is, a member that isn't in it joins it.
+fn may_bootstrap(observed: &Observed) -> bool {
+    let etcd = &observed.etcd;
+    let alone = etcd.spec.source().is_none() && !observed.is_joined();
+    alone && observed.record.is_none() && observed.target.pods > 0 && !etcd.is_terminating
+}
+
+/// Whether any report, the status or the noted starts show a member.
+fn has_begun(observed: &Observed) -> bool {
+    let reports = || observed.pods.iter().filter_map(Pod::report);
+    let is_reported = reports().any(|report| clusters(report).next().is_some());
+    is_reported || !observed.etcd.status.members.is_empty() || observed.target.starts.has_any()
+}
+
+/// Grants the permit of the attempt that has begun to members that missed it.
+fn late<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
+    let missed: Vec<&'a Pod> = observed.pods.iter().filter(|pod| has_missed(observed, pod)).collect();
+    match begun(observed, config).filter(|_| !missed.is_empty()) {
+        Some(permit) => BootstrapPlan::Grant(permit, missed),
+        None => BootstrapPlan::NotNeeded,
+    }
+}
+
+/// Returns the permit by which members have begun: the one that a pod still holds, or the one that makes the very cluster
+/// that they report. If all that began are lost, the others start by it without them.
+fn begun(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
+    let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
+    let held = observed.pods.iter().find_map(|pod| match &pod.permit {
+        Some(HeldPermit::Valid(permit)) if permit.token == token => Some(permit.clone()),
+        Some(HeldPermit::Valid(_) | HeldPermit::Invalid) | None => None,
+    });
+    let permit = if let Some(permit) = held {
+        permit
+    } else {
+        let restore = restore_request(&observed.etcd).ok()?;
+        let initial_cluster = config.initial_cluster_of(bootstrapping(config, restore.as_ref()));
+        BootstrapPermit { token, initial_cluster, restore }
+    };
+    let reported: BTreeSet<ClusterId> =
+        observed.pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
+    reported.iter().all(|cluster| Some(*cluster) == permit.cluster()).then_some(permit)
+}
+
+/// Whether a member has no permit, and was never started on one of the volumes that the attempt is for.
+fn has_missed(observed: &Observed, pod: &Pod) -> bool {
+    let has_its_volume = pod.claim.is_some() && pod.claim_uid() == volume_of(observed, pod);
+    pod.permit.is_none() && !pod.is_terminating && has_its_volume && pod.report().is_some_and(is_idle)
+}
+
+/// Returns the volume that the attempt is for in this pod. Another pod's volume proves nothing: this member may have started
+/// on its own before they were swapped.
+fn volume_of<'f>(observed: &'f Observed, pod: &Pod) -> Option<&'f String> {
+    observed.etcd.status.bootstrap_volumes.get(usize::try_from(pod.ordinal).ok()?)
+}
+
+/// Whether an agent has an empty volume, and waits.
+fn is_idle(report: &Report) -> bool {
+    let has_no_id = report.role.is_none() && report.id.is_none();
+    report.volume == Volume::Empty && has_no_id && !report.left && report.waiting.is_some()
+}
+
+/// Returns every pod if each has an empty volume and waits for the permit: such an agent runs no etcd. Otherwise says who
+/// isn't ready.
+fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
+    let waits = observed.waits(|pod| match &pod.claim {
+        _ if !awaits_permit(pod) => Some(not_ready(pod)),
+        None => Some(format!("the claim of {} is not seen yet", pod.name)),
+        Some(_) => None,
+    });
+    let wanted = |pod: &&Pod| pod.ordinal < observed.target.pods;
+    if waits.is_empty() { Ok(observed.pods.iter().filter(wanted).collect()) } else { Err(waits) }
+}
+
+/// Explains why a bootstrap can't reach a quorum any more: which claims were replaced while it ran, and what to do. A permit
+/// is for the volume that its member had: what the member promised on it is lost with it.
+pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
+    let etcd = &observed.etcd;
+    let volumes = etcd.status.bootstrap_volumes.len();
+    // The others join the cluster later.
+    let wanted =
+        if volumes == 0 { usize::try_from(observed.target.pods).unwrap_or(usize::MAX) } else { volumes };
+    let is_new = |pod: &&Pod| {
+        let is_another = pod.claim.is_some() && pod.claim_uid() != volume_of(observed, pod);
+        let has_begun = usize::try_from(pod.ordinal).is_ok_and(|ordinal| ordinal < wanted);
+        has_begun && is_another && pod.report().is_some_and(is_idle)
+    };
+    let missing: Vec<&str> = observed.pods.iter().filter(is_new).map(|pod| pod.name.as_str()).collect();
+    let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
+    let (name, namespace) = (&etcd.name, &etcd.namespace);
+    (may_bootstrap(observed) && has_begun(observed) && lacks_quorum).then(|| {
+        format!(
+            "the claims of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
+             stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \
+             {namespace} -l {}, and create the Etcd again",
+            missing.join(", "),
+            selector(name)
+        )
+    })
+}
+
+fn awaits_permit(pod: &Pod) -> bool {
+    let Some(report) = pod.report().filter(|_| !pod.is_terminating) else { return false };
+    let runs_nothing = report.role.is_none() && report.id.is_none() && report.cluster.is_none();
+    let waits = matches!(
+        pod.wait_reason(),
+        // A backup is recovered before the permit is used.
+        Some(WaitReason::AwaitingBootstrap | WaitReason::Restoring | WaitReason::RestoreFailed)
+    );
+    // When an agent uses a permit, the same write ends its wait: an agent that waits for one runs no etcd.
+    report.volume == Volume::Empty && runs_nothing && waits && !report.left
+}
+
+fn not_ready(pod: &Pod) -> String {
+    let has = match pod.report().map(|report| &report.volume) {
+        Some(Volume::Data { .. }) => "has data already",
+        Some(Volume::Unreadable(_)) => "has a volume that can't be read",
+        _ => "is about to start",
+    };
+    pod.waits_for().unwrap_or_else(|| format!("{} {has}", pod.name))
+}
+
+/// Whether an attempt is used up: a pod has used its token, or holds it for another cluster.
+fn is_spent(pod: &Pod, permit: &BootstrapPermit) -> bool {
+    let is_used = pod.report().is_some_and(|report| report.used_permit.as_ref() == Some(&permit.token));
+    let differs =
+        matches!(&pod.permit, Some(HeldPermit::Valid(held)) if held.token == permit.token && held != permit);
+    is_used || differs
+}
+
+/// Returns the latest attempt that a pod knows of.
+fn last_attempt(pod: &Pod, uid: &str) -> Option<u32> {
+    let held = match &pod.permit {
+        Some(HeldPermit::Valid(permit)) => Some(&permit.token),
+        Some(HeldPermit::Invalid) | None => None,
+    };
+    let used = pod.report().and_then(|report| report.used_permit.as_ref());
+    let number = |token: &String| token.strip_prefix(uid)?.strip_prefix('/')?.parse().ok();
+    held.into_iter().chain(used).filter_map(number).max()
+}

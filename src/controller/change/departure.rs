@@ -1,0 +1,175 @@
+//! Members that leave a cluster which goes on: those that aren't wanted any more, and those of the source cluster that the spec
+//! no longer lists. They go one at a time, the dead ones first, and the leader last.
+
+use std::cmp::Reverse;
+
+use crate::controller::observe::membership::{is_own, listed};
+use crate::controller::observe::source_set::leaving;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Cost, Mechanism, Plan, Priority, Progress, Proposal, Write};
+use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
+
+/// A member that another one has to remove.
+pub(super) struct Helpless {
+    pub(super) request: EvictionRequest,
+    /// Whether it is unhealthy. Its removal then makes the cluster more robust.
+    pub(super) is_dead: bool,
+}
+
+/// Proposes that a member leaves. With `gives_up`, the others needn't be healthy.
+pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool) -> (Proposal, String) {
+    let cost = if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
+    let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
+    let proposal = Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
+    (
+        Proposal { preface: "a voter leaves only while all others are healthy: ".to_owned(), ..proposal },
+        message,
+    )
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let Some(helpless) = helpless(observed).filter(|_| !plan.is_open(Mechanism::SourceStop)) else {
+        return Progress::Done;
+    };
+    if !helpless.is_empty() {
+        return evict(observed, plan, &helpless);
+    }
+    let staying: Vec<&Pod> =
+        observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
+    if staying.is_empty() {
+        let is_done = observed.target.members == observed.target.pods;
+        return if is_done { Progress::Done } else { Progress::Waits(why_pods_stay(observed)) };
+    }
+    match next_to_leave(&staying) {
+        Ok((pod, request)) => {
+            let (proposal, message) = propose_removal(pod, request, false);
+            plan.propose(Mechanism::Departure, proposal, message)
+        }
+        Err(Hindered { why, .. }) => Progress::Waits(why),
+    }
+}
+
+/// Explains why there are still pods whose members have all left.
+fn why_pods_stay(observed: &Observed) -> String {
+    let mut leaving = observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && pod.is_running);
+    leaving.find(|pod| pod.may_join()).map_or_else(
+        || "the other members are about to see that all have left".to_owned(),
+        |pod| format!("{} has not seen yet that it isn't wanted any more", pod.name),
+    )
+}
+
+/// Whether the removal of a member is still wanted, or must stay known until its pod is gone.
+pub(super) fn is_evicting(observed: &Observed, helpless: &[Helpless], member: MemberId) -> bool {
+    let mut leaving = observed.target.members..observed.target.pods;
+    helpless.iter().any(|helpless| helpless.request.member == member)
+        || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
+}
+
+/// Lists the members that have to leave and can't do so themselves, the dead ones first. `None` while that isn't known.
+pub(super) fn helpless(observed: &Observed) -> Option<Vec<Helpless>> {
+    let config = &observed.next_config()?;
+    let own = (observed.target.members..observed.target.pods)
+        .filter_map(|ordinal| stranded(observed, config, ordinal));
+    let mut all: Vec<Helpless> = own.chain(retired_sources(observed)).collect();
+    // A StatefulSet stops its last pod first.
+    let ordinal = |helpless: &Helpless| observed.source_set(&helpless.request.name).map(|set| set.ordinal);
+    all.sort_by_key(|helpless| (!helpless.is_dead, Reverse(ordinal(helpless))));
+    Some(all)
+}
+
+/// Returns a member of this Etcd that isn't wanted any more, if its pod is missing or not ready.
+fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Helpless> {
+    let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
+    if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
+        return None;
+    }
+    let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
+    let peer_urls = config.peer_urls(ordinal);
+    Some(Helpless { request: EvictionRequest { member, name, peer_urls }, is_dead: true })
+}
+
+/// Lists the members of the source cluster that are still in the cluster, and that the spec no longer lists.
+fn retired_sources(observed: &Observed) -> Vec<Helpless> {
+    let listed = listed(observed).unwrap_or_default();
+    let retired = leaving(&observed.etcd).into_iter().filter_map(|source| {
+        let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
+        let request = EvictionRequest {
+            member: entry.id,
+            name: source.name.clone(),
+            peer_urls: source.peer_urls.clone(),
+        };
+        Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
+    });
+    retired.collect()
+}
+
+/// Has the first of these members removed by one that remains.
+fn evict(observed: &Observed, plan: &mut Plan, helpless: &[Helpless]) -> Progress {
+    let able = || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
+    for Helpless { request, .. } in helpless {
+        let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else { continue };
+        let eviction = pod.report().and_then(|report| report.eviction.as_ref());
+        let waiting = eviction.filter(|eviction| eviction.member == request.member);
+        let waiting = waiting.and_then(|eviction| eviction.waiting.clone());
+        let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
+        return Progress::Waits(format!("{}: {why}", pod.name));
+    }
+    let Some(Helpless { request, .. }) = helpless.first() else { return Progress::Done };
+    let Some(pod) = able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) else {
+        return Progress::Waits(format!("no member that remains can remove {}", request.name));
+    };
+    // The removal of a dead member needs none of the dead ones, and they come first.
+    let dead = helpless.iter().take_while(|helpless| helpless.is_dead);
+    let proposal = Proposal {
+        excused: dead.map(|dead| dead.request.name.clone()).collect(),
+        preface: format!("{} is removed once all others are healthy: ", request.name),
+        ..Proposal::new(Write::RequestEviction(pod.into(), request.clone()), Cost::Voter, Priority::Departure)
+    };
+    plan.propose(
+        Mechanism::Departure,
+        proposal,
+        format!("{} is asked to remove {} ({})", pod.name, request.name, request.member),
+    )
+}
+
+/// Why no member can be asked to leave now.
+pub(super) struct Hindered<'a> {
+    /// Who waits for what.
+    pub(super) why: String,
+    /// The pod that waits, if it is one.
+    pub(super) pod: Option<&'a Pod>,
+}
+
+/// Chooses the next of these members to be asked to leave: those that are out already and learners first, the leader last.
+pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, RemovalRequest), Hindered<'a>> {
+    if let Some(leaving) = staying.iter().find(|pod| pod.is_leaving()) {
+        // A member that leaves ends its etcd.
+        let is_leaving =
+            matches!(leaving.wait_reason(), Some(WaitReason::EtcdCrashLooping | WaitReason::Removed));
+        let hindered = leaving.waits_for().filter(|_| !is_leaving);
+        let why = hindered.unwrap_or_else(|| format!("{} is leaving", leaving.name));
+        return Err(Hindered { why, pod: Some(leaving) });
+    }
+    let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
+    // Members without a vote first; then by ordinal from the last, the leader at the end.
+    let rank =
+        |pod: &Pod| (pod.is_unlisted() || !has_vote(pod), pod.role() != Some(Role::Leader), pod.ordinal);
+    let Some((pod, member)) = with_id.max_by_key(|(pod, _)| rank(pod)) else {
+        let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
+        let why = waiting.and_then(Pod::waits_for);
+        let why = why.unwrap_or_else(|| "no member has reported its id yet".to_owned());
+        return Err(Hindered { why, pod: waiting });
+    };
+    Ok((pod, RemovalRequest { member }))
+}
+
+/// Whether a member may vote. One that was only added, and for which etcd never wrote a log, is a learner.
+fn has_vote(pod: &Pod) -> bool {
+    let Some(report) = pod.report() else { return true };
+    let is_listed_as_learner =
+        report.members.iter().any(|member| Some(member.id) == report.id && member.learner);
+    match report.role {
+        Some(role) => role != Role::Learner,
+        None => report.volume != Volume::Empty && !is_listed_as_learner,
+    }
+}

@@ -1,0 +1,78 @@
+//! Volumes that have to grow: one claim at a time, and the leader's last, so that a driver that fails harms one member. A volume
+//! grows while its member serves, so the cluster needn't be healthy: a full disk may be what it suffers from.
+
+use jiff::SignedDuration;
+
+use crate::controller::observe::{Claim, Observed, Pod};
+use crate::controller::plan::{Plan, Progress, Write};
+use crate::controller::problem::ProblemCode;
+use crate::etcd::checks::Quantity;
+use crate::member::Role;
+
+/// How long others wait for a volume whose node has still to grow it: the node may be down.
+const HOLDS_UP: SignedDuration = SignedDuration::from_mins(10);
+
+/// Which volumes grow next. Empty if each has the wanted size, or more.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(in crate::controller) struct GrowthPlan<'a> {
+    /// Which volume is growing, and what hinders it. The others wait for it.
+    pub(in crate::controller) waits: Option<String>,
+    /// This pod's claim requests the wanted size next.
+    pub(in crate::controller) next: Option<(&'a Pod, &'a Claim)>,
+    /// So do these again, for which the API server has rejected it: why.
+    pub(in crate::controller) rejected: Vec<(&'a Pod, &'a Claim, String)>,
+}
+
+/// Plans it.
+pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
+    let Some(wanted) = Quantity::read(&observed.target.storage_capacity.as_text()) else {
+        return GrowthPlan::default();
+    };
+    // One that is large enough is left alone, whatever its claim requests.
+    let too_small = observed
+        .pods
+        .iter()
+        .filter(|pod| !observed.is_to_leave(pod) && observed.misfit(&pod.name).is_none())
+        .filter_map(|pod| {
+            let claim = pod.claim.as_ref()?;
+            (claim.capacity()? < wanted).then_some((pod, claim))
+        });
+    // A request that was too large for the storage is corrected, too.
+    let (requested, wrong): (Vec<_>, Vec<_>) =
+        too_small.partition(|(_, claim)| claim.requested() == Some(wanted));
+    let holds_up = |claim: &Claim| {
+        let since = claim.awaits_node.unwrap_or(observed.now);
+        claim.fault.is_some() || observed.now.duration_since(since) < HOLDS_UP
+    };
+    let waits = requested.iter().find(|(_, claim)| holds_up(claim)).map(|(pod, claim)| {
+        let why = claim.fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default();
+        format!("the volume of {} grows to {}{why}", pod.name, claim.requested)
+    });
+    let rejection = |pod: &Pod| observed.failure(ProblemCode::GrowVolume(pod.ordinal)).cloned();
+    let rank =
+        |pod: &Pod, claim: &Claim| (!claim.is_growing(), pod.role() == Some(Role::Leader), pod.ordinal);
+    let untried = wrong.iter().copied().filter(|(pod, _)| rejection(pod).is_none());
+    let next = untried.min_by_key(|(pod, claim)| rank(pod, claim)).filter(|_| waits.is_none());
+    let rejected = wrong.iter().filter_map(|(pod, claim)| Some((*pod, *claim, rejection(pod)?))).collect();
+    GrowthPlan { waits, next, rejected }
+}
+
+/// It hinders nothing else, and nothing else hinders it.
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let GrowthPlan { waits, next, rejected } = growth(observed);
+    let size = observed.target.storage_capacity.as_text();
+    let all = next.into_iter().chain(rejected.iter().map(|(pod, claim, _)| (*pod, *claim)));
+    plan.write(all.map(|(pod, claim)| Write::GrowVolume {
+        ordinal: pod.ordinal,
+        claim: claim.into(),
+        size: size.to_string(),
+    }));
+    match (waits, next, rejected.first()) {
+        (Some(why), ..) => Progress::Working(why),
+        (_, Some((pod, _)), _) => Progress::Working(format!("the volume of {} is about to grow", pod.name)),
+        (.., Some((pod, _, why))) => {
+            Progress::Stalled(format!("the volume of {} can't grow: {why}", pod.name))
+        }
+        _ => Progress::Done,
+    }
+}

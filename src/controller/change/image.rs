@@ -1,0 +1,57 @@
+//! The image that stays although the spec names a later one: etcd 3.7 ends at once on a log that holds what 3.5 wrote, no
+//! image goes back, and a cluster of one would be lost. Any other minor waits for a full snapshot, and an earlier one also for
+//! etcd's downgrade.
+
+use super::snapshot_first::{awaited_snapshot, unreadable_log};
+use crate::controller::observe::Observed;
+use crate::controller::plan::Progress;
+use crate::controller::render::image;
+use crate::etcd::Minor;
+use crate::etcd::operation::{Stage, State};
+
+/// The kind of operation.
+pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
+
+/// Returns the earlier minor that the spec wants, while the pod template has the later one.
+pub(in crate::controller) fn downgrade_target(observed: &Observed) -> Option<Minor> {
+    let before = Minor::of_image(observed.stateful_set().and_then(|set| image(&set.object))?)?;
+    let after = Minor::of_image(observed.wanted_image()?)?;
+    // While a voter has the earlier minor, so has the cluster: an update is only taken back.
+    let is_there = observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
+    (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there).then_some(after)
+}
+
+pub(super) fn shape(observed: &mut Observed) {
+    observed.target.image = retained(observed).map(|(image, _)| image.to_owned());
+}
+
+pub(super) fn next(observed: &Observed) -> Progress {
+    retained(observed).map_or(Progress::Done, |(_, progress)| progress)
+}
+
+/// Returns the image that stays until every member has reported that the wanted etcd can read its log, and a full snapshot is taken.
+fn retained(observed: &Observed) -> Option<(&str, Progress)> {
+    let current = observed.stateful_set().and_then(|set| image(&set.object))?;
+    let before = Minor::of_image(current)?;
+    let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
+    let stays = |progress: fn(String) -> Progress, why: String| {
+        Some((current, progress(format!("{why}; until then {current} stays"))))
+    };
+    if let Some(why) = unreadable_log(observed, before, after).filter(|_| observed.has_members) {
+        return stays(Progress::Waits, why);
+    }
+    if observed.has_members && downgrade_target(observed).is_some() {
+        let title = format!("the downgrade to etcd {after}");
+        match observed.etcd.status.latest_operation(DOWNGRADE) {
+            Some(last) if last.is_active() && last.is_at(&[Stage::Replace]) => {}
+            Some(last) if last.is_active() => {
+                return stays(Progress::Waits, format!("{title}: {}", last.message));
+            }
+            Some(last) if !last.is(State::Succeeded) => {
+                return stays(Progress::Stalled, format!("{title}: {}", last.message));
+            }
+            _ => return stays(Progress::Waits, format!("{title} is about to begin")),
+        }
+    }
+    stays(Progress::Waits, awaited_snapshot(observed)?)
+}

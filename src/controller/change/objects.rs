@@ -1,0 +1,188 @@
+//! The objects of an Etcd: which of them have to be applied.
+
+use serde_json::{Value, json};
+
+use crate::controller::diff::{differences, with_hash};
+use crate::controller::kind::Kind;
+use crate::controller::observe::{LiveObject, Observed};
+use crate::controller::plan::{Need, Plan, Progress, Write};
+use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::render::{
+    Hold, MANAGED_BY, MANAGER, PART_OF, POD_HASH, Rendered, Target, annotation, can_restore, members_service,
+    render_for, selector, source_endpoints,
+};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::raw::at;
+use crate::member::ClusterRecord;
+
+pub(super) fn shape(observed: &mut Observed) {
+    observed.rendered = render(observed, &observed.target);
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let mut problems = Vec::new();
+    let writes = apply(observed, |_| true, &mut problems);
+    if let Some(Err(why)) = &observed.record {
+        let name = ClusterRecord::name(&observed.etcd.name);
+        problems.push(Problem::new(ProblemCode::Record, format!("ConfigMap {name}: {why}")));
+    }
+    if let Some(problem) = problems.iter().find(|problem| problem.code.hinders_others()) {
+        plan.lack(Need::Template, Some(&problem.message));
+    }
+    if let Err(problem) = &observed.rendered {
+        plan.lack(Need::Configuration, Some(&problem.message));
+    }
+    plan.problems.append(&mut problems);
+    let problem = plan
+        .problems
+        .iter()
+        .find(|problem| problem.code.hinders_others())
+        .map(|problem| problem.message.clone());
+    plan.is_applied = writes.is_empty() && problem.is_none() && observed.refusal.is_none();
+    for write in writes {
+        match need_of(observed, &write) {
+            Some(need) => plan.provide(observed, need, [write]),
+            None => plan.write([write]),
+        }
+    }
+    // An Etcd that hibernates has used the permission. It must not find it again when it wakes up.
+    let is_hibernated =
+        observed.target.pods == 0 && observed.succession().is_none() && observed.pods.is_empty();
+    plan.write(
+        (is_hibernated && observed.etcd.allows_quorum_loss()).then_some(Write::ClearQuorumLossPermission),
+    );
+
+    // The ConfigMap also changes by itself, with the members' progress.
+    let is_new = observed.etcd.status.observed_generation != Some(observed.etcd.generation);
+    match problem {
+        Some(problem) => Progress::Stalled(problem),
+        None if is_new && !plan.is_applied => Progress::Working("the objects are being applied".to_owned()),
+        None => Progress::Done,
+    }
+}
+
+/// Returns what an apply provides. No disruption needs labels, annotations or the optional Service.
+fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
+    let Write::Apply { kind, name, object, .. } = write else { return None };
+    let need = match kind {
+        Kind::StatefulSet => return Some(Need::Template),
+        Kind::ConfigMap => return Some(Need::Configuration),
+        Kind::PodDisruptionBudget => {
+            return observed.object(*kind, name).is_none().then_some(Need::Addresses);
+        }
+        Kind::Service if *name == members_service(&observed.etcd.name) => return None,
+        Kind::Service => Need::Addresses,
+        Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => Need::Access,
+    };
+    let is_cosmetic = observed.object(*kind, name).is_some_and(|live| {
+        differences(object, &live.object).iter().all(|(path, _)| path.starts_with("/metadata"))
+    });
+    (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
+}
+
+/// Renders the StatefulSet with the spec's template for claims.
+pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, String> {
+    observed.refusal.clone().map_or(Ok(()), Err)?;
+    let all = render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
+    let set =
+        all.map_err(|problem| problem.message)?.into_iter().find(|object| object.kind == Kind::StatefulSet);
+    Ok(set.map(|set| with_hash(set.object)))
+}
+
+/// Nothing can be rendered while the members' present configuration can't be read.
+fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendered>, Problem> {
+    if let Some(fault) = &observed.unreadable_config {
+        return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
+    }
+    if let Some(account) = observed.etcd.spec.service_account_name.as_ref().filter(|_| observed.lacks_account)
+    {
+        let message = format!(
+            "the ServiceAccount {account} doesn't exist: create it, or correct spec.serviceAccountName"
+        );
+        return Err(Problem::new(ProblemCode::Render, message));
+    }
+    let rendered = |target: &Target| {
+        render_for(&observed.installation, &observed.etcd, target)
+            .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
+    };
+    let Some(live) = observed.stateful_set().map(|set| &set.object) else { return rendered(target) };
+    // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
+    // reason to restart the members: they keep the access until they change for another reason.
+    let present = Target {
+        restores: target.restores || can_restore(live) && all_can_restore(observed),
+        source_endpoints: target.source_endpoints.as_ref().and_then(|_| source_endpoints(live)),
+        ..target.clone()
+    };
+    if (present.restores, &present.source_endpoints) != (target.restores, &target.source_endpoints) {
+        let as_before = rendered(&present)?;
+        if as_before
+            .iter()
+            .all(|wanted| wanted.kind != Kind::StatefulSet || has_same_pods(&wanted.object, live))
+        {
+            return Ok(as_before);
+        }
+    }
+    rendered(target)
+}
+
+/// Whether there are to be pods, and none would have to restart for access to the backup.
+fn all_can_restore(observed: &Observed) -> bool {
+    let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
+    observed.target.pods > 0 && outdated.all(|pod| can_restore(&json!({"spec": {"template": pod}})))
+}
+
+/// Whether the members needn't restart.
+fn has_same_pods(wanted: &Value, live: &Value) -> bool {
+    annotation(at(wanted, "spec.template"), POD_HASH) == annotation(at(live, "spec.template"), POD_HASH)
+}
+
+/// Returns a write for each selected object that isn't as rendered. Creates no pods while another owner's object has a name that the
+/// members need: they would be led wherever that object leads. Nor before their Secrets are issued.
+pub(super) fn apply(
+    observed: &Observed,
+    is_selected: impl Fn(&Rendered) -> bool,
+    problems: &mut Vec<Problem>,
+) -> Vec<Write> {
+    problems.extend(observed.rendered.as_ref().err().cloned());
+    let mut writes = Vec::new();
+    for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
+        match observed.object(wanted.kind, &wanted.name) {
+            Some(live) if !live.belongs_to(&observed.etcd.uid) => problems.push(foreign(observed, live)),
+            // The budget keeps its hold on evictions, which only the gate changes.
+            Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
+                let mut budget = wanted.clone();
+                Hold::of(&live.object).apply(&mut budget, observed.target.pods);
+                writes.extend(Write::apply(observed, &budget));
+            }
+            _ => writes.extend(Write::apply(observed, wanted)),
+        }
+    }
+    if observed.security.is_pending || problems.iter().any(|problem| problem.code.hinders_others()) {
+        writes.retain(|step| !matches!(step, Write::Apply { kind: Kind::StatefulSet, uid: None, .. }));
+    }
+    writes
+}
+
+fn foreign(observed: &Observed, live: &LiveObject) -> Problem {
+    let (kind, name, namespace) = (live.kind, &live.name, &observed.etcd.namespace);
+    let labels = live.object.pointer("/metadata/labels");
+    let label = |key: &str| labels?.get(key)?.as_str();
+    let remedy = if (label(MANAGED_BY), label(PART_OF)) == (Some(MANAGER), Some(&observed.etcd.name)) {
+        format!(
+            "it belonged to an earlier Etcd of this name. Delete all that is left of that one; its claims, and so its data, \
+             stay: kubectl delete statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
+             -l {} -n {namespace}",
+            selector(&observed.etcd.name)
+        )
+    } else {
+        let kind = kind.name().to_lowercase();
+        format!("rename it, or delete it if it can be lost: kubectl delete {kind} {name} -n {namespace}")
+    };
+    let text = format!(
+        "the {} {name:?} exists and isn't this Etcd's, so it is left as it is: {remedy}",
+        kind.name()
+    );
+    let is_optional = kind == Kind::Service && *name == members_service(&observed.etcd.name);
+    let code = if is_optional { ProblemCode::ForeignOptionalObject } else { ProblemCode::ForeignObject };
+    Problem::new(code, text)
+}

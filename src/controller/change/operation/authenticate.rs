@@ -1,0 +1,128 @@
+//! `syncAuthentication`: the cluster gets the users and passwords in the Secrets, and demands a user if the spec does.
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, end_with, follow};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
+use crate::controller::render::protection::binding_secret;
+use crate::etcd::Operation;
+use crate::etcd::operation::{Stage, State};
+use crate::member::security::PASSWORD;
+use crate::member::{Action, Authentication, PasswordRef};
+
+pub(in crate::controller) const NAME: &str = "syncAuthentication";
+const DISABLED: &str = "disabled";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct SyncAuthentication {}
+
+/// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
+pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
+    let (security, applied) = (&observed.security, observed.etcd.status.authentication_revision.as_ref());
+    if security.is_shared || security.next.authentication.is_none() {
+        return None;
+    }
+    match (&security.wanted.authentication, &security.passwords) {
+        (None, _) => (applied.is_some() || security.authentication == Some(Authentication::Enabled))
+            .then_some(DISABLED),
+        (Some(_), Some(Ok(wanted))) => (applied != Some(wanted)
+            || security.authentication == Some(Authentication::Disabled))
+        .then_some(wanted),
+        (Some(_), _) => None,
+    }
+}
+
+pub(in crate::controller::change) fn authentication(observed: &Observed) -> Progress {
+    match (&observed.security.passwords, pending_authentication(observed)) {
+        (Some(Err(why)), _) => Progress::Stalled(why.clone()),
+        (_, Some(_)) if observed.target.pods > 0 => {
+            Progress::Working("authentication is being changed".to_owned())
+        }
+        _ => Progress::Done,
+    }
+}
+
+/// Returns `status.authenticationRevision`, given the records of the operations after this decision.
+pub(in crate::controller) fn authentication_revision(
+    observed: &Observed,
+    records: &[Operation],
+) -> Option<String> {
+    let before = &observed.etcd.status;
+    let was_active = |operation: &Operation| {
+        before.operations.iter().any(|before| before.id == operation.id && before.is_active())
+    };
+    if records
+        .iter()
+        .any(|operation| operation.kind == NAME && operation.is(State::Succeeded) && was_active(operation))
+    {
+        return observed.security.passwords.clone()?.ok();
+    }
+    before.authentication_revision.clone()
+}
+
+impl Kind for SyncAuthentication {
+    fn describe(&self) -> String {
+        "the users get the passwords in their Secrets, and authentication is enabled or disabled as the spec says".to_owned()
+    }
+
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        if etcd.status.other_voters.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "{} shares its cluster with {}, whose clients would be affected",
+            etcd.name,
+            etcd.status.other_voters.join(", ")
+        );
+        Err(Fault::new("ERR_SHARED_CLUSTER", message))
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let (security, failed) =
+            (&observed.security, |why: &str| Next::Failed(Fault::new(NOT_READY, why.to_owned())));
+        let (revision, action) = match (&security.wanted.authentication, &security.passwords) {
+            (None, _) if security.next.authentication.is_none() => {
+                return failed("the spec doesn't ask for authentication");
+            }
+            (None, _) => (DISABLED, Action::DisableAuthentication),
+            (Some(_), Some(Err(why))) => return failed(why),
+            (Some(_), None) => return Next::Waits("there is no cluster yet".to_owned()),
+            (Some(wanted), Some(Ok(revision))) => {
+                let application = PasswordRef::new(binding_secret(&observed.etcd), PASSWORD);
+                (revision.as_str(), Action::EnableAuthentication { root: wanted.root.clone(), application })
+            }
+        };
+        // A result only counts for the passwords that were asked for.
+        let occasion = format!("{}, {revision}", operation.occasion());
+        match follow(observed, operation, Stage::Sync, &occasion) {
+            Some(next) => return next,
+            None if let Some(result) = operation.results.first() => return end_with(result),
+            None => {}
+        }
+        // An agent without the key would be locked out.
+        let lacks_key = |pod: &Pod| pod.is_voter() && !has_key(observed, pod);
+        let has_all_pods = (0..observed.target.members)
+            .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
+        let is_first = security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
+        if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
+            return Next::Waits("waits until all members have the key that signs tokens".to_owned());
+        }
+        let Some(pod) = able(observed).find(|pod| has_key(observed, pod)) else {
+            return Next::Waits("no member has a quorum".to_owned());
+        };
+        let stage = Entry::new(
+            Stage::Sync,
+            Some(observed.etcd.member(pod.ordinal)),
+            format!("{} is asked to change the users", pod.name),
+        );
+        Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))
+    }
+}
+
+/// Whether the agent in a pod signs its own tokens. Only such a one reports whether authentication is enabled.
+fn has_key(observed: &Observed, pod: &Pod) -> bool {
+    let reported = observed.security_of(pod).and_then(|report| report.authentication);
+    matches!(reported, Some(Authentication::Enabled | Authentication::Disabled))
+}

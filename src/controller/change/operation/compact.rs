@@ -1,0 +1,47 @@
+//! `compact`: the cluster drops the history of its keys.
+
+use std::num::NonZeroU64;
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Kind, Next, able, end_with, follow};
+use crate::controller::observe::{NOSPACE, Observed};
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{Action, Role};
+
+pub(super) const NAME: &str = "compact";
+
+/// Time limit in seconds. It is longer than the one for the agent's request.
+const TIME: u64 = 1020;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Compact {
+    revision: Option<NonZeroU64>,
+}
+
+impl Kind for Compact {
+    fn describe(&self) -> String {
+        let revision =
+            self.revision.map_or_else(|| "the current revision".to_owned(), |at| format!("revision {at}"));
+        format!("the history before {revision} is dropped: clients can't read or watch from there any more")
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let occasion = operation.occasion();
+        let result = operation.results.first().map(end_with);
+        if let Some(next) = result.or_else(|| follow(observed, operation, Stage::Compact, &occasion)) {
+            return next;
+        }
+        let Some(pod) = able(observed).min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal))
+        else {
+            return Next::Waits("no member has a quorum".to_owned());
+        };
+        let message = format!("{} is asked to compact the history", pod.name);
+        let stage = Entry::new(Stage::Compact, Some(observed.etcd.member(pod.ordinal)), message);
+        let task = Write::task(pod, occasion, Action::Compact { revision: self.revision });
+        let priority = if observed.has_alarm(NOSPACE) { Priority::Remedy } else { Priority::Operation };
+        Next::Propose(stage.within(TIME), Proposal::new(task, Cost::Turn, priority))
+    }
+}

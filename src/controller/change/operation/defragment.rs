@@ -1,0 +1,75 @@
+//! `defragment`: each member rewrites its database, one after the other.
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, MEMBER_FAILED, Next, follow, why_no_voter};
+use crate::controller::observe::{NOSPACE, Observed};
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::etcd::Operation;
+use crate::etcd::checks::Duration;
+use crate::etcd::operation::Stage;
+use crate::member::{Action, Role, Task};
+
+pub(in crate::controller) const NAME: &str = "defragment";
+
+/// Time limit in seconds for one member, if the spec has none.
+const TIME: u64 = 900;
+/// Seconds that an agent gets on top, to find the request, hand over leadership and report.
+const MARGIN: u64 = 120;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Defragment {}
+
+impl Kind for Defragment {
+    fn describe(&self) -> String {
+        "one member after the other rewrites its database, the leader last, and doesn't answer meanwhile"
+            .to_owned()
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let occasion = operation.occasion();
+        if let Some(next) = follow(observed, operation, Stage::Defragment, &occasion) {
+            return next;
+        }
+        let is_full = observed.has_alarm(NOSPACE);
+        let has_no_database = |member: &str| {
+            let pod = observed.pod_of(member);
+            pod.is_some_and(|pod| {
+                is_full && pod.awaits_alarm() || observed.is_to_leave(pod) && !pod.is_voter()
+            })
+        };
+        let is_done =
+            |member: &str| operation.results_of(Stage::Defragment).any(|result| result.member == member);
+        let members = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+        let left: Vec<String> =
+            members.filter(|member| !is_done(member) && !has_no_database(member)).collect();
+        let Some(first) = left.first() else { return end(observed, operation) };
+
+        let voters = left.iter().filter_map(|member| observed.pod_of(member)).filter(|pod| pod.is_voter());
+        // The leader is the last one: while it defragments, no lease is renewed.
+        let Some(pod) = voters.min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal)) else {
+            return Next::Waits(why_no_voter(observed, first));
+        };
+        let seconds = Duration::limit(&observed.etcd.spec.etcd.etcd_defrag_timeout).unwrap_or(TIME).max(1);
+        let message = format!("{} is asked to defragment its database", pod.name);
+        let stage = Entry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
+        let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
+        let priority = if is_full { Priority::Remedy } else { Priority::Operation };
+        Next::Propose(
+            stage.within(seconds.saturating_add(MARGIN)),
+            Proposal::new(task, Cost::Voter, priority),
+        )
+    }
+}
+
+fn end(observed: &Observed, operation: &Operation) -> Next {
+    match operation.results.iter().find(|result| result.failed) {
+        Some(result) => {
+            Next::Failed(Fault::new(MEMBER_FAILED, format!("{}: {}", result.member, result.message)))
+        }
+        None if observed.target.pods == 0 || operation.results.is_empty() => {
+            Next::Waits("no member runs".to_owned())
+        }
+        None => Next::Succeeded("the defragmentation is complete".to_owned()),
+    }
+}

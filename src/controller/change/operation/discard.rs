@@ -1,0 +1,63 @@
+//! `discard`: the members delete what they have set aside of a former cluster.
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, Next, end_with, follow, why_no_voter};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::etcd::operation::Stage;
+use crate::etcd::{FormerCluster, Operation};
+use crate::member::{Action, ClusterId};
+
+pub(super) const NAME: &str = "discard";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Discard {
+    cluster: ClusterId,
+}
+
+/// Finds a former cluster whose data is kept.
+pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, Fault> {
+    let kept = || etcd.status.former_clusters.iter().filter(|former| !former.discarded);
+    kept().find(|former| former.id == cluster.to_string()).ok_or_else(|| {
+        let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
+        let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
+        Fault::new(
+            "ERR_NO_DATA",
+            format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name),
+        )
+    })
+}
+
+impl Kind for Discard {
+    fn describe(&self) -> String {
+        format!("the members delete their data of the former cluster {}", self.cluster)
+    }
+
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        former(etcd, self.cluster).map(drop)
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let occasion = operation.occasion();
+        let failure = operation.results.iter().find(|result| result.failed).map(end_with);
+        if let Some(next) = failure.or_else(|| follow(observed, operation, Stage::Discard, &occasion)) {
+            return next;
+        }
+        let mut members = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+        let Some(member) = members
+            .find(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member))
+        else {
+            return Next::Succeeded(format!("the data of cluster {} is deleted", self.cluster));
+        };
+        // One that doesn't vote may not have set its data aside yet.
+        let Some(pod) = observed.pod_of(&member).filter(|pod| pod.proves_quorum()) else {
+            return Next::Waits(why_no_voter(observed, &member));
+        };
+        let stage =
+            Entry::new(Stage::Discard, Some(member), format!("{} is asked to delete the data", pod.name));
+        let task = Write::task(pod, occasion, Action::Discard { cluster: self.cluster });
+        Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
+    }
+}

@@ -1,0 +1,179 @@
+//! `downgrade`: the cluster goes back by one minor of etcd, by etcd's own procedure.
+//!
+//! | stage | what happens |
+//! |---|---|
+//! | `Enable` | after a full snapshot, a member enables the downgrade, and all convert their data |
+//! | `Replace` | the pod template gets the earlier image, and an ordinary rollout follows |
+//! | `Cancel` | if the spec wants the later minor again, a member cancels the downgrade |
+
+use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, end_with, follow};
+use crate::controller::change::image::{DOWNGRADE, downgrade_target};
+use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::ops_task::TASKS;
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::controller::render::Destination;
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::operation::{Stage, State};
+use crate::etcd::{Minor, Operation};
+use crate::member::Action;
+
+pub(super) const NAME: &str = DOWNGRADE;
+/// The parameter with the earlier minor, once the snapshot is taken.
+const MINOR: &str = "minor";
+
+/// Seconds for the rollout. Until it ends, the former image in the spec takes the downgrade back.
+const ROLLOUT: u64 = 7 * 24 * 3600;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Downgrade {}
+
+impl Kind for Downgrade {
+    fn describe(&self) -> String {
+        "after a full snapshot, the members convert their data, and restart with the earlier minor in spec.etcd.image".to_owned()
+    }
+
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        if !matches!(Destination::of(etcd), Destination::Store(..)) {
+            return Err(Fault::new(
+                "ERR_BACKUP_NOT_ENABLED",
+                "a snapshot must come first: name a store in spec.backup.store".to_owned(),
+            ));
+        }
+        let shared = || {
+            format!(
+                "the cluster has members of others, which would stay behind: {}",
+                etcd.status.other_voters.join(", ")
+            )
+        };
+        etcd.status
+            .other_voters
+            .is_empty()
+            .then_some(())
+            .ok_or_else(|| Fault::new("ERR_SHARED_CLUSTER", shared()))
+    }
+
+    fn committed(&self, operation: &Operation) -> Option<String> {
+        operation
+            .stage
+            .as_ref()
+            .map(|_| "etcd's downgrade is enabled: to take it back, write the former image".to_owned())
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+        if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
+            return Next::Waits(format!("{} is carried out first", first.title()));
+        }
+        // The spec may change again. An earlier release kept the minor only as the last word of a result.
+        let noted =
+            || Some(operation.results_of(Stage::Snapshot).next()?.message.rsplit(' ').next()?.to_owned());
+        let Some(minor) =
+            operation.parameter(MINOR).or_else(noted).and_then(|minor| Minor::of_version(&minor))
+        else {
+            return snapshot(observed, operation, earlier);
+        };
+        let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
+        if operation.stage.is_none() && !is_wanted {
+            return Next::Failed(Fault::new(
+                "ERR_CANCELLED",
+                format!("the spec doesn't want etcd {minor} any more"),
+            ));
+        }
+        let Some(enabled) = operation.results_of(Stage::Enable).next() else {
+            return ask(
+                observed,
+                operation,
+                Stage::Enable,
+                Action::EnableDowngrade { minor: minor.to_string() },
+            );
+        };
+        if enabled.failed || !is_wanted || operation.stage() == Some(Stage::Cancel) {
+            return match operation.results_of(Stage::Cancel).next() {
+                None => ask(observed, operation, Stage::Cancel, Action::CancelDowngrade),
+                Some(_) if enabled.failed => end_with(enabled),
+                Some(cancelled) if cancelled.failed => end_with(cancelled),
+                Some(_) => {
+                    Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back".to_owned()))
+                }
+            };
+        }
+        let is_done = |ordinal: &u32| {
+            observed.pod(*ordinal).is_some_and(|pod| pod.proves_quorum() && pod.minor() == Some(minor))
+        };
+        let (done, all) = ((0..observed.target.members).filter(is_done).count(), observed.target.members);
+        if all > 0 && u32::try_from(done) == Ok(all) {
+            return Next::Succeeded(format!("all members run etcd {minor}"));
+        }
+        Next::Enter(
+            Entry::new(Stage::Replace, None, format!("{done} of {all} members run etcd {minor}"))
+                .within(ROLLOUT),
+            None,
+        )
+    }
+}
+
+/// Waits for the snapshot that precedes each change of the minor. Unlike an update, a downgrade doesn't go on without it.
+fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+    let Some(minor) = downgrade_target(observed) else {
+        let message = "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
+        return Next::Failed(Fault::new(NOT_READY, message.to_owned()));
+    };
+    if let Some(why) = awaited_snapshot(observed) {
+        return Next::Waits(why);
+    }
+    let name = snapshot_task(&observed.etcd, &format!("before-etcd-{minor}"));
+    let task = observed.tasks.iter().flatten().find(|task| task.name == name);
+    let is_made_up_for = earlier.iter().any(|other| {
+        other.kind == super::snapshot::NAME
+            && other.is(State::Succeeded)
+            && other.requested_at >= operation.requested_at
+    });
+    match task {
+        _ if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() => {}
+        _ if observed.ops_tasks.is_none() => {
+            return Next::Waits(format!(
+                "a snapshot must come first, which needs the CRD {TASKS}: apply manifests/crd/etcdopstasks.yaml"
+            ));
+        }
+        Some(task) if task.state() == Some(State::Succeeded) => {}
+        Some(task) => {
+            return Next::Waits(format!(
+                "there is no snapshot: {}; run etcd-warden backup now",
+                task.message()
+            ));
+        }
+        None => {
+            return Next::Waits("no member can take a snapshot: see the condition BackupReady".to_owned());
+        }
+    }
+    Next::Remember(MINOR, minor.to_string())
+}
+
+fn ask(observed: &Observed, operation: &Operation, stage: Stage, action: Action) -> Next {
+    let occasion = format!("{}, {stage}", operation.occasion());
+    if let Some(next) = follow(observed, operation, stage, &occasion) {
+        return next;
+    }
+    let Some(pod) = able(observed).max_by_key(|pod| pod.minor()) else {
+        return Next::Waits("no member has a quorum".to_owned());
+    };
+    // All members must answer to convert their data. One that is down may wait for the cancellation.
+    let cost = if stage == Stage::Enable { Cost::Voter } else { Cost::Turn };
+    let message = format!("{} is asked to {} the downgrade", pod.name, stage.to_string().to_lowercase());
+    let stage = Entry::new(stage, Some(observed.etcd.member(pod.ordinal)), message);
+    Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, Priority::Operation))
+}
+
+/// Names the task for the snapshot that is due after a downgrade: the earlier etcd may not read those from before.
+pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observed) -> Option<String> {
+    let last = observed.etcd.status.operations.iter().rfind(|operation| operation.kind == NAME)?;
+    let ended: Timestamp = last.ended_at.as_ref().filter(|_| last.is(State::Succeeded))?.parse().ok()?;
+    let name = snapshot_task(&observed.etcd, "after-downgrade");
+    let is_recent = observed.now.duration_since(ended) < SignedDuration::from_mins(10);
+    (is_recent && observed.target.members > 0 && !observed.ops_tasks.as_ref()?.contains_key(&name))
+        .then_some(name)
+}

@@ -1,0 +1,201 @@
+//! What a kind of operation has to decide, and what kinds share.
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::node::command_to_replace;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Progress, Proposal, Write};
+use crate::etcd::operation::Stage;
+use crate::etcd::{Operation, OperationResult};
+use crate::member::{ClusterId, MemberId};
+
+/// Code of a request for a member that the Etcd doesn't have.
+pub(crate) const NO_MEMBER: &str = "ERR_NO_SUCH_MEMBER";
+/// Code of a request that the Etcd is in no state for.
+pub(super) const NOT_READY: &str = "ERR_ETCD_NOT_READY";
+/// Code of a task that a member has failed at.
+pub(super) const MEMBER_FAILED: &str = "ERR_MEMBER_FAILED";
+
+/// The parameters of one kind of operation, with its decisions. All of them are pure.
+pub(super) trait Kind {
+    /// Says what will happen, for a person.
+    fn describe(&self) -> String;
+
+    /// Whether a new cluster succeeds the present one by it. Such an operation wakes a hibernated Etcd.
+    fn is_succession(&self) -> bool {
+        false
+    }
+
+    /// Checks that it is possible with so many pods. This is repeated for as long as it can be cancelled.
+    fn admit(&self, _etcd: &Etcd, _pods: u32) -> Result<(), Fault> {
+        Ok(())
+    }
+
+    /// Decides what is next. `earlier` are the operations that were requested before it.
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next;
+
+    /// Says why it can't be cancelled any more.
+    fn committed(&self, _operation: &Operation) -> Option<String> {
+        None
+    }
+
+    /// Returns its failure at its deadline, given what it has waited for.
+    fn expired(&self, _observed: &Observed, wait: &str) -> Fault {
+        Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline: {wait}"))
+    }
+}
+
+/// What is next in an operation.
+pub(super) enum Next {
+    /// It has ended, with this result.
+    Succeeded(String),
+    Failed(Fault),
+    /// Nothing can be done now: what it waits for.
+    Waits(String),
+    /// A member has a result, which is recorded before anything else is decided.
+    Note(OperationResult),
+    /// It is in a stage that needs no grant, perhaps with a write that takes no voter away.
+    Enter(Entry, Option<Write>),
+    /// It stores a parameter for its later stages, before anything else is decided.
+    Remember(&'static str, String),
+    /// It enters a stage if the gate grants this.
+    Propose(Entry, Proposal),
+}
+
+impl From<Progress> for Next {
+    fn from(wait: Progress) -> Self {
+        Self::Waits(wait.message().unwrap_or_default().to_owned())
+    }
+}
+
+/// The entry into a stage. Each has a deadline of its own.
+#[derive(Debug)]
+pub(super) struct Entry {
+    pub(super) name: Stage,
+    /// The member that it is about.
+    pub(super) member: Option<String>,
+    /// The id that it removes from the cluster.
+    pub(super) removes: Option<MemberId>,
+    /// The UID of the claim that it deletes.
+    pub(super) deletes: Option<String>,
+    /// The cluster that it prepares.
+    pub(super) prepares: Option<ClusterId>,
+    /// How many members run for that.
+    pub(super) replicas: Option<u32>,
+    /// How long it may take, if not as long as the operation may wait.
+    pub(super) seconds: Option<u64>,
+    /// What happens in it.
+    pub(super) message: String,
+}
+
+impl Entry {
+    pub(super) const fn new(name: Stage, member: Option<String>, message: String) -> Self {
+        Self {
+            name,
+            member,
+            removes: None,
+            deletes: None,
+            prepares: None,
+            replicas: None,
+            seconds: None,
+            message,
+        }
+    }
+
+    pub(super) fn within(self, seconds: u64) -> Self {
+        Self { seconds: Some(seconds), ..self }
+    }
+}
+
+/// Why an operation comes to nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Fault {
+    /// For programs. Those that etcd-druid has are the same.
+    pub(crate) code: &'static str,
+    pub(crate) message: String,
+}
+
+impl Fault {
+    pub(super) const fn new(code: &'static str, message: String) -> Self {
+        Self { code, message }
+    }
+}
+
+/// Checks what every kind needs, and what this one does.
+pub(super) fn admit(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    check_running(kind, etcd, pods)?;
+    kind.admit(etcd, pods)
+}
+
+/// Checks that an Etcd is meant to have running members.
+pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+    if etcd.is_terminating {
+        return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
+    }
+    if pods == 0 && !kind.is_succession() {
+        let message = format!("{} is hibernated, and has no members now: set its spec.replicas", etcd.name);
+        return Err(Fault::new(NOT_READY, message));
+    }
+    Ok(())
+}
+
+/// Returns the ordinal of a member that an Etcd has.
+pub(super) fn ordinal(etcd: &Etcd, pods: u32, member: &str) -> Result<u32, Fault> {
+    etcd.ordinal(member).filter(|ordinal| *ordinal < pods).ok_or_else(|| {
+        let members: Vec<String> = (0..pods).map(|ordinal| etcd.member(ordinal)).collect();
+        Fault::new(NO_MEMBER, format!("{member:?} is no member: {}", members.join(", ")))
+    })
+}
+
+/// Follows the task that members were given in a stage. Returns `None` if none is at it, and all results are recorded.
+pub(super) fn follow(
+    observed: &Observed,
+    operation: &Operation,
+    stage: Stage,
+    occasion: &str,
+) -> Option<Next> {
+    let new = observed.pods.iter().find_map(|pod| {
+        let (member, result) = (observed.etcd.member(pod.ordinal), pod.result_of(occasion)?);
+        let is_new = operation.results_of(stage).all(|noted| noted.member != member);
+        let message = result.message.clone();
+        is_new.then(|| OperationResult { stage: stage.to_string(), member, message, failed: result.failed })
+    });
+    let is_at_work = || observed.pods.iter().any(|pod| pod.open_task() == Some(occasion));
+    new.map(Next::Note).or_else(|| is_at_work().then(|| Next::Waits(at_work(observed, operation, stage))))
+}
+
+fn at_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {
+    let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
+    match pod.and_then(Pod::waits_for) {
+        Some(wait) => wait,
+        None => format!(
+            "{} is at work: {}",
+            operation.member.as_deref().unwrap_or("a member"),
+            stage.to_string().to_lowercase()
+        ),
+    }
+}
+
+/// Ends an operation with the result of its only task.
+pub(super) fn end_with(result: &OperationResult) -> Next {
+    let message = format!("{}: {}", result.member, result.message);
+    if result.failed { Next::Failed(Fault::new(MEMBER_FAILED, message)) } else { Next::Succeeded(message) }
+}
+
+/// Lists the pods that can carry out a task for the whole cluster.
+pub(super) fn able(observed: &Observed) -> impl Iterator<Item = &Pod> {
+    let is_able = |pod: &&Pod| pod.proves_quorum() && !pod.is_terminating && !pod.is_leaving();
+    observed.pods.iter().filter(is_able).filter(|pod| !observed.is_to_leave(pod))
+}
+
+/// Says why a member doesn't vote.
+pub(super) fn why_no_voter(observed: &Observed, member: &str) -> String {
+    match observed.pod_of(member) {
+        Some(pod) if observed.is_stranded(pod) => format!(
+            "if the volume of {member} is lost with its node, run {} ({})",
+            command_to_replace(&observed.etcd, member),
+            pod.waits_for().unwrap_or_default()
+        ),
+        Some(pod) => pod.waits_for().unwrap_or_else(|| format!("{member} is not ready")),
+        None => format!("{member} has no pod"),
+    }
+}

@@ -1,0 +1,48 @@
+//! `lead`: a member takes over leadership.
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, Next, end_with, follow, ordinal, why_no_voter};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{Action, Task};
+
+pub(super) const NAME: &str = "lead";
+
+/// Seconds in which an agent finds the request and carries it out, also if its container restarts.
+const TIME: u64 = 180;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Lead {
+    member: String,
+}
+
+impl Kind for Lead {
+    fn describe(&self) -> String {
+        format!("{} takes over leadership", self.member)
+    }
+
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+        ordinal(etcd, pods, &self.member).map(drop)
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let occasion = operation.occasion();
+        if let Some(next) = operation.results.first().map(end_with) {
+            return next;
+        }
+        if let Some(next) = follow(observed, operation, Stage::Lead, &occasion) {
+            return next;
+        }
+        let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {
+            return Next::Waits(why_no_voter(observed, &self.member));
+        };
+        let stage =
+            Entry::new(Stage::Lead, Some(self.member.clone()), format!("{} is asked to lead", pod.name));
+        let task = Write::task(pod, occasion, Action::Task(Task::Lead));
+        Next::Propose(stage.within(TIME), Proposal::new(task, Cost::Voter, Priority::Operation))
+    }
+}

@@ -1,0 +1,175 @@
+//! Operations: what is requested of a cluster once, by an `EtcdOpsTask`, an annotation, a schedule, an alarm or the spec.
+//!
+//! A kind of operation is one file and one row of [`KINDS`]. It decides what is next from what is observed, and from the record
+//! in `status.operations`, which is written before each step. So any controller can go on after a crash.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `kind` | what a kind has to decide |
+//! | `sources` | which operations are requested now |
+//! | `records` | the records: admission, stages, deadlines, cancellation, history |
+//! | `succession` | the stages that `restore`, `recover` and `revert` share |
+
+mod authenticate;
+mod compact;
+mod defragment;
+mod discard;
+mod downgrade;
+mod kind;
+mod lead;
+mod records;
+mod recover;
+mod replace_member;
+mod replace_volumes;
+mod restart;
+mod restore;
+mod revert;
+mod rotate_ca;
+mod snapshot;
+mod sources;
+mod succession;
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{Observed, replacement};
+use crate::controller::plan::{Plan, Progress};
+use crate::etcd::operation::{Stage, State};
+use crate::etcd::{Operation, OwnedStatus};
+use kind::Kind;
+
+pub(super) use authenticate::authentication;
+pub(in crate::controller) use authenticate::{
+    NAME as SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
+};
+pub(in crate::controller) use defragment::NAME as DEFRAGMENTATION;
+pub(crate) use kind::{Fault, NO_MEMBER};
+pub(super) use records::advance;
+pub(super) use rotate_ca::Rotation;
+pub(crate) use sources::annotation_of;
+pub(in crate::controller) use sources::unusable_requests;
+
+/// Reads the parameters of a kind.
+type Read = fn(&Value) -> serde_json::Result<Box<dyn Kind>>;
+
+/// Every kind of operation, by its name in `spec.config` of an `EtcdOpsTask`.
+const KINDS: &[(&str, Read)] = &[
+    (compact::NAME, read::<compact::Compact>),
+    (defragment::NAME, read::<defragment::Defragment>),
+    (discard::NAME, read::<discard::Discard>),
+    (downgrade::NAME, read::<downgrade::Downgrade>),
+    (lead::NAME, read::<lead::Lead>),
+    (snapshot::NAME, read::<snapshot::Snapshot>),
+    (recover::NAME, read::<recover::Recover>),
+    (replace_member::NAME, read::<replace_member::ReplaceMember>),
+    (replace_volumes::NAME, read::<replace_volumes::ReplaceVolumes>),
+    (restart::NAME, read::<restart::Restart>),
+    (restore::NAME, read::<restore::Restore>),
+    (revert::NAME, read::<revert::Revert>),
+    (rotate_ca::NAME, read::<rotate_ca::RotateCa>),
+    (authenticate::NAME, read::<authenticate::SyncAuthentication>),
+];
+
+fn read<K: Kind + DeserializeOwned + 'static>(parameters: &Value) -> serde_json::Result<Box<dyn Kind>> {
+    Ok(Box::new(K::deserialize(parameters)?))
+}
+
+/// Lists the names of all kinds of operations.
+pub fn operation_kinds() -> impl Iterator<Item = &'static str> {
+    KINDS.iter().map(|(name, _)| *name)
+}
+
+/// An operation as it is requested.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Request {
+    /// The name of its kind.
+    pub(crate) kind: String,
+    pub(crate) parameters: Value,
+}
+
+impl Request {
+    pub(crate) fn new(kind: &str, parameters: Value) -> Self {
+        Self { kind: kind.to_owned(), parameters }
+    }
+
+    fn of(operation: &Operation) -> Self {
+        Self::new(&operation.kind, serde_json::from_str(&operation.parameters).unwrap_or_default())
+    }
+
+    fn read(&self) -> Result<Box<dyn Kind>, Fault> {
+        let unsupported = |why: String| Fault::new("ERR_UNSUPPORTED_TASK", why);
+        let Some((name, read)) = KINDS.iter().find(|(name, _)| *name == self.kind) else {
+            let known = operation_kinds().collect::<Vec<_>>().join(", ");
+            return Err(unsupported(format!("spec.config has {:?}: write one of {known}", self.kind)));
+        };
+        read(&self.parameters)
+            .map_err(|error| unsupported(format!("spec.config.{name} can't be read: {error}")))
+    }
+
+    /// Checks that it is possible for an Etcd, and returns what would happen.
+    pub(crate) fn admit(&self, etcd: &Etcd) -> Result<String, Fault> {
+        self.admit_with(etcd, etcd.spec.replicas)
+    }
+
+    fn admit_with(&self, etcd: &Etcd, pods: u32) -> Result<String, Fault> {
+        let kind = self.read()?;
+        kind::admit(&*kind, etcd, pods).map(|()| kind.describe())
+    }
+}
+
+/// Sets the number of members, and the access to a backup, that the running operations need.
+pub(super) fn shape(observed: &mut Observed) {
+    let (etcd, succession) = (&observed.etcd, observed.succession());
+    let moves = replacement::of(etcd).is_some_and(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
+    let spare = u32::from(moves && etcd.spec.replicas > 0 && !etcd.is_terminating);
+    let members =
+        succession.and_then(|succession| succession.pods(etcd)).unwrap_or(etcd.spec.replicas + spare);
+    let restores = succession
+        .is_some_and(|it| it.operation.kind == restore::NAME && it.operation.is_at(&[Stage::Prepare]));
+    observed.target.resize(members);
+    observed.target.restores |= restores;
+}
+
+/// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
+pub(super) fn progress(plan: &Plan) -> Progress {
+    let is_maintenance = |it: &Operation| {
+        it.is(State::InProgress) && ![restart::NAME, snapshot::NAME].contains(&it.kind.as_str())
+    };
+    plan.status.active_operations().min_by_key(|operation| !is_maintenance(operation)).map_or(
+        Progress::Done,
+        |operation| {
+            let progress = if is_maintenance(operation) { Progress::Working } else { Progress::Waits };
+            progress(format!("{}: {}", operation.title(), operation.message))
+        },
+    )
+}
+
+/// Says how far the operations are that give members other pods or volumes.
+pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
+    if let Some(restart) = plan.status.latest_operation(restart::NAME).filter(|restart| restart.is_active()) {
+        return Progress::Working(format!("a restart was requested: {}", restart.message));
+    }
+    let moving = plan
+        .status
+        .latest_operation(replace_volumes::NAME)
+        .filter(|last| last.is_active() || observed.wants_other_volumes());
+    moving.map_or(Progress::Done, |moving| {
+        let progress = if moving.is_active() { Progress::Working } else { Progress::Stalled };
+        progress(format!("the volumes are replaced ({}): {}", moving.state, moving.message))
+    })
+}
+
+/// Whether all members have deleted their data of a former cluster.
+pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
+    let mut done = status
+        .operations
+        .iter()
+        .filter(|operation| operation.kind == discard::NAME && operation.is(State::Succeeded));
+    done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
+}
+
+/// Checks that an operation can still be cancelled. The error says why not.
+pub(crate) fn check_cancellable(operation: &Operation) -> Result<(), String> {
+    Request::of(operation).read().ok().and_then(|kind| kind.committed(operation)).map_or(Ok(()), Err)
+}

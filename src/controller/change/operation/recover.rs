@@ -1,0 +1,52 @@
+//! `recover`: after the quorum is lost for good, a new cluster begins with the data of a surviving member.
+
+use serde::Deserialize;
+
+use super::kind::{Fault, NOT_READY};
+use super::succession::{Origin, Successor};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::observe::membership::has_quorum;
+use crate::member::ClusterId;
+
+pub(super) const NAME: &str = "recover";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Recover {
+    member: Option<String>,
+}
+
+fn quorate(etcd: &Etcd) -> Fault {
+    Fault::new(
+        "ERR_QUORATE",
+        format!("{} has a quorum, so that lost members join again by themselves", etcd.name),
+    )
+}
+
+impl Successor for Recover {
+    fn begins_with(&self) -> String {
+        format!("the data of {}", self.member.as_deref().unwrap_or("the member with the newest log"))
+    }
+
+    fn member(&self) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+        if pods == 0 {
+            let message = format!(
+                "{} is hibernated: set its spec.replicas, and see whether it has a quorum",
+                etcd.name
+            );
+            return Err(Fault::new(NOT_READY, message));
+        }
+        if etcd.status.is_true("Ready") { Err(quorate(etcd)) } else { Ok(()) }
+    }
+
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<Origin, Fault> {
+        if has_quorum(observed) {
+            return Err(quorate(&observed.etcd));
+        }
+        Ok(Origin::Volumes { cluster: present, needed: 1 })
+    }
+}

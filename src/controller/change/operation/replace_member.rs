@@ -1,0 +1,293 @@
+//! `replaceMember`: a member leaves the cluster, and joins again under a new id, with a copy of the others' data.
+//!
+//! | stage | what happens |
+//! |---|---|
+//! | `Compare` | after the alarm `CORRUPT`: the other voters must have the same keys, or the wrong member was named |
+//! | `Remove` | it leaves, and sets its data aside. For a new volume, another member removes it |
+//! | `ClearAlarm` | `CORRUPT` is cleared, since no member joins while it is raised |
+//! | `Join` | its agent joins again. For a new volume, its claim is deleted first: by a person, or with `deleteVolume` |
+
+use serde::Deserialize;
+
+use super::kind::{
+    Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, able, end_with, follow, ordinal, why_no_voter,
+};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::membership::{has_quorum, seen_in_cluster};
+use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::controller::render::claim_name;
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{Action, EvictionRequest, MemberId, RemovalRequest};
+
+pub(super) const NAME: &str = "replaceMember";
+
+/// Seconds in which the voters hash their databases.
+const COMPARE_TIME: u64 = 900;
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct ReplaceMember {
+    member: String,
+    #[serde(default)]
+    new_volume: bool,
+    #[serde(default)]
+    delete_volume: bool,
+}
+
+impl Kind for ReplaceMember {
+    fn describe(&self) -> String {
+        let member = &self.member;
+        if self.delete_volume {
+            format!(
+                "{member} is removed from the cluster, its PVC and its pod are deleted, and it joins again on a new volume"
+            )
+        } else if self.new_volume {
+            format!(
+                "{member} is removed from the cluster, and joins again once you have deleted its claim and its pod"
+            )
+        } else {
+            format!(
+                "{member} leaves the cluster, sets its data aside, and joins again with a copy of the others' data"
+            )
+        }
+    }
+
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+        ordinal(etcd, pods, &self.member)?;
+        if pods == 1 && etcd.status.other_voters.is_empty() {
+            let message = format!(
+                "{} is the only voter, and has the only copy of the data: scale out first, or restore a backup",
+                self.member
+            );
+            return Err(Fault::new(NOT_READY, message));
+        }
+        Ok(())
+    }
+
+    fn committed(&self, operation: &Operation) -> Option<String> {
+        operation
+            .member_id
+            .as_ref()
+            .map(|_| format!("the removal of {} has begun, and it has to join again", self.member))
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let ordinal = match ordinal(&observed.etcd, observed.target.pods, &self.member) {
+            Ok(ordinal) if ordinal < observed.target.members => ordinal,
+            _ if observed.target.members == 0 => return Next::Waits("no member runs".to_owned()),
+            _ => {
+                return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
+            }
+        };
+        let former = operation.member_id.as_deref().and_then(|id| id.parse().ok());
+        let is_removing = operation.stage() == Some(Stage::Remove);
+        if let Some(next) = self.replace_unlisted(observed, operation, ordinal).filter(|_| former.is_none()) {
+            return next;
+        }
+        match former {
+            Some(former) if !is_removing || is_removed(observed, ordinal, former) => self
+                .clear_alarm(observed, operation)
+                .unwrap_or_else(|| self.join(observed, operation, ordinal, Some(former))),
+            Some(former) => self.remove(observed, ordinal, former),
+            None => match observed.member_id(ordinal) {
+                Some(id) => {
+                    self.check(observed, operation, id).unwrap_or_else(|| self.remove(observed, ordinal, id))
+                }
+                None => Next::Waits(why_no_voter(observed, &self.member)),
+            },
+        }
+    }
+}
+
+impl ReplaceMember {
+    /// Gives a new volume to a member that the cluster doesn't have: after a recovery, its pod waits for the lost one.
+    fn replace_unlisted(&self, observed: &Observed, operation: &Operation, ordinal: u32) -> Option<Next> {
+        if operation.is_at(&[Stage::Join]) {
+            return Some(self.join(observed, operation, ordinal, None));
+        }
+        let pod = observed
+            .pod(ordinal)
+            .filter(|pod| self.delete_volume && observed.is_stranded(pod) && !pod.is_running)?;
+        let is_listed = observed.member_id(ordinal).is_some()
+            || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
+        let stage = Entry::new(
+            Stage::Join,
+            Some(self.member.clone()),
+            format!("{} isn't in the cluster", self.member),
+        );
+        (has_quorum(observed) && !is_listed)
+            .then(|| Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
+    }
+
+    /// Returns what has to happen before the member is removed.
+    fn check(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
+        let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
+        let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
+        compared.or_else(|| observed.has_alarm(NOSPACE).then(|| Next::Waits(wait.to_owned())))
+    }
+
+    fn clear_alarm(&self, observed: &Observed, operation: &Operation) -> Option<Next> {
+        self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
+    }
+
+    /// Has another member compare the voters, if the alarm is raised. Returns `None` once they agree.
+    fn compare(
+        &self,
+        observed: &Observed,
+        operation: &Operation,
+        stage: Stage,
+        action: Action,
+    ) -> Option<Next> {
+        if let Some(result) = operation.results_of(stage).next() {
+            return result.failed.then(|| end_with(result));
+        }
+        let occasion = format!("{}, {stage}", operation.occasion());
+        if let Some(next) = follow(observed, operation, stage, &occasion) {
+            return Some(next);
+        }
+        if !observed.has_alarm(CORRUPT) {
+            return None;
+        }
+        let Some(pod) = self.helper(observed) else { return Some(self.no_helper()) };
+        // The member that has left waits for this.
+        let priority = if stage == Stage::ClearAlarm { Priority::Remedy } else { Priority::Operation };
+        let cost = if stage == Stage::ClearAlarm { Cost::Nothing } else { Cost::Turn };
+        let message = format!("{} compares the keys of the other voters", pod.name);
+        let stage = Entry::new(stage, Some(observed.etcd.member(pod.ordinal)), message).within(COMPARE_TIME);
+        Some(Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), cost, priority)))
+    }
+
+    pub(super) const fn with_new_volume(member: String) -> Self {
+        Self { member, new_volume: true, delete_volume: false }
+    }
+
+    pub(super) fn remove(&self, observed: &Observed, ordinal: u32, id: MemberId) -> Next {
+        let name = &self.member;
+        let is_asked = |pod: &&Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(id));
+        if let Some(asked) = observed.pods.iter().find(is_asked) {
+            let eviction = asked.report().and_then(|report| report.eviction.as_ref()?.waiting.clone());
+            let wait = eviction.or_else(|| asked.waits_for());
+            return Next::Waits(wait.unwrap_or_else(|| format!("{name} is being removed from the cluster")));
+        }
+        let (own, gets_volume) = (observed.pod(ordinal), self.new_volume || self.delete_volume);
+        let is_stranded = own.is_some_and(|pod| observed.is_stranded(pod));
+        let write = match (own, self.helper(observed).zip(observed.config())) {
+            (_, Some((pod, config))) if gets_volume => {
+                let peer_urls = config.peer_urls(ordinal);
+                Write::RequestEviction(
+                    pod.into(),
+                    EvictionRequest { member: id, name: name.clone(), peer_urls },
+                )
+            }
+            _ if gets_volume => return self.no_helper(),
+            _ if is_stranded => return Next::Failed(Fault::new(NOT_READY, why_no_voter(observed, name))),
+            (Some(pod), _) if pod.report().is_some() => {
+                Write::RequestRemoval(pod.into(), RemovalRequest { member: id })
+            }
+            _ => return Next::Waits(why_no_voter(observed, name)),
+        };
+        let stage = Entry::new(
+            Stage::Remove,
+            Some(name.clone()),
+            format!("{name} is being removed from the cluster"),
+        );
+        // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
+        let is_dead = is_stranded
+            && seen_in_cluster(observed).flatten().any(|listed| listed.id == id && listed.unhealthy);
+        let proposal = Proposal {
+            excused: vec![name.clone()],
+            replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
+            ..Proposal::new(write, if is_dead { Cost::Turn } else { Cost::Voter }, Priority::Operation)
+        };
+        let claim =
+            observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name)).filter(|_| self.delete_volume);
+        if self.delete_volume && claim.is_none() {
+            return Next::Waits(why_no_voter(observed, name));
+        }
+        Next::Propose(
+            Entry { removes: Some(id), deletes: claim.map(|found| found.claim.uid.clone()), ..stage },
+            proposal,
+        )
+    }
+
+    fn join(
+        &self,
+        observed: &Observed,
+        operation: &Operation,
+        ordinal: u32,
+        former: Option<MemberId>,
+    ) -> Next {
+        let (name, pod) = (&self.member, observed.pod(ordinal));
+        let id = pod.and_then(Pod::report).and_then(|report| report.id);
+        if let Some(id) = id.filter(|id| Some(*id) != former && pod.is_some_and(Pod::proves_quorum)) {
+            return Next::Succeeded(format!("{name} votes again, as member {id}"));
+        }
+        let stage = |message| Entry::new(Stage::Join, Some(name.clone()), message);
+        // A pod that can't start reports nothing. Its volume is of no use unless a new member was seen on it.
+        let is_stuck = |pod: &Pod| pod.trouble.is_some() && observed.member_id(ordinal) == former;
+        match pod {
+            Some(pod) if self.delete_volume => {
+                match pod.claim.as_ref().filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()) {
+                    Some(claim) if id.is_none() || id == former => {
+                        let by_force = observed.lost_node(pod).is_some();
+                        let write =
+                            Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
+                        Next::Enter(
+                            stage(format!("{name} is out of the cluster, and its PVC is deleted")),
+                            Some(write),
+                        )
+                    }
+                    _ => Next::Enter(
+                        stage(format!("{name} joins again: {}", why_no_voter(observed, name))),
+                        None,
+                    ),
+                }
+            }
+            Some(pod) if self.new_volume && (id == former || is_stuck(pod)) => {
+                let (claim, namespace) = (claim_name(&observed.etcd, &pod.name), &observed.etcd.namespace);
+                let message = format!(
+                    "{name} is out of the cluster. To give it a new volume: kubectl delete pvc/{claim} pod/{} -n {namespace}",
+                    pod.name
+                );
+                Next::Enter(stage(message), None)
+            }
+            // Its pod was replaced before it could note that it has left, and takes the removal for a person's.
+            Some(pod)
+                if let Some(former) = former
+                    && id == Some(former)
+                    && !pod.has_left()
+                    && pod.removal_requested != Some(former) =>
+            {
+                let removal = Write::RequestRemoval(pod.into(), RemovalRequest { member: former });
+                let stage = stage(format!("{name} is asked to set its data aside"));
+                Next::Propose(stage, Proposal::new(removal, Cost::Nothing, Priority::Repair))
+            }
+            Some(pod) if pod.role().is_none() => Next::Enter(stage(why_no_voter(observed, name)), None),
+            _ => Next::Enter(stage(format!("{name} joins again")), None),
+        }
+    }
+
+    /// Returns another member that can act for the cluster.
+    fn helper<'a>(&self, observed: &'a Observed) -> Option<&'a Pod> {
+        let is_free = |pod: &&Pod| pod.open_task().is_none();
+        able(observed).filter(is_free).find(|pod| observed.etcd.member(pod.ordinal) != self.member)
+    }
+
+    fn no_helper(&self) -> Next {
+        Next::Waits(format!("no other member of this Etcd than {} has a quorum and is free", self.member))
+    }
+}
+
+/// Whether the cluster is known to have no member with this id any more. Only its own list counts: that of another member may
+/// be older than its join.
+pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> bool {
+    let report = observed.pod(ordinal).and_then(Pod::report);
+    observed.is_evicted(id)
+        || report.is_some_and(|report| {
+            let is_unlisted =
+                !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
+            is_unlisted || report.left && report.id == Some(id)
+        })
+}

@@ -1,0 +1,204 @@
+//! `replaceVolumes`: the members move to volumes of the spec's class and size, one at a time. A spare member joins first, so the
+//! cluster never has fewer voters than before, and a class that provides no volume does no harm.
+//!
+//! | stage | what happens |
+//! |---|---|
+//! | `Renew` | the StatefulSet gets the template for the new claims |
+//! | `Spare` | a further member joins, or the next one to move is chosen |
+//! | `Remove`, `Join` | that member is removed, its claim is deleted, and it joins on a new one |
+//! | `Retire` | the further member leaves, and its claim is deleted |
+
+use jiff::SignedDuration;
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, why_no_voter};
+use super::replace_member::{ReplaceMember, is_removed};
+use crate::controller::change::objects::renewed_set;
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::replacement::REPLACE_VOLUMES;
+use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
+use crate::controller::plan::Write;
+use crate::etcd::Operation;
+use crate::etcd::checks::Quantity;
+use crate::etcd::operation::Stage;
+use crate::member::{MemberId, Role};
+
+pub(super) const NAME: &str = REPLACE_VOLUMES;
+
+/// How long a storage class may take to provide the spare member's volume.
+const PROVIDED_WITHIN: SignedDuration = SignedDuration::from_mins(10);
+/// Seconds in which a member that was removed has to be back. The spare one stays meanwhile.
+const BACK_WITHIN: u64 = 24 * 3600;
+
+#[derive(Debug, Deserialize)]
+pub(super) struct ReplaceVolumes {}
+
+impl Kind for ReplaceVolumes {
+    fn describe(&self) -> String {
+        "a spare member joins, each member moves to a new volume and its former claim is deleted, and the spare one leaves".to_owned()
+    }
+
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        let message = "spec.replaceVolumes isn't set, which allows the deletion of claims";
+        etcd.spec.replace_volumes.then_some(()).ok_or_else(|| Fault::new(NOT_READY, message.to_owned()))
+    }
+
+    fn committed(&self, operation: &Operation) -> Option<String> {
+        let is_moving = matches!(operation.stage(), Some(Stage::Remove | Stage::Join));
+        is_moving.then(|| "a member is being moved, and has to join again".to_owned())
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+        if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
+            return Next::Waits(format!("{} is carried out first", first.title()));
+        }
+        let name = operation.stage().filter(|stage| *stage != Stage::Renew);
+        let stay = |message| Entry::new(name.unwrap_or(Stage::Renew), operation.member.clone(), message);
+        match name {
+            Some(Stage::Retire) => retire(observed, operation),
+            None if let Some(wait) = why_not_yet(observed) => Next::Waits(wait),
+            _ if let Some(next) = renew(observed, stay).or_else(|| delete_unused(observed, stay)) => next,
+            None if !observed.wants_other_volumes() => {
+                Next::Succeeded("all volumes are as the spec wants them".to_owned())
+            }
+            Some(Stage::Spare) => choose(observed),
+            Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
+            _ => Next::Enter(Entry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
+        }
+    }
+}
+
+fn why_not_yet(observed: &Observed) -> Option<String> {
+    if observed.record.is_none() || observed.succession().is_some() || observed.is_joining() {
+        return Some("the cluster isn't complete yet".to_owned());
+    }
+    crate::controller::change::image::next(observed).message().map(str::to_owned)
+}
+
+/// Gives the StatefulSet the template for the new claims, which Kubernetes doesn't let change.
+fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
+    let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
+        return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
+    };
+    observed.creates_misfits(&set.object, Quantity::ne).then(|| match renewed_set(observed) {
+        Ok(successor) => {
+            let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
+            Next::Enter(stay("the StatefulSet is renewed, without a restart".to_owned()), write)
+        }
+        Err(why) => Next::Waits(why),
+    })
+}
+
+/// Deletes a claim that has never got a volume, and doesn't fit any more.
+fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
+    observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
+        let claim = &observed.misfit(&pod.name).filter(|misfit| misfit.claim.capacity.is_none())?.claim;
+        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
+        Some(Next::Enter(
+            stay(format!("the claim {} has no volume, and is created again", claim.name)),
+            write,
+        ))
+    })
+}
+
+/// Waits for the spare member, and then proposes to remove the next one: the spare one first, the leader last.
+fn choose(observed: &Observed) -> Next {
+    let last = observed.target.members.saturating_sub(1);
+    let (spare, pod) = (observed.etcd.member(last), observed.pod(last));
+    let Some(ready) = pod.filter(|pod| pod.proves_quorum()) else {
+        let why = why_no_voter(observed, &spare);
+        let unbound = pod.and_then(|pod| {
+            Some((pod.claim.as_ref().filter(|claim| claim.capacity.is_none())?, pod.created?))
+        });
+        let Some((claim, since)) = unbound else {
+            return Next::Enter(
+                Entry::new(Stage::Spare, Some(spare), format!("the spare member joins: {why}")),
+                None,
+            );
+        };
+        let why = format!(
+            "the spare member has no volume, and no other is moved: {why}; see kubectl describe pvc {} -n {}",
+            claim.name, observed.etcd.namespace
+        );
+        if observed.now.duration_since(since) >= PROVIDED_WITHIN {
+            return Next::Failed(Fault::new("ERR_NO_VOLUME", why));
+        }
+        return Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None);
+    };
+    let misfits =
+        observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && observed.misfit(&pod.name).is_some());
+    let Some(pod) =
+        misfits.max_by_key(|pod| (pod.ordinal == last, pod.role() != Some(Role::Leader), pod.ordinal))
+    else {
+        if let Some(ordinal) =
+            (0..last).find(|ordinal| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none()))
+        {
+            return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
+        }
+        let stage = Entry::new(Stage::Retire, Some(spare), "the spare member leaves".to_owned());
+        return Next::Enter(Entry { deletes: ready.claim_uid().cloned(), ..stage }, None);
+    };
+    if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| observed.has_alarm(alarm)) {
+        return Next::Waits(format!(
+            "no member could join again while {alarm} is raised: see the condition Writable"
+        ));
+    }
+    match observed.member_id(pod.ordinal) {
+        Some(id) => remove(observed, pod.ordinal, id, pod.claim_uid().cloned()),
+        None => Next::Waits(why_no_voter(observed, &observed.etcd.member(pod.ordinal))),
+    }
+}
+
+fn remove(observed: &Observed, ordinal: u32, id: MemberId, deletes: Option<String>) -> Next {
+    match ReplaceMember::with_new_volume(observed.etcd.member(ordinal)).remove(observed, ordinal, id) {
+        Next::Propose(stage, proposal) => Next::Propose(Entry { deletes, ..stage }, proposal),
+        next => next,
+    }
+}
+
+/// Goes on with the member that is being moved. Returns `None` once it is back, or isn't wanted any more.
+fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Option<Next> {
+    let (member, former) = (operation.member.as_ref()?, operation.member_id.as_ref()?.parse().ok()?);
+    let ordinal = observed.etcd.ordinal(member).filter(|ordinal| *ordinal < observed.target.members)?;
+    let joins = |message| Entry::new(Stage::Join, Some(member.clone()), message).within(BACK_WITHIN);
+    if stage == Stage::Remove {
+        return Some(if is_removed(observed, ordinal, former) {
+            Next::Enter(joins(format!("{member} is out of the cluster")), None)
+        } else {
+            remove(observed, ordinal, former, None)
+        });
+    }
+    let pod = observed.pod(ordinal);
+    let is_another = |pod: &Pod| pod.report().and_then(|report| report.id).is_some_and(|id| id != former);
+    // Only this claim is known to hold nothing that the cluster needs.
+    let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
+    if let Some((pod, claim)) = pod.filter(is_former).and_then(|pod| Some((pod, pod.claim.as_ref()?))) {
+        let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
+        return Some(Next::Enter(
+            joins(format!("{member} is out of the cluster, and its claim is deleted")),
+            write,
+        ));
+    }
+    let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
+    (!is_back).then(|| {
+        Next::Enter(joins(format!("{member} joins again: {}", why_no_voter(observed, member))), None)
+    })
+}
+
+fn retire(observed: &Observed, operation: &Operation) -> Next {
+    let done = || Next::Succeeded("all members have moved to new volumes".to_owned());
+    let ordinal = operation.member.as_ref().and_then(|member| observed.etcd.ordinal(member));
+    let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else { return done() };
+    if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
+        return Next::Waits("the spare member leaves: see the condition ScaleOperationComplete".to_owned());
+    }
+    let left = observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name)).map(|left| &left.claim);
+    left.filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()).map_or_else(done, |claim| {
+        let stage = Entry::new(
+            Stage::Retire,
+            operation.member.clone(),
+            "the spare member's claim is deleted".to_owned(),
+        );
+        Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
+    })
+}

@@ -1,0 +1,72 @@
+//! `restart`: replaces the pods one after the other, the leader's last.
+
+use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
+
+use super::kind::{Entry, Kind, Next, why_no_voter};
+use crate::controller::change::restart::{check_replaceable, next_pod, propose};
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Priority, Write};
+use crate::etcd::operation::Stage;
+use crate::etcd::{Operation, OperationResult};
+
+pub(super) const NAME: &str = "restart";
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Restart {
+    /// The time in an annotation. A task is about the pods that existed when it was created.
+    created_before: Option<String>,
+}
+
+impl Kind for Restart {
+    fn describe(&self) -> String {
+        "the members restart one after the other, the leader last".to_owned()
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
+        let since = self.since(operation);
+        let is_old = |pod: &Pod| pod.created.zip(since).is_some_and(|(created, since)| created < since);
+        let is_back = |member: &str| observed.pod_of(member).is_some_and(|pod| !is_old(pod) && pod.is_ready);
+        if let Some(member) = operation.member.clone().filter(|member| is_back(member)) {
+            let (stage, message) = (Stage::Restart.to_string(), "has restarted".to_owned());
+            return Next::Note(OperationResult { stage, member, message, failed: false });
+        }
+        let old: Vec<&Pod> =
+            observed.pods.iter().filter(|pod| is_old(pod) && !observed.is_to_leave(pod)).collect();
+        if old.is_empty() {
+            let mut wanted = (0..observed.target.members).map(|ordinal| observed.etcd.member(ordinal));
+            return match wanted.find(|member| !is_back(member)) {
+                Some(member) => Next::Waits(why_no_voter(observed, &member)),
+                None if observed.target.members == 0 => Next::Waits("no member runs".to_owned()),
+                None => Next::Succeeded("all members have restarted".to_owned()),
+            };
+        }
+        match check_replaceable(observed).and_then(|()| next_pod(observed, &old)) {
+            Err(why) => why.into(),
+            Ok(pod) => {
+                let member = observed.etcd.member(pod.ordinal);
+                let stage =
+                    Entry::new(Stage::Restart, Some(member), format!("{} is being replaced", pod.name));
+                let restart = Write::restart(pod, "a restart was requested");
+                Next::Propose(stage, propose(observed, pod, restart, Priority::Operation))
+            }
+        }
+    }
+}
+
+impl Restart {
+    /// Returns the time before which the pods were created that have to restart.
+    fn since(&self, operation: &Operation) -> Option<Timestamp> {
+        match &self.created_before {
+            Some(time) => time.parse().ok(),
+            // Both times are the API server's, in whole seconds.
+            None => operation
+                .requested_at
+                .parse::<Timestamp>()
+                .ok()?
+                .checked_add(SignedDuration::from_secs(1))
+                .ok(),
+        }
+    }
+}

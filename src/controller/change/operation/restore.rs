@@ -1,0 +1,47 @@
+//! `restore`: a new cluster begins with a moment of the Etcd's backup.
+
+use serde::Deserialize;
+
+use super::kind::{Fault, NOT_READY};
+use super::succession::{NO_DATA, Origin, Successor};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::render::backup_store;
+use crate::etcd::RESTORE_PREFIX;
+use crate::member::ClusterId;
+use crate::moment::Moment;
+
+pub(super) const NAME: &str = "restore";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Restore {
+    moment: String,
+    member: Option<String>,
+}
+
+impl Successor for Restore {
+    fn begins_with(&self) -> String {
+        format!("the backup ({})", self.moment)
+    }
+
+    fn member(&self) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        if let Err(error) = self.moment.parse::<Moment>() {
+            return Err(Fault::new(NO_DATA, format!("the moment is {:?}: {error}", self.moment)));
+        }
+        let store = backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
+        // The pod would mount that directory instead of its own.
+        if store.url.starts_with('/') && etcd.annotations.contains_key(RESTORE_PREFIX) {
+            return Err(Fault::new(NOT_READY, format!("remove the annotation {RESTORE_PREFIX} first")));
+        }
+        Ok(())
+    }
+
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<Origin, Fault> {
+        let store = observed.target.refused_store.clone().map_or_else(|| backup_store(&observed.etcd), Err);
+        Ok(Origin::Backup(store.map_err(|why| Fault::new(NO_DATA, why))?.request(&self.moment)))
+    }
+}

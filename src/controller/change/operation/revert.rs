@@ -1,0 +1,39 @@
+//! `revert`: a new cluster begins with the data of a former one. That one doesn't run again, since its revisions are lower than
+//! those which clients have seen since.
+
+use serde::Deserialize;
+
+use super::discard::former;
+use super::kind::Fault;
+use super::succession::{Origin, Successor};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::member::{ClusterId, quorum};
+
+pub(super) const NAME: &str = "revert";
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Revert {
+    cluster: ClusterId,
+    member: Option<String>,
+}
+
+impl Successor for Revert {
+    fn begins_with(&self) -> String {
+        format!("the data of the former cluster {}", self.cluster)
+    }
+
+    fn member(&self) -> Option<&str> {
+        self.member.as_deref()
+    }
+
+    fn check(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        former(etcd, self.cluster).map(drop)
+    }
+
+    fn origin(&self, observed: &Observed, _: ClusterId) -> Result<Origin, Fault> {
+        // Each acknowledged write is in the newest log of any quorum.
+        let members = usize::try_from(former(&observed.etcd, self.cluster)?.members).unwrap_or(usize::MAX);
+        Ok(Origin::Volumes { cluster: self.cluster, needed: quorum(members) })
+    }
+}

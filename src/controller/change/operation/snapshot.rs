@@ -1,0 +1,94 @@
+//! `onDemandSnapshot`: the backup process of one member takes a snapshot, a follower's if possible. While it fails, another one
+//! is asked, too. It disrupts nothing, and only waits for earlier snapshots.
+
+use serde::Deserialize;
+
+use super::kind::{Entry, Fault, Kind, Next};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::Write;
+use crate::controller::render::Destination;
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{Role, SnapshotRequest};
+
+pub(super) const NAME: &str = "onDemandSnapshot";
+const FAILED: &str = "ERR_CREATE_SNAPSHOT";
+
+/// How long a full snapshot may take, in seconds, if its task doesn't say so.
+const FULL_TIME: u64 = 900;
+/// The same for the upload of changes.
+const DELTA_TIME: u64 = 60;
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Snapshot {
+    #[serde(rename = "type")]
+    kind: Option<String>,
+    timeout_seconds_full: Option<u64>,
+    timeout_seconds_delta: Option<u64>,
+}
+
+impl Kind for Snapshot {
+    fn describe(&self) -> String {
+        if self.is_full() { "a member takes a full snapshot" } else { "a member uploads its WAL" }.to_owned()
+    }
+
+    fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
+        if matches!(Destination::of(etcd), Destination::Store(..)) {
+            return Ok(());
+        }
+        let message = format!("{} isn't backed up: name a store in its spec.backup.store", etcd.name);
+        Err(Fault::new("ERR_BACKUP_NOT_ENABLED", message))
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+        let occasion = operation.occasion();
+        let results =
+            observed.pods.iter().filter_map(|pod| Some((pod, pod.backup.as_ref()?.requested.as_ref()?)));
+        if let Some((pod, result)) = results.into_iter().find(|(_, result)| result.occasion == occasion) {
+            let message = format!("{}: {}", pod.name, result.message);
+            return if result.failed {
+                Next::Failed(Fault::new(FAILED, message))
+            } else {
+                Next::Succeeded(message)
+            };
+        }
+        if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
+            return Next::Waits(format!("{} is carried out first", first.task.as_ref().unwrap_or(&first.id)));
+        }
+        let able = observed.pods.iter().filter(|pod| !pod.is_terminating && pod.can_take_snapshot());
+        let (asked, others): (Vec<&Pod>, Vec<&Pod>) =
+            able.partition(|pod| pod.snapshot_requested.as_ref() == Some(&occasion));
+        // Reading the whole database costs the leader more than a follower.
+        let best = others.into_iter().min_by_key(|pod| (pod.role() == Some(Role::Leader), pod.ordinal));
+        let request = best.filter(|_| asked.is_empty()).map(|pod| {
+            Write::RequestSnapshot(pod.into(), Some(SnapshotRequest { occasion, full: self.is_full() }))
+        });
+        Next::Enter(
+            Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned()).within(self.time()),
+            request,
+        )
+    }
+
+    fn expired(&self, observed: &Observed, _: &str) -> Fault {
+        let fault = observed.pods.iter().find_map(|pod| Some((&pod.name, pod.backup.as_ref()?.failure()?)));
+        let because = fault.map_or_else(String::new, |(pod, fault)| format!(": {pod}: {fault}"));
+        let name = &observed.etcd.name;
+        Fault::new(FAILED, format!("no member of {name} has taken it within {} s{because}", self.time()))
+    }
+}
+
+impl Snapshot {
+    fn is_full(&self) -> bool {
+        self.kind.as_deref() != Some("delta")
+    }
+
+    fn time(&self) -> u64 {
+        if self.is_full() {
+            self.timeout_seconds_full.unwrap_or(FULL_TIME)
+        } else {
+            self.timeout_seconds_delta.unwrap_or(DELTA_TIME)
+        }
+    }
+}

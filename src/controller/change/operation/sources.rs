@@ -1,0 +1,207 @@
+//! Which operations are requested now: by tasks, by annotations, by the schedule, by a full database, and by the spec.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::json;
+
+use super::{Request, authenticate, defragment, downgrade, lead, replace_volumes, restart};
+use crate::controller::change::autoscaling::wants_defragmentation;
+use crate::controller::change::image::downgrade_target;
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{NOSPACE, Observed};
+use crate::controller::ops_task::OpsTask;
+use crate::etcd::checks::Schedule;
+use crate::etcd::operation::Source;
+use crate::etcd::operation::State;
+use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
+use crate::member::MemberId;
+use crate::text::sha256;
+
+/// How long an annotation for `lead` or `defragment` counts, and a time of the schedule. Nothing is made up for later.
+const RECENT: SignedDuration = SignedDuration::from_hours(1);
+
+/// An operation that a source asks for.
+pub(super) struct Requested {
+    pub(super) id: String,
+    pub(super) request: Request,
+    pub(super) source: Source,
+    pub(super) time: Timestamp,
+    /// Name of its `EtcdOpsTask`.
+    pub(super) task: Option<String>,
+    pub(super) timeout_seconds: Option<u32>,
+}
+
+impl Requested {
+    const fn new(source: Source, id: String, request: Request, time: Timestamp) -> Self {
+        Self { id, request, source, time, task: None, timeout_seconds: None }
+    }
+}
+
+/// Lists what is requested now, the oldest first.
+pub(super) fn requested(observed: &Observed, tasks: Option<&[OpsTask]>) -> Vec<Requested> {
+    let mut all: Vec<Requested> =
+        tasks.into_iter().flatten().filter(|task| task.is_active()).map(of_task).collect();
+    if observed.target.pods > 0 && !observed.etcd.is_terminating {
+        all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
+        if matches!(observed.record, Some(Ok(_))) {
+            all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
+            all.extend(changes_of_spec(observed));
+        }
+    }
+    all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
+    all
+}
+
+/// Whether the request for an operation was taken back. That by an alarm can't be.
+pub(super) fn is_withdrawn(etcd: &Etcd, tasks: Option<&[OpsTask]>, operation: &Operation) -> bool {
+    if operation.is_from(Source::Task) {
+        tasks.is_some_and(|tasks| tasks.iter().all(|task| task.uid != operation.id || task.is_terminating))
+    } else if operation.is_from(Source::Annotation) {
+        annotated(etcd).all(|requested| requested.id != operation.id)
+    } else {
+        operation.is_from(Source::Schedule) && etcd.spec.etcd.defragmentation_schedule.is_none()
+    }
+}
+
+fn of_task(task: &OpsTask) -> Requested {
+    let (kind, parameters) = task.spec.config.clone().into_iter().next().unwrap_or_default();
+    Requested {
+        task: Some(task.name.clone()),
+        timeout_seconds: task.spec.timeout_seconds,
+        ..Requested::new(Source::Task, task.uid.clone(), Request { kind, parameters }, task.created)
+    }
+}
+
+/// Lists what the annotations ask for, whatever their times.
+fn annotated(etcd: &Etcd) -> impl Iterator<Item = Requested> {
+    let requested = |id, kind, parameters, time| {
+        Requested::new(Source::Annotation, id, Request::new(kind, parameters), time)
+    };
+    let restart = request_time(etcd, RESTART).and_then(Result::ok).map(|time| {
+        let parameters = json!({"createdBefore": time.to_string()});
+        requested(format!("restart by request of {time}"), restart::NAME, parameters, time)
+    });
+    let defragment = request_time(etcd, DEFRAGMENT).and_then(Result::ok);
+    let defragment =
+        defragment.map(|time| requested(format!("request of {time}"), defragment::NAME, json!({}), time));
+    let lead = lead_requested(etcd).and_then(Result::ok).map(|(member, time)| {
+        requested(
+            format!("{member} leads, by request of {time}"),
+            lead::NAME,
+            json!({"member": member}),
+            time,
+        )
+    });
+    [restart, defragment, lead].into_iter().flatten()
+}
+
+/// Returns the annotation that can request a kind of operation instead of a task.
+pub(crate) fn annotation_of(kind: &str) -> Option<&'static str> {
+    let all = [(restart::NAME, RESTART), (defragment::NAME, DEFRAGMENT), (lead::NAME, LEAD)];
+    all.into_iter().find(|(name, _)| *name == kind).map(|(_, annotation)| annotation)
+}
+
+/// Whether an annotation counts now. It stays in the manifest, and must not count again in a later cluster.
+fn is_due(observed: &Observed, requested: &Requested) -> bool {
+    let age = observed.now.duration_since(requested.time);
+    if requested.request.kind == restart::NAME {
+        let is_older = |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
+        return !age.is_negative() && observed.pods.iter().any(|pod| is_older(pod.created));
+    }
+    (SignedDuration::ZERO..RECENT).contains(&age) && matches!(observed.record, Some(Ok(_)))
+}
+
+fn scheduled(observed: &Observed) -> Option<Requested> {
+    let schedule = Schedule::read(observed.etcd.spec.etcd.defragmentation_schedule.as_deref()?)?;
+    let first = schedule.next(observed.now.checked_sub(RECENT).ok()?);
+    let times = std::iter::successors(first, |time| schedule.next(*time));
+    let time = times.take_while(|time| *time <= observed.now).last()?;
+    let request = Request::new(defragment::NAME, json!({}));
+    Some(Requested::new(Source::Schedule, format!("schedule of {time}"), request, time))
+}
+
+/// Asks for a defragmentation once an hour, since etcd compacts its history meanwhile; and after pods were replaced, since
+/// they may have a higher quota. One that fails is repeated once.
+fn full(observed: &Observed) -> Option<Requested> {
+    let hour = observed.now.as_second().div_euclid(RECENT.as_secs()).saturating_mul(RECENT.as_secs());
+    let (hour, request) = (Timestamp::from_second(hour).ok()?, Request::new(defragment::NAME, json!({})));
+    if !observed.has_alarm(NOSPACE) {
+        let id =
+            wants_defragmentation(observed).then(|| format!("the database is mostly unused at {hour}"))?;
+        return Some(Requested::new(Source::Alarm, id, request, observed.now));
+    }
+    let mut pods = sha256(observed.pods.iter().map(|pod| pod.uid.as_str()).collect::<String>().as_bytes());
+    pods.truncate(6);
+    let mut id = format!("the database is full at {hour}, pods {pods}");
+    let again = format!("again, {id}");
+    if observed
+        .etcd
+        .status
+        .operations
+        .iter()
+        .any(|known| known.id == again || known.id == id && known.is(State::Failed))
+    {
+        id = again;
+    }
+    Some(Requested::new(Source::Alarm, id, request, observed.now))
+}
+
+/// Asks for the changes of the spec that need an operation. One that fails is repeated with the next generation.
+fn changes_of_spec(observed: &Observed) -> impl Iterator<Item = Requested> {
+    let all = [
+        (replace_volumes::NAME, observed.wants_other_volumes()),
+        (downgrade::NAME, downgrade_target(observed).is_some()),
+    ];
+    let (generation, now, is_whole) =
+        (observed.etcd.generation, observed.now, observed.succession().is_none());
+    // An operation that the replacement of its cluster has ended begins again in the new one.
+    let clusters =
+        observed.etcd.status.former_clusters.last().map(|former| format!(" after cluster {}", former.id));
+    all.into_iter().filter(move |(_, is_wanted)| *is_wanted && is_whole).map(move |(kind, _)| {
+        let id = format!("{kind} for generation {generation}{}", clusters.as_deref().unwrap_or_default());
+        Requested::new(Source::Spec, id, Request::new(kind, json!({})), now)
+    })
+}
+
+/// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
+fn authentication(observed: &Observed) -> Option<Requested> {
+    let revision = authenticate::pending_authentication(observed)?;
+    let minute = Timestamp::from_second(observed.now.as_second().div_euclid(60).saturating_mul(60)).ok()?;
+    let id =
+        format!("generation {} at {minute}, {:.8}", observed.etcd.generation, sha256(revision.as_bytes()));
+    Some(Requested::new(Source::Spec, id, Request::new(authenticate::NAME, json!({})), observed.now))
+}
+
+/// Reads the time in an annotation with a request.
+fn request_time(etcd: &Etcd, annotation: &str) -> Option<Result<Timestamp, String>> {
+    let text = etcd.annotations.get(annotation)?;
+    Some(text.parse().map_err(|_| {
+        format!("the annotation {annotation} has {text:?}, which is no time such as 2026-12-20T18:00:00Z")
+    }))
+}
+
+/// Returns the member that is to lead, and when that was requested.
+fn lead_requested(etcd: &Etcd) -> Option<Result<(String, Timestamp), String>> {
+    let text = etcd.annotations.get(LEAD)?;
+    let read = || {
+        let (member, time) = text.split_once(' ')?;
+        etcd.ordinal(member).filter(|ordinal| *ordinal < etcd.spec.replicas)?;
+        Some((member.to_owned(), time.parse().ok()?))
+    };
+    Some(read().ok_or_else(|| {
+        format!("the annotation {LEAD} has {text:?}, which is no member with a time, such as \"{}-0 2026-12-20T18:00:00Z\"", etcd.name)
+    }))
+}
+
+/// Lists requests in annotations that can't be read. One that a member was to lead is done with once that member has left.
+pub(in crate::controller) fn unusable_requests(
+    etcd: &Etcd,
+    departed: &BTreeMap<String, MemberId>,
+) -> impl Iterator<Item = String> {
+    let times = [request_time(etcd, DEFRAGMENT), request_time(etcd, RESTART)].into_iter().flatten();
+    let member = etcd.annotations.get(LEAD).and_then(|text| text.split(' ').next());
+    let has_left = member.is_some_and(|member| departed.contains_key(member));
+    let lead = lead_requested(etcd).and_then(Result::err).filter(|_| !has_left);
+    times.filter_map(Result::err).chain(lead)
+}

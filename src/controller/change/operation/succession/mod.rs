@@ -1,0 +1,126 @@
+//! The stages by which a new cluster succeeds the present one, in the same pods and volumes.
+//!
+//! One member prepares the new cluster's data while the present one still runs. Then all pods end, the record of the cluster is
+//! replaced, and the pods return. The new cluster has another id, so that no member of the former one can disturb it. It can't
+//! begin twice, since only one volume has its data.
+//!
+//! | stage | what happens |
+//! |---|---|
+//! | `Inspect` | the members say how far their data goes |
+//! | `Prepare` | one member creates the data of the new cluster |
+//! | `Stop`, `Switch` | all pods end, and the record is replaced |
+//! | `Start`, `Join` | the pods set their data aside. One starts the new cluster, and the others join it |
+
+mod prepare;
+mod switch;
+
+use jiff::SignedDuration;
+
+use super::kind::{Fault, Kind, Next, ordinal};
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{ClusterId, RestoreRequest};
+use prepare::prepare;
+use switch::{start, switch};
+
+const SHARED: &str = "ERR_SHARED_CLUSTER";
+pub(super) const NO_DATA: &str = "ERR_NO_DATA";
+
+/// How long a member that may have data has to answer. An agent whose etcd keeps crashing looks once a minute.
+const ANSWER: SignedDuration = SignedDuration::from_secs(90);
+
+/// Where the keys of the new cluster come from.
+pub(super) enum Origin {
+    Backup(RestoreRequest),
+    /// What the members' volumes have of a cluster. So many of them must have some, unless a member is named.
+    Volumes {
+        cluster: ClusterId,
+        needed: usize,
+    },
+}
+
+/// What distinguishes the kinds of operations that have these stages.
+pub(super) trait Successor {
+    /// Says what the new cluster begins with.
+    fn begins_with(&self) -> String;
+
+    /// Returns the member that is to prepare it, if one is named.
+    fn member(&self) -> Option<&str>;
+
+    /// Checks that it is possible.
+    fn check(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault>;
+
+    /// Returns its origin, or why the present cluster must not be stopped.
+    fn origin(&self, observed: &Observed, present: ClusterId) -> Result<Origin, Fault>;
+}
+
+impl<S: Successor> Kind for S {
+    fn describe(&self) -> String {
+        format!(
+            "a new cluster is prepared from {}. Then all members stop, set their data aside, and start as that cluster",
+            self.begins_with()
+        )
+    }
+
+    fn is_succession(&self) -> bool {
+        true
+    }
+
+    fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
+        let is_joining =
+            etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none();
+        if is_joining || !etcd.status.other_voters.is_empty() {
+            let others =
+                if is_joining { "its source".to_owned() } else { etcd.status.other_voters.join(", ") };
+            return Err(shared(etcd, &others));
+        }
+        if let Some(member) = self.member() {
+            ordinal(etcd, size(etcd, pods), member)?;
+        }
+        self.check(etcd, pods)
+    }
+
+    fn committed(&self, operation: &Operation) -> Option<String> {
+        let has_stopped = operation.is_at(&[Stage::Stop, Stage::Switch, Stage::Start, Stage::Join]);
+        has_stopped.then(|| {
+            "the members were stopped already. etcd-warden revert returns to their data afterwards".to_owned()
+        })
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+        match operation.stage() {
+            Some(Stage::Stop | Stage::Switch) => switch(observed, operation),
+            Some(Stage::Start | Stage::Join) => start(observed, operation),
+            _ => prepare(self, observed, operation, earlier).unwrap_or_else(|next| next),
+        }
+    }
+
+    fn expired(&self, observed: &Observed, wait: &str) -> Fault {
+        let is_new = observed.is_new
+            || observed
+                .succession()
+                .is_some_and(|succession| succession.operation.is_at(&[Stage::Start, Stage::Join]));
+        let state = if is_new {
+            "the new cluster is recorded, and its members keep trying"
+        } else {
+            "the cluster wasn't replaced"
+        };
+        Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline; {state}: {wait}"))
+    }
+}
+
+fn shared(etcd: &Etcd, others: &str) -> Fault {
+    let message = format!(
+        "{} shares its cluster with {others}, which would go on as a second cluster: docs/recover.md says what to do",
+        etcd.name
+    );
+    Fault::new(SHARED, message)
+}
+
+/// Returns how many members an Etcd has while it is awake.
+fn size(etcd: &Etcd, pods: u32) -> u32 {
+    let known = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
+    if pods > 0 { pods } else { known.max().unwrap_or_default().saturating_add(1) }
+}

@@ -1,0 +1,278 @@
+//! The stages while the present cluster still runs: a member is chosen, and prepares the new one.
+#![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::{ANSWER, NO_DATA, Origin, Successor, shared, size};
+use crate::controller::change::operation::Fault;
+use crate::controller::change::operation::kind::{
+    Entry, MEMBER_FAILED, NOT_READY, Next, follow, why_no_voter,
+};
+use crate::controller::observe::node::how_to_fence;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::{Action, BootstrapPermit, ClusterId, LastEntry, Preparation, Role, Volume};
+
+/// Seconds for the preparation, which reads a whole backup.
+const PREPARE_TIME: u64 = 6 * 3600;
+
+/// Decides the stages before the members stop. An error is what comes first.
+pub(super) fn prepare(
+    kind: &impl Successor,
+    observed: &Observed,
+    operation: &Operation,
+    earlier: &[Operation],
+) -> Result<Next, Next> {
+    let is_ahead = |other: &&Operation| {
+        other.is_active() && other.replicas.is_some() && !other.is_at(&[Stage::Start, Stage::Join])
+    };
+    if let Some(other) = earlier.iter().find(is_ahead) {
+        return Err(Next::Waits(format!("waits: {} comes first", other.title())));
+    }
+    let origin =
+        present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
+    check_pods(observed).map_err(|why| Next::Waits(format!("waits: {why}")))?;
+    if operation.stage.is_none() {
+        let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
+        let stage =
+            Entry::new(if inspects { Stage::Inspect } else { Stage::Prepare }, None, "begins".to_owned());
+        return Ok(Next::Enter(
+            Entry { replicas: Some(size(&observed.etcd, observed.target.pods)), ..stage },
+            None,
+        ));
+    }
+    if let Some(result) = operation.results_of(Stage::Prepare).next() {
+        if result.failed {
+            let message = format!("{}: {}; the cluster wasn't replaced", result.member, result.message);
+            return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
+        }
+        check_complete(observed, operation, &origin).map_err(Next::Failed)?;
+        for pod in &observed.pods {
+            let stays = |why| Next::Waits(format!("waits: {} couldn't be created again: {why}", pod.name));
+            observed.check_successor(&pod.name).map_err(stays)?;
+        }
+        let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
+        let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
+        return Ok(Next::Enter(
+            Entry { replicas: Some(size(&observed.etcd, observed.target.pods).max(least)), ..stage },
+            None,
+        ));
+    }
+    if let Some(next) = follow(observed, operation, Stage::Prepare, &operation.occasion()) {
+        return Ok(next);
+    }
+    let chosen = operation.member.as_deref().or_else(|| kind.member());
+    let pod = match (chosen, &origin) {
+        (Some(member), _) => {
+            observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))?
+        }
+        (None, Origin::Backup(_)) => {
+            least_needed(observed).ok_or_else(|| Next::Waits("no member reports".to_owned()))?
+        }
+        (None, Origin::Volumes { cluster, needed }) => newest(observed, operation, *cluster, *needed)?,
+    };
+    ask_to_prepare(observed, operation, pod, origin)
+}
+
+/// Checks that all pods can end. One on a lost node never does, and could still run the former cluster.
+pub(super) fn check_pods(observed: &Observed) -> Result<(), String> {
+    let nodes: BTreeSet<&str> = observed.pods.iter().filter_map(|pod| observed.lost_node(pod)).collect();
+    if nodes.is_empty() { Ok(()) } else { Err(how_to_fence(nodes)) }
+}
+
+/// Returns the present cluster, if it has no other members than this Etcd's.
+fn present(observed: &Observed) -> Result<ClusterId, Fault> {
+    let etcd = &observed.etcd;
+    if let Some(related) = observed.related_etcds.first() {
+        return Err(shared(etcd, &format!("the Etcd {}", related.etcd)));
+    }
+    if observed.target.others.all > 0 {
+        return Err(shared(etcd, "its source, or other voters"));
+    }
+    match &observed.record {
+        Some(Ok(record)) => Ok(record.cluster),
+        Some(Err(why)) => {
+            Err(Fault::new(NOT_READY, format!("the record of its cluster can't be read: {why}")))
+        }
+        None => {
+            let message = format!(
+                "{} has no cluster yet: to begin with a backup, annotate it with etcd-warden.dev/restore",
+                etcd.name
+            );
+            Err(Fault::new(NOT_READY, message))
+        }
+    }
+}
+
+fn can_work(pod: &Pod) -> bool {
+    !pod.is_terminating && pod.report().is_some()
+}
+
+/// Returns the pod that the present cluster can best do without.
+fn least_needed(observed: &Observed) -> Option<&Pod> {
+    let is_usable = |pod: &&Pod| {
+        // One that isn't ready and doesn't say why may be on a node that is lost.
+        let answers = pod.is_ready || pod.wait_reason().is_some();
+        can_work(pod)
+            && answers
+            && pod.report().is_some_and(|report| !matches!(report.volume, Volume::Unreadable(_)))
+    };
+    let usable = observed.pods.iter().filter(is_usable).filter(|pod| !observed.is_to_leave(pod));
+    usable.min_by_key(|pod| (pod.is_ready, pod.role() == Some(Role::Leader), pod.ordinal))
+}
+
+/// Asks each member where its log of a cluster ends. Returns the pod with the newest one.
+fn newest<'a>(
+    observed: &'a Observed,
+    operation: &Operation,
+    cluster: ClusterId,
+    needed: usize,
+) -> Result<&'a Pod, Next> {
+    let (occasion, etcd) = (format!("{}, {}", operation.occasion(), Stage::Inspect), &observed.etcd);
+    if let Some(note @ Next::Note(_)) = follow(observed, operation, Stage::Inspect, &occasion) {
+        return Err(note);
+    }
+    let has_answered = |ordinal: u32| {
+        operation.results_of(Stage::Inspect).any(|result| result.member == etcd.member(ordinal))
+    };
+    let is_unasked = |pod: &&Pod| {
+        can_work(pod) && !has_answered(pod.ordinal) && pod.task_requested.as_ref() != Some(&occasion)
+    };
+    if let Some(pod) = observed.pods.iter().find(is_unasked) {
+        let stage =
+            Entry::new(Stage::Inspect, None, "the members are asked how far their data goes".to_owned());
+        // An agent of an earlier release doesn't know the task, and no rollout replaces it without a quorum.
+        return Err(ask(
+            observed,
+            operation,
+            pod,
+            stage,
+            (occasion, Action::Inspect { cluster }),
+            !pod.proves_quorum(),
+        ));
+    }
+    let is_expected = |ordinal: &u32| {
+        !has_answered(*ordinal) && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none())
+    };
+    if let Some(ordinal) = (0..observed.target.pods).find(is_expected)
+        && !has_waited(observed, operation)
+    {
+        return Err(Next::Waits(format!("{} has not answered yet", etcd.member(ordinal))));
+    }
+    let logs = operation
+        .results_of(Stage::Inspect)
+        .filter_map(|result| Some((result.message.parse().ok()?, &result.member)));
+    let logs: Vec<(LastEntry, &String)> = logs.collect();
+    match logs.iter().min_by_key(|(last, member)| (std::cmp::Reverse(*last), *member)) {
+        Some((_, member)) if logs.len() >= needed => {
+            observed.pod_of(member).ok_or_else(|| Next::Waits(why_no_voter(observed, member)))
+        }
+        Some((_, member)) => {
+            let message = format!(
+                "only {} of the {needed} members that a quorum needs have data of cluster {cluster}, so writes may be missing. \
+                 To accept that, repeat it with --from {member}",
+                logs.len()
+            );
+            Err(Next::Failed(Fault::new(NO_DATA, message)))
+        }
+        None => Err(Next::Failed(Fault::new(
+            NO_DATA,
+            format!("no member that answers has data of cluster {cluster}: restore a backup"),
+        ))),
+    }
+}
+
+/// Checks that no member with data has returned since the members were compared.
+fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -> Result<(), Fault> {
+    let Origin::Volumes { cluster, .. } = origin else { return Ok(()) };
+    let has_returned = |pod: &&Pod| {
+        let has_data = pod.report().is_some_and(
+            |report| matches!(report.volume, Volume::Data { cluster: of, .. } if of == *cluster),
+        );
+        let mut answers = operation
+            .results_of(Stage::Inspect)
+            .filter(|result| result.member == observed.etcd.member(pod.ordinal));
+        // One that is still asked is on a node that doesn't answer.
+        has_data && answers.next().map_or_else(|| pod.open_task().is_none(), |answer| answer.failed)
+    };
+    let returned = observed
+        .pods
+        .iter()
+        .find(has_returned)
+        .filter(|_| operation.results_of(Stage::Inspect).next().is_some());
+    returned.map_or(Ok(()), |pod| {
+        Err(Fault::new(
+            NOT_READY,
+            format!("{} has returned with data: the cluster wasn't replaced", pod.name),
+        ))
+    })
+}
+
+fn ask_to_prepare(
+    observed: &Observed,
+    operation: &Operation,
+    pod: &Pod,
+    origin: Origin,
+) -> Result<Next, Next> {
+    let member = observed.etcd.member(pod.ordinal);
+    let config = observed.config().filter(|_| can_work(pod));
+    let config = config.ok_or_else(|| Next::Waits(why_no_voter(observed, &member)))?;
+    let (restore, from) = match origin {
+        Origin::Backup(_) if let Some(why) = &observed.refusal => {
+            return Err(Next::Waits(format!("waits: no pod can get access to the backup: {why}")));
+        }
+        Origin::Backup(backup) => (Some(backup), None),
+        Origin::Volumes { cluster, .. } => (None, Some(cluster)),
+    };
+    let permit = BootstrapPermit {
+        token: format!("{}/{}", observed.etcd.uid, operation.id),
+        initial_cluster: config.initial_entries(pod.ordinal),
+        restore,
+    };
+    let stage = Entry::new(Stage::Prepare, Some(member), format!("{} prepares the new cluster", pod.name));
+    let stage = Entry { prepares: permit.cluster(), ..stage }.within(PREPARE_TIME);
+    let action = Action::Prepare(Box::new(Preparation { permit, from }));
+    Ok(ask(observed, operation, pod, stage, (operation.occasion(), action), true))
+}
+
+/// Proposes a task. With `needs_template`, an outdated pod is replaced first: only the template gives it access to the backup.
+fn ask(
+    observed: &Observed,
+    operation: &Operation,
+    pod: &Pod,
+    stage: Entry,
+    (occasion, action): (String, Action),
+    needs_template: bool,
+) -> Next {
+    let Some(revision) = observed.revision() else {
+        return Next::Waits(
+            "the StatefulSet's last change has not been seen by its controller yet".to_owned(),
+        );
+    };
+    if let Some(other) = pod.open_task().filter(|_| pod.proves_quorum()) {
+        return Next::Waits(format!("{} is at work: {other}", pod.name));
+    }
+    if !needs_template || pod.revision == revision {
+        return Next::Propose(
+            stage,
+            Proposal::new(Write::task(pod, occasion, action), Cost::Nothing, Priority::Succession),
+        );
+    }
+    let restart = Write::restart(pod, "it helps to prepare a new cluster");
+    let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
+    // A member that is down may never return, and the cluster is about to stop anyway.
+    let all = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
+    let excused = all.filter(|_| has_waited(observed, operation)).collect();
+    let stage = Entry { message: format!("{} restarts first", pod.name), ..stage };
+    Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
+}
+
+/// Whether the members have had their time to answer.
+fn has_waited(observed: &Observed, operation: &Operation) -> bool {
+    let began = operation.started_at.as_ref().and_then(|time| time.parse::<Timestamp>().ok());
+    began.is_none_or(|began| observed.now.duration_since(began) >= ANSWER)
+}

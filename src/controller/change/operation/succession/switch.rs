@@ -1,0 +1,66 @@
+//! The stages from the end of the former cluster's pods until all members have joined the new one.
+
+use super::prepare::check_pods;
+use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::render::current_revision;
+use crate::etcd::Operation;
+use crate::etcd::operation::Stage;
+use crate::member::WaitReason;
+
+/// Waits until no pod can run the former cluster, and until the new one is recorded.
+pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
+    let cluster = operation.cluster_id.as_deref().unwrap_or_default();
+    let set = observed.stateful_set().map(|set| &set.object);
+    let is_off =
+        |set| current_revision(set).is_some() && set.pointer("/spec/replicas").is_some_and(|pods| pods == 0);
+    if set.is_some_and(is_off) && observed.pods.is_empty() {
+        let (stage, what) =
+            if observed.is_new { (Stage::Start, "starts") } else { (Stage::Switch, "is being recorded") };
+        return Next::Enter(Entry::new(stage, None, format!("cluster {cluster} {what}")), None);
+    }
+    Next::Waits(check_pods(observed).err().unwrap_or_else(|| "all members stop".to_owned()))
+}
+
+pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
+    let cluster = operation.cluster_id.as_deref().unwrap_or_default();
+    let votes = |member: &str| {
+        let pod = observed.pod_of(member).filter(|pod| pod.proves_quorum());
+        pod.and_then(Pod::report)
+            .and_then(|report| report.cluster)
+            .is_some_and(|of| of.to_string() == cluster)
+    };
+    if operation.is_at(&[Stage::Start]) {
+        let first = operation.results_of(Stage::Prepare).next().map_or("", |result| &result.member);
+        if !votes(first) {
+            return Next::Waits(format!("cluster {cluster} starts: {}", progress_of(observed, first)));
+        }
+        return Next::Enter(Entry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
+    }
+    match (0..observed.target.members)
+        .map(|ordinal| observed.etcd.member(ordinal))
+        .find(|member| !votes(member))
+    {
+        Some(member) => {
+            let message = format!(
+                "cluster {cluster} serves, and the others join it: {}",
+                progress_of(observed, &member)
+            );
+            Next::Enter(Entry::new(Stage::Join, Some(member), message), None)
+        }
+        None => Next::Succeeded(format!("cluster {cluster} runs with all members")),
+    }
+}
+
+/// Says what a member waits for, unless that is part of every start. Until the new cluster answers, an empty volume looks lost.
+fn progress_of(observed: &Observed, member: &str) -> String {
+    let is_usual = |pod: &Pod| {
+        pod.trouble.is_none()
+            && matches!(pod.wait_reason(), None | Some(WaitReason::CatchingUp | WaitReason::DataLost))
+    };
+    if observed.pod_of(member).is_some_and(is_usual) {
+        format!("{member} is next")
+    } else {
+        why_no_voter(observed, member)
+    }
+}

@@ -1,0 +1,105 @@
+//! The record of the Etcd's cluster: when it is created, and when it is replaced.
+
+use std::collections::BTreeSet;
+
+use serde_json::{Value, json};
+
+use super::operation::has_discarded;
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::Kind;
+use crate::controller::observe::succession::Succession;
+use crate::controller::observe::{Join, Observed, Pod, clusters};
+use crate::controller::plan::Write;
+use crate::controller::render::{BELONGS_TO, common_labels};
+use crate::etcd::{FormerCluster, OwnedStatus};
+use crate::member::succession::write_former;
+use crate::member::{ClusterId, ClusterRecord, FORMER_CLUSTERS};
+
+/// So many former clusters are remembered after their data was discarded: a volume that wasn't mounted may still have some.
+const DISCARDED_MAX: usize = 20;
+
+/// Returns the next write of the record. It is immutable, so it is replaced in two steps.
+pub(super) fn record_write(observed: &Observed) -> Option<Write> {
+    let Some(new) = observed.succession().and_then(Succession::cluster_to_record) else {
+        return cluster_to_record(observed).map(Write::RecordCluster);
+    };
+    let (kind, name) = (Kind::ConfigMap, ClusterRecord::name(&observed.etcd.name));
+    match (observed.cluster_record(), &observed.record) {
+        (None, _) => Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) }),
+        // Only the status knows this cluster afterwards.
+        (Some(object), Some(Ok(ClusterRecord { cluster }))) if is_former(&observed.etcd, *cluster) => {
+            Some(Write::Delete { kind, name, uid: object.uid.clone() })
+        }
+        (Some(_), _) => None,
+    }
+}
+
+fn is_former(etcd: &Etcd, cluster: ClusterId) -> bool {
+    etcd.status.former_clusters.iter().any(|former| former.id == cluster.to_string())
+}
+
+/// Returns the ConfigMap that records a cluster.
+pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> Value {
+    let mut data = ClusterRecord { cluster }.data();
+    let former = etcd.status.former_clusters.iter().filter_map(|former| former.id.parse().ok());
+    let former = write_former(former.filter(|former| *former != cluster));
+    data.extend((!former.is_empty()).then(|| (FORMER_CLUSTERS.to_owned(), former)));
+    let (name, labels) = (ClusterRecord::name(&etcd.name), common_labels(&etcd.name));
+    json!({
+        "apiVersion": "v1", "kind": "ConfigMap", "immutable": true, "data": data,
+        "metadata": {"name": name, "labels": labels, "annotations": {BELONGS_TO: etcd.uid}},
+    })
+}
+
+/// Returns `status.formerClusters`.
+pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<FormerCluster> {
+    let status = &observed.etcd.status;
+    let mut all = status.former_clusters.clone();
+    if let Some(Ok(ClusterRecord { cluster })) = observed.record {
+        let ends =
+            !observed.is_new && observed.succession().and_then(Succession::cluster_to_record).is_some();
+        if !ends {
+            // An operation that fails between the two writes leaves this cluster in place.
+            all.retain(|former| former.id != cluster.to_string());
+        } else if !is_former(&observed.etcd, cluster) {
+            let members = u32::try_from(status.members.len()).unwrap_or(u32::MAX);
+            all.push(FormerCluster {
+                id: cluster.to_string(),
+                members,
+                ended_at: format!("{:.0}", observed.now),
+                discarded: false,
+            });
+        }
+    }
+    for former in &mut all {
+        former.discarded |= has_discarded(next, &former.id);
+    }
+    let mut surplus = all.iter().filter(|former| former.discarded).count().saturating_sub(DISCARDED_MAX);
+    all.retain(|former| {
+        let is_forgotten = former.discarded && surplus > 0;
+        surplus -= usize::from(is_forgotten);
+        !is_forgotten
+    });
+    all
+}
+
+/// Returns the cluster that is to be recorded: once a quorum of it, or the completed join, is proved.
+fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
+    if observed.record.is_some() {
+        return None;
+    }
+    if let Some(join) = observed.join().filter(|_| !observed.is_joined()) {
+        return match join {
+            Join::Complete(cluster) => Some(cluster),
+            Join::Waits { .. } => None,
+        };
+    }
+    let reports = || observed.pods.iter().filter_map(Pod::report);
+    let ids: BTreeSet<ClusterId> = reports().flat_map(clusters).collect();
+    // Only a cluster with quorum returns a linearizable list.
+    let has_quorum = observed.pods.iter().any(|pod| {
+        pod.is_voter()
+            && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
+    });
+    ids.first().copied().filter(|_| has_quorum && ids.len() == 1)
+}

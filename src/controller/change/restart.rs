@@ -1,0 +1,111 @@
+//! Which pod restarts next, and what that costs the cluster: for rollouts, restarts on request, and repairs during a deletion.
+
+use super::snapshot_first::awaited_snapshot;
+use super::tls::{failed_handshake, handshake_of};
+use crate::controller::observe::membership::has_lost_quorum;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
+use crate::controller::render::image;
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::Minor;
+use crate::member::{Role, Volume};
+
+/// Checks that a pod which is deleted now would be created again, and that no other one is being replaced.
+pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
+    if observed.namespace_ends {
+        return Err(Progress::Waits(
+            "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
+        ));
+    }
+    let missing = (0..observed.target.pods).find(|ordinal| observed.pod(*ordinal).is_none());
+    let terminating = || observed.pods.iter().find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
+    let pod = missing.map(|ordinal| format!("{}-{ordinal}", observed.etcd.name)).or_else(terminating);
+    pod.map_or(Ok(()), |pod| Err(Progress::Waits(format!("{pod} is being replaced"))))
+}
+
+/// Chooses the next of these pods: one that is down already, since the restart may be what it needs; the leader last.
+pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a Pod, Progress> {
+    // A pod on a lost node would never end.
+    let pods = || pods.iter().copied().filter(|pod| observed.lost_node(pod).is_none());
+    let idle = pods().find(|pod| is_no_member(observed, pod) || is_down(observed, pod));
+    if let Some(pod) = idle.or_else(|| pods().rfind(|pod| needs_repair(observed, pod))) {
+        return Ok(pod);
+    }
+    let hazard = || {
+        observed.security.hazard.as_ref().map(|why| format!("a member that restarts wouldn't return: {why}"))
+    };
+    awaited_snapshot(observed).map_or(Ok(()), |why| Err(Progress::Waits(why)))?;
+    if let Some(why) = image_jumps(observed).or_else(hazard).or_else(|| failed_handshake(observed)) {
+        return Err(Progress::Stalled(why));
+    }
+    let next = pods().max_by_key(|pod| {
+        (handshake_of(observed, pod).is_some(), pod.role() != Some(Role::Leader), pod.ordinal)
+    });
+    next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
+}
+
+/// Proposes to restart or resize a pod. `priority` applies if its member is healthy.
+pub(super) fn propose(observed: &Observed, pod: &Pod, write: Write, priority: Priority) -> Proposal {
+    if is_no_member(observed, pod) || is_down(observed, pod) {
+        return Proposal::new(write, Cost::Nothing, Priority::Repair);
+    }
+    if needs_repair(observed, pod) {
+        let excused = vec![observed.etcd.member(pod.ordinal)];
+        return Proposal { excused, ..Proposal::new(write, Cost::Voter, Priority::Repair) };
+    }
+    Proposal::new(write, Cost::Voter, priority)
+}
+
+/// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
+pub(super) fn is_down(observed: &Observed, pod: &Pod) -> bool {
+    // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
+    let is_unready = |pod: &Pod| Some(pod.revision.as_str()) == observed.revision() && !pod.is_ready;
+    let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
+    !pod.is_running
+        || pod.runs_no_etcd() && !spec_may_be_wrong() && image_jumps(observed).is_none()
+        || may_restore_quorum(observed, pod)
+}
+
+/// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with it, and another
+/// minor corrects nothing.
+fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
+    let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
+    let mut current =
+        observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_stranded(other));
+    let minor = observed.stateful_set().and_then(|set| Minor::of_image(image(&set.object)?));
+    let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
+    pod.outdated.is_some()
+        && is_waiting(pod)
+        && has_data
+        && has_lost_quorum(observed)
+        && current.all(|other| is_waiting(other) && !other.runs_no_etcd())
+        && (minor.is_none() || minor == pod.minor() || pod.runs_no_etcd() && image_jumps(observed).is_none())
+        && Safeguard::RepairWithoutQuorum.is_on()
+}
+
+/// Whether a pod isn't ready, and may restart if it is the only such one.
+pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
+    !pod.is_ready && pod.role() != Some(Role::Learner) && image_jumps(observed).is_none()
+}
+
+/// Whether a pod has no member. One that holds a bootstrap permit is about to have one.
+fn is_no_member(observed: &Observed, pod: &Pod) -> bool {
+    if observed.record.is_none() && pod.permit.is_some() {
+        return false;
+    }
+    pod.report().is_some_and(|report| report.id.is_none()) && !observed.lists(pod)
+}
+
+/// Names a member that runs an etcd from which the wanted image is more than one minor away: etcd supports no more.
+fn image_jumps(observed: &Observed) -> Option<String> {
+    let image = observed.wanted_image()?;
+    let wanted = Minor::of_image(image)?;
+    observed.pods.iter().find_map(|pod| {
+        let version = pod.report()?.etcd_version.as_deref()?;
+        let runs = Minor::of_version(version)?;
+        let goes_back = observed.etcd.spec.etcd.allow_downgrade && runs.can_go_back_to(wanted);
+        (!runs.may_become(wanted) && !goes_back).then(|| {
+            format!("{} runs etcd {version}, and {image} is more than one minor away: name an image of the next minor first", pod.name)
+        })
+    })
+}

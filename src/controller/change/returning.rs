@@ -1,0 +1,54 @@
+//! A change is complete once every member has a pod, and has started in it.
+
+use crate::controller::observe::Observed;
+use crate::controller::plan::Progress;
+use crate::controller::safeguard::Safeguard;
+use crate::member::WaitReason;
+
+pub(super) fn next(observed: &Observed) -> Progress {
+    let (present, wanted) = (observed.pods.len(), observed.target.pods);
+    let absent: Vec<Progress> = (0..wanted).filter_map(|ordinal| of_member(observed, ordinal)).collect();
+    match absent.into_iter().min_by_key(|progress| !progress.is_stalled()) {
+        Some(progress) => progress,
+        None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
+            Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
+        }
+        None => Progress::Done,
+    }
+}
+
+/// Says how far a member is that hasn't returned.
+pub(super) fn of_member(observed: &Observed, ordinal: u32) -> Option<Progress> {
+    let Some(pod) = observed.pod(ordinal) else {
+        let name = format!("{}-{ordinal}", observed.etcd.name);
+        return Some(match observed.check_successor(&name) {
+            Ok(()) => Progress::Working(format!(
+                "{} of {} pods exist as the spec wants them",
+                observed.pods.len(),
+                observed.target.pods
+            )),
+            Err(why) => Progress::Stalled(format!("{name} can't be created: {why}")),
+        });
+    };
+    // A member that has served in this pod has returned, whatever happens to it later.
+    let was_away = !observed.etcd.status.is_up_to_date()
+        || pod.is_starting()
+        || pod.runs_no_etcd()
+        || pod.trouble.is_some();
+    if pod.is_ready || !was_away || observed.is_to_leave(pod) || !Safeguard::AwaitReturn.is_on() {
+        return None;
+    }
+    let is_usual = matches!(
+        pod.wait_reason(),
+        None | Some(
+            WaitReason::AwaitingBootstrap
+                | WaitReason::CatchingUp
+                | WaitReason::OtherLearner
+                | WaitReason::Restoring
+        )
+    );
+    Some(match pod.waits_for() {
+        Some(why) if pod.trouble.is_some() || !is_usual => Progress::Stalled(why),
+        _ => Progress::Working(format!("{} is starting", pod.name)),
+    })
+}

@@ -1,0 +1,103 @@
+//! Rolling changes: one pod at a time, the leader last, and only while the cluster can do without it.
+
+use jiff::Timestamp;
+
+use super::restart::{check_replaceable, next_pod, propose};
+use crate::controller::observe::resize::{RESIZING, Resize, resize};
+use crate::controller::observe::{NOSPACE, Observed, Pod};
+use crate::controller::plan::{Cost, Mechanism, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
+use crate::member::Role;
+
+/// How long it takes, in seconds, until every node has brought a changed Secret into its pods: a kubelet syncs a pod about
+/// once a minute, and reads the Secret from a cache.
+const SECRET_SPREAD: i64 = 180;
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    match next_update(observed) {
+        Ok((proposal, message)) => plan.propose(Mechanism::Rollout, proposal, message),
+        Err(progress) => progress,
+    }
+}
+
+/// Returns the proposal for the next pod, with its message; or why there is none.
+fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
+    let set = &observed.stateful_set().ok_or(Progress::Done)?.object;
+    let unseen = "the StatefulSet's last change has not been seen by its controller yet";
+    let revision = current_revision(set).ok_or_else(|| Progress::Waits(unseen.to_owned()))?;
+    // A pod whose member is to leave isn't replaced before.
+    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let outdated: Vec<&Pod> =
+        staying.filter(|pod| is_due(observed, pod) && reason(observed, pod, revision).is_some()).collect();
+    if outdated.is_empty() {
+        return Err(Progress::Done);
+    }
+    check_replaceable(observed)?;
+    let resized = |pod: &Pod| format!("{} gets its new CPU and memory", pod.name);
+    for pod in outdated.iter().copied() {
+        match resize(observed, pod, set) {
+            Resize::Done => {
+                let mark = Write::MarkRevision(pod.into(), revision.to_owned());
+                return Ok((Proposal::new(mark, Cost::Nothing, Priority::Repair), resized(pod)));
+            }
+            Resize::UnderWay(why) if why.is_empty() => return Err(Progress::Waits(resized(pod))),
+            Resize::UnderWay(why) => return Err(Progress::Waits(format!("{}: {why}", resized(pod)))),
+            Resize::Needed(_) | Resize::Impossible => {}
+        }
+    }
+    leader_before_others(observed, &outdated, revision).map_or(Ok(()), |why| Err(Progress::Waits(why)))?;
+    let pod = next_pod(observed, &outdated)?;
+    let because = reason(observed, pod, revision).unwrap_or_default();
+    let (write, message) = match resize(observed, pod, set) {
+        Resize::Needed(_) if pod.revision != RESIZING => {
+            (Write::MarkRevision(pod.into(), RESIZING.to_owned()), resized(pod))
+        }
+        Resize::Needed(containers) => (Write::ResizePod { pod: pod.into(), containers }, resized(pod)),
+        _ => (Write::restart(pod, because), format!("{} is being replaced: {because}", pod.name)),
+    };
+    // Other settings of etcd may have a higher quota.
+    let is_remedy = observed.has_alarm(NOSPACE) && observed.differs_in(pod, CONFIG_HASH);
+    Ok((propose(observed, pod, write, if is_remedy { Priority::Remedy } else { Priority::Rollout }), message))
+}
+
+/// While an upgrade waits for its turn, a healthy pod only gets other resources.
+fn is_due(observed: &Observed, pod: &Pod) -> bool {
+    !observed.awaits_turn || !pod.is_ready || pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
+}
+
+/// Why a pod has to be replaced; nothing if it is up to date.
+fn reason(observed: &Observed, pod: &Pod, revision: &str) -> Option<&'static str> {
+    if pod.revision != revision {
+        return Some("the spec has changed");
+    }
+    if pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now)) {
+        return Some("its volume has grown, and its file system grows when it is mounted again");
+    }
+    let changed = pod.report().is_some_and(|report| report.ca_changed);
+    changed.then_some("its authority has changed, which etcd reads only when it starts")
+}
+
+/// Makes a leader wait that is the first to see a changed authority, until the others see it too: it would hand leadership to
+/// a member that is restarted next.
+fn leader_before_others(observed: &Observed, outdated: &[&Pod], revision: &str) -> Option<String> {
+    let [leader] = outdated else { return None };
+    if leader.role() != Some(Role::Leader) || !leader.is_ready || leader.revision != revision {
+        return None;
+    }
+    let before =
+        observed.etcd.status.condition("AllMembersUpdated").filter(|before| before.status == "False");
+    let began = before.and_then(|before| before.last_transition_time.parse::<Timestamp>().ok());
+    let began = began.unwrap_or(observed.now);
+    let is_old = |pod: &&Pod| {
+        let started = pod.report().and_then(|report| report.started.parse::<Timestamp>().ok());
+        pod.name != leader.name && started.is_some_and(|started| started < began)
+    };
+    let other = observed.pods.iter().find(is_old)?;
+    (observed.now.as_second() - began.as_second() < SECRET_SPREAD).then(|| {
+        format!(
+            "{} leads, and its authority has changed: it is replaced after {}, whose node has not brought the changed \
+             Secret yet",
+            leader.name, other.name
+        )
+    })
+}

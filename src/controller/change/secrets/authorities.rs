@@ -1,0 +1,79 @@
+//! The CAs of peers and of clients. They are in one Secret that no pod mounts.
+
+use std::time::Duration;
+
+use super::{Planner, data};
+use crate::controller::change::operation::Rotation;
+use crate::controller::observe::secrets::{authority, authority_keys};
+use crate::controller::render::protection::{Port, ca_secret};
+use crate::etcd::checks;
+use crate::pki::cluster::Authority;
+
+/// Type of that Secret.
+pub(super) const TYPE: &str = "etcd-warden.dev/ca";
+
+/// Parses a lifetime. One that admission would reject counts as the shortest.
+pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
+    const LONGEST: Duration = Duration::from_hours(100 * 8760);
+    Duration::from_secs(
+        checks::Duration::read_with_days(text).and_then(checks::Duration::seconds).unwrap_or_default(),
+    )
+    .clamp(Duration::from_mins(least_minutes), LONGEST)
+}
+
+impl Planner<'_> {
+    /// Returns the CAs of peers and of clients, as they are after this plan.
+    pub(super) fn authorities(&mut self) -> [Option<Authority>; 2] {
+        let name = ca_secret(&self.observed.etcd);
+        let stored = self.secrets.find(&name);
+        let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
+        let all = Port::ALL.map(|port| {
+            let next = self.next_authority(port, stored.and_then(|secret| authority(secret, port)))?;
+            let next = next.map_err(|error| self.faults.push(format!("can't create a CA: {error}"))).ok()?;
+            let [certificate, key, links, former] = authority_keys(port);
+            values.extend(data([
+                (&certificate, &next.certificate),
+                (&key, &next.key),
+                (&links, &next.links),
+                (&former, &next.former),
+            ]));
+            Some(next)
+        });
+        let faults = self.faults.len();
+        if all.iter().any(Option::is_some) {
+            self.put(&name, TYPE, values);
+        }
+        // Nothing is signed by a CA that isn't stored.
+        all.map(|authority| authority.filter(|_| self.faults.len() == faults))
+    }
+
+    fn next_authority(
+        &self,
+        port: Port,
+        stored: Option<Authority>,
+    ) -> Option<Result<Authority, rcgen::Error>> {
+        let (etcd, now) = (&self.observed.etcd, self.observed.now);
+        let (_, tls) = port.issuer(etcd).filter(|_| port.has_own_ca(etcd))?;
+        let (title, life) = (format!("etcd {} CA", port.name()), lifetime(&tls.ca_lifetime, 30));
+        let Some(stored) = stored else {
+            // If the Secret was lost, members and clients still have certificates of the CA that it had.
+            let names = self.observed.security.wanted.side(port).secrets()?;
+            let former = self.secrets.find(&names.ca).map(|secret| secret.text(&names.ca_key));
+            return Some(Authority::create(&title, former.unwrap_or_default(), None, now, life));
+        };
+        Some(match Rotation::of(etcd) {
+            Some(Rotation::Issue(since)) if !stored.is_newer_than(since) => {
+                Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
+            }
+            Some(Rotation::Retire) => Ok(Authority { former: String::new(), ..stored.pruned(now) }),
+            // A window that never opens must not let the CA expire.
+            None if stored.is_due(now, life)
+                && (self.observed.is_maintenance_time()
+                    || stored.is_due(now.saturating_sub(life / 6).unwrap_or(now), life)) =>
+            {
+                Authority::create(&title, &stored.bundle(), Some(&stored), now, life)
+            }
+            _ => Ok(stored.pruned(now)),
+        })
+    }
+}

@@ -1,0 +1,56 @@
+//! cert-manager replaces a certificate and its CA in one step, which would split the peers. So they mount a copy, which follows in
+//! three rollouts: both CAs are trusted, the certificate changes, and the former CA goes.
+
+use jiff::SignedDuration;
+
+use super::{Planner, data};
+use crate::controller::observe::secrets::{CERTIFICATE, KEY};
+use crate::controller::render::protection::{CA_KEY, bundle_secret};
+use crate::controller::secret::Secret;
+use crate::pki::check::Pair;
+
+/// A certificate that expires this soon is replaced in any case.
+const MARGIN: SignedDuration = SignedDuration::from_mins(10);
+
+impl Planner<'_> {
+    /// Plans the copy of the Secret that cert-manager has issued for peers.
+    pub(super) fn bundle(&mut self, issued: &str) {
+        let (observed, name) = (self.observed, bundle_secret(&self.observed.etcd));
+        let Some(issued) = self.secrets.find(issued) else { return };
+        let copy = self.secrets.find(&name);
+        // Members that still mount the issued Secret may be split already.
+        if let (None, Some(hazard)) = (copy, &observed.security.hazard)
+            && observed
+                .pods
+                .iter()
+                .any(|pod| observed.security_of(pod).is_some_and(|report| report.rejected.is_some()))
+        {
+            return self.faults.push(hazard.clone());
+        }
+        let copy = copy.filter(|_| !observed.pods.is_empty()).unwrap_or(issued);
+        let (new, trusted) = (issued.text(CA_KEY), copy.text(CA_KEY));
+        let accepts = |authorities: &str, secret: &Secret| {
+            let [certificate, key] = [CERTIFICATE, KEY].map(|key| secret.text(key).as_bytes());
+            let soon = observed.now.saturating_add(MARGIN).unwrap_or(observed.now);
+            Pair { certificate, key, authorities: authorities.as_bytes() }.check_client(soon).is_ok()
+        };
+        // Members of others don't take part in these rollouts.
+        let is_settled = observed.security.is_rolled_out && !observed.security.is_shared;
+        let joined = |first: &str, second: &str| {
+            format!("{}\n{}\n", first.trim(), second.replace(first.trim(), "").trim())
+        };
+        let (authorities, pair) = match (accepts(new, copy), accepts(trusted, issued)) {
+            (true, true) if !is_settled => (trusted.to_owned(), issued),
+            (true, _) => (new.to_owned(), issued),
+            // Another order of the CAs begins the next rollout.
+            (false, is_trusted) if is_trusted && is_settled || !accepts(trusted, copy) => {
+                (joined(new, trusted), issued)
+            }
+            (false, is_trusted) if is_trusted || trusted.contains(new.trim()) => (trusted.to_owned(), copy),
+            (false, _) => (joined(trusted, new), copy),
+        };
+        let values =
+            data([(CA_KEY, &authorities), (CERTIFICATE, pair.text(CERTIFICATE)), (KEY, pair.text(KEY))]);
+        self.put(&name, "kubernetes.io/tls", values);
+    }
+}

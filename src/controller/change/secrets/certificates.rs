@@ -1,0 +1,185 @@
+//! The certificates of members, agents and applications: issued by the controller's CAs, or requested from cert-manager.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use serde_json::{Value, json};
+
+use super::authorities::lifetime;
+use super::{Planner, data};
+use crate::controller::diff::with_hash;
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::secrets::{CERTIFICATE, KEY};
+use crate::controller::plan::Write;
+use crate::controller::render::protection::{CA_KEY, Issuer, Port, binding_secret};
+use crate::controller::render::{BELONGS_TO, annotation, common_labels, members_service, owner, with};
+use crate::controller::secret::Data;
+use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
+use crate::member::security::{APPLICATION, ROOT};
+use crate::pki::check::Pair;
+use crate::pki::cluster::{Authority, Subject};
+
+const APP: &str = "app";
+
+/// Lists the certificates of a port, each with the part of its Secret's name.
+fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(&'static str, Subject)> {
+    /// Most clusters can grow with the certificate that they have.
+    const MEMBERS: u32 = 7;
+    let (name, namespace) = (&etcd.name, &etcd.namespace);
+    let subject = |common_name: &str, hosts| Subject { common_name: common_name.to_owned(), hosts };
+    if port == Port::Peers {
+        // etcd looks these names up, and compares them with the address of a peer. It can't do that with a wildcard.
+        let own =
+            (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
+        let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
+        let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
+        return vec![("peer", subject("etcd-warden-peer", own.chain(further).map(canonical).collect()))];
+    }
+    let services =
+        [format!("{name}-client"), format!("*.{name}-peer"), format!("*.{}", members_service(name))];
+    let ends = [
+        String::new(),
+        format!(".{namespace}"),
+        format!(".{namespace}.svc"),
+        format!(".{namespace}.svc.cluster.local"),
+    ];
+    let hosts = services.iter().flat_map(|service| ends.iter().map(move |end| format!("{service}{end}")));
+    // A wildcard needs two labels after it.
+    let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
+    let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
+    vec![
+        // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
+        ("server", subject("", hosts.map(canonical).collect())),
+        ("agent", subject(ROOT, BTreeSet::new())),
+        (APP, subject(APPLICATION, BTreeSet::new())),
+    ]
+}
+
+/// Returns a host as it is read back from a certificate.
+fn canonical(host: String) -> String {
+    host.parse::<IpAddr>().map_or(host, |address| address.to_string())
+}
+
+/// Names the Certificates of cert-manager that an Etcd needs.
+pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
+    let named = Port::ALL.into_iter().filter_map(|port| Some((port, port.issuer(etcd)?)));
+    let named = named.filter(|(_, (issuer, _))| *issuer != Issuer::Controller);
+    named
+        .flat_map(|(port, (issuer, tls))| {
+            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(etcd, part))
+        })
+        .collect()
+}
+
+impl Planner<'_> {
+    /// Plans the certificates of a port. Returns the one for applications, with its key and its CAs.
+    pub(super) fn certificates(&mut self, port: Port, authority: Option<&Authority>) -> Option<Data> {
+        let etcd = &self.observed.etcd;
+        let (issuer, tls) = port.issuer(etcd)?;
+        let mut application = None;
+        for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
+            let name = issuer.secret(etcd, part);
+            let values = match issuer {
+                Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
+                Issuer::Controller => self.issue(
+                    &if part == APP { binding_secret(etcd) } else { name.clone() },
+                    &subject,
+                    authority?,
+                    tls,
+                ),
+            };
+            match values {
+                values if part == APP => application = values,
+                Some(values) if issuer == Issuer::Controller => self.put(&name, "kubernetes.io/tls", values),
+                Some(_) if port == Port::Peers => self.bundle(&name),
+                _ => {}
+            }
+        }
+        application
+    }
+
+    /// Returns what a Secret is to contain: its certificate, or a new one if that is due.
+    fn issue(
+        &mut self,
+        name: &str,
+        subject: &Subject,
+        authority: &Authority,
+        tls: &OwnedIssuedTls,
+    ) -> Option<Data> {
+        let (now, life, bundle) =
+            (self.observed.now, lifetime(&tls.certificate_lifetime, 10), authority.bundle());
+        let secret = self.secrets.find(name);
+        let [ca, certificate, key] =
+            [CA_KEY, CERTIFICATE, KEY].map(|key| secret.map_or("", |secret| secret.text(key)));
+        let pair =
+            Pair { certificate: certificate.as_bytes(), key: key.as_bytes(), authorities: bundle.as_bytes() };
+        // Members accept a CA without a link to theirs only after they have restarted with it.
+        let is_trusted = !authority.links.is_empty()
+            || ca == bundle && (self.observed.security.is_rolled_out || self.observed.pods.is_empty());
+        let stays = if authority.has_signed(certificate) {
+            subject.is_served_by(pair, now, life)
+        } else {
+            !is_trusted && pair.check_client(now).is_ok()
+        };
+        if stays {
+            return Some(data([(CA_KEY, &bundle), (CERTIFICATE, certificate), (KEY, key)]));
+        }
+        let issued = authority.issue(subject, now, life);
+        let (certificate, key) =
+            issued.map_err(|error| self.faults.push(format!("can't issue {name}: {error}"))).ok()?;
+        Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
+    }
+
+    /// Plans a Certificate of cert-manager. Returns what that has issued.
+    fn request(
+        &mut self,
+        name: &str,
+        subject: &Subject,
+        issuer: &OwnedIssuerRef,
+        tls: &OwnedIssuedTls,
+    ) -> Option<Data> {
+        let (etcd, live) = (&self.observed.etcd, self.observed.certificates.get(name));
+        let (addresses, hosts): (Vec<_>, Vec<_>) =
+            subject.hosts.iter().partition(|host| host.parse::<IpAddr>().is_ok());
+        let usages = ["digital signature", "client auth"]
+            .into_iter()
+            .chain((!hosts.is_empty()).then_some("server auth"));
+        let spec = json!({
+            "secretName": name, "issuerRef": issuer, "dnsNames": hosts, "ipAddresses": addresses,
+            "usages": usages.collect::<Vec<_>>(), "duration": format!("{}s", lifetime(&tls.certificate_lifetime, 60).as_secs()),
+            "privateKey": {"algorithm": "ECDSA", "size": 256, "rotationPolicy": "Always"},
+        });
+        let common_name = Some(json!(subject.common_name)).filter(|name| name != "");
+        let wanted = json!({
+            "apiVersion": "cert-manager.io/v1", "kind": "Certificate",
+            "metadata": {
+                "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name), "annotations": {BELONGS_TO: etcd.uid},
+                "ownerReferences": [owner(etcd)],
+            },
+            "spec": with(spec, "commonName", common_name),
+        });
+        match live {
+            Some(live) if annotation(live, BELONGS_TO) != Some(&etcd.uid) => {
+                self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
+            }
+            Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
+                self.faults.extend(unready(name, live));
+            }
+            _ => self.writes.push(Write::ApplyCertificate(with_hash(wanted))),
+        }
+        let [ca, certificate, key] = [CA_KEY, CERTIFICATE, KEY].map(|key| self.value(name, key));
+        Some(data([(CA_KEY, &ca?), (CERTIFICATE, &certificate?), (KEY, &key?)]))
+    }
+}
+
+/// Says why cert-manager hasn't issued a Certificate.
+fn unready(name: &str, certificate: &Value) -> Option<String> {
+    let conditions = certificate.pointer("/status/conditions").and_then(Value::as_array);
+    match conditions.into_iter().flatten().find(|condition| condition["type"] == "Ready") {
+        Some(ready) if ready["status"] == "True" => None,
+        ready => Some(format!(
+            "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe certificaterequests",
+            ready.and_then(|ready| ready["message"].as_str()).unwrap_or("it has no status")
+        )),
+    }
+}

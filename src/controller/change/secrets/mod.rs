@@ -1,0 +1,168 @@
+//! The Secrets that the controller creates and renews. Apart from the new keys and passwords, which are random, the plan is pure.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `authorities` | the CAs, and their rotation |
+//! | `certificates` | what they or cert-manager issue |
+//! | `bundle` | how peers change over to another CA of cert-manager |
+
+mod authorities;
+mod bundle;
+mod certificates;
+
+use std::collections::BTreeMap;
+
+use zeroize::Zeroizing;
+
+use crate::controller::observe::Observed;
+use crate::controller::observe::secrets::{CERTIFICATE, KEY, Secrets};
+use crate::controller::plan::{Plan, Progress, Write};
+use crate::controller::render::protection::{CA_KEY, Port, binding_secret, token_secret};
+use crate::controller::secret::{Data, Secret};
+use crate::etcd::CLIENT_PORT;
+use crate::member::Scheme;
+use crate::member::security::{APPLICATION, PASSWORD, ROOT, TOKEN_KEY};
+use crate::text::hexadecimal;
+
+pub(in crate::controller) use certificates::certificate_names;
+
+const OPAQUE: &str = "Opaque";
+
+/// Makes the plan, with the Secrets as they are.
+struct Planner<'a> {
+    observed: &'a Observed,
+    secrets: Secrets<'a>,
+    writes: Vec<Write>,
+    /// Why something can't be created.
+    faults: Vec<String>,
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let fault = observed.secrets_fault.clone().map(Progress::Stalled);
+    let is_needed =
+        observed.etcd.has_finalizer() && !(observed.etcd.is_terminating && observed.pods.is_empty());
+    let Some(secrets) = Secrets::of(observed).filter(|_| is_needed) else {
+        return fault.unwrap_or(Progress::Done);
+    };
+    let mut planner = Planner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
+    let [peers, clients] = planner.authorities();
+    planner.certificates(Port::Peers, peers.as_ref());
+    let application = planner.certificates(Port::Clients, clients.as_ref());
+    planner.credentials();
+    planner.binding(application);
+    let working =
+        (!planner.writes.is_empty()).then(|| Progress::Working("Secrets are being written".to_owned()));
+    plan.write(planner.writes);
+    fault
+        .or_else(|| planner.faults.into_iter().next().map(Progress::Stalled))
+        .or(working)
+        .unwrap_or(Progress::Done)
+}
+
+fn data<const N: usize>(values: [(&str, &str); N]) -> Data {
+    values.into_iter().map(|(key, value)| (key.to_owned(), value.as_bytes().to_vec().into())).collect()
+}
+
+/// Returns so many random bytes, in hexadecimal.
+fn random<const N: usize>() -> Option<Zeroizing<String>> {
+    let mut bytes = Zeroizing::new([0; N]);
+    aws_lc_rs::rand::fill(&mut *bytes).ok().map(|()| hexadecimal(&*bytes).into())
+}
+
+impl Planner<'_> {
+    /// Writes a Secret unless it has this content, or another owner.
+    fn put(&mut self, name: &str, kind: &str, data: Data) {
+        let etcd = &self.observed.etcd.name;
+        let new = || Secret {
+            name: name.to_owned(),
+            version: None,
+            etcd: Some(etcd.clone()),
+            kind: kind.to_owned(),
+            data: Data::new(),
+        };
+        let secret = self.secrets.find(name).cloned().unwrap_or_else(new);
+        // Etcds of one cluster share their CAs.
+        let is_own = secret
+            .etcd
+            .as_ref()
+            .is_some_and(|owner| owner == etcd || kind == authorities::TYPE && secret.kind == kind);
+        if !is_own {
+            self.faults.push(format!(
+                "the Secret {name} exists, and wasn't created for this Etcd: delete it, or rename the Etcd"
+            ));
+        } else if secret.data != data {
+            self.writes.push(Write::PutSecret(Secret { data, ..secret }));
+        }
+    }
+
+    fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {
+        self.secrets
+            .find(name)
+            .map(|secret| secret.text(key).to_owned().into())
+            .filter(|value: &Zeroizing<String>| !value.is_empty())
+    }
+
+    /// Generates the key that signs tokens, and the password of root unless the spec names one.
+    fn credentials(&mut self) {
+        let (etcd, security) = (&self.observed.etcd, &self.observed.security);
+        let name = token_secret(etcd);
+        let is_needed = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+        if let Some(key) = random::<32>().filter(|_| is_needed && self.value(&name, TOKEN_KEY).is_none()) {
+            self.put(&name, OPAQUE, data([(TOKEN_KEY, &key)]));
+        }
+        let generated =
+            security.wanted.authentication.as_ref().filter(|_| etcd.spec.etcd.auth_secret_ref.is_none());
+        if let Some(root) = generated.map(|credentials| &credentials.root)
+            && self.secrets.find(&root.secret).is_none_or(|secret| secret.get(&root.key).is_none())
+            && let Some(password) = random::<16>()
+        {
+            self.put(&root.secret, OPAQUE, data([("username", ROOT), (&root.key, &password)]));
+        }
+    }
+
+    /// Plans the Secret for applications. `application` has their certificate, if one is issued.
+    fn binding(&mut self, application: Option<Data>) {
+        let (etcd, security) = (&self.observed.etcd, &self.observed.security);
+        let name = binding_secret(etcd);
+        let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
+        let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
+        if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
+            return;
+        }
+        let (host, port) = (
+            format!("{}-client.{}.svc", etcd.name, etcd.namespace),
+            etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT),
+        );
+        let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
+        let mut values = data([
+            ("type", "etcd"),
+            ("provider", "etcd-warden"),
+            ("host", &host),
+            ("port", &port.to_string()),
+            ("uri", &url),
+            ("endpoints", &url),
+        ]);
+        let (present, wanted) = (security.next.clients.secrets(), security.wanted.clients.secrets());
+        match (application, present) {
+            // While other Secrets wait for their turn, applications need what works with the present ones.
+            (Some(application), _) if present.is_none() || present == wanted => values.extend(application),
+            (_, Some(names)) => {
+                let ca = self.value(&names.ca, &names.ca_key);
+                let kept = before.filter(|before| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY)));
+                let kept: BTreeMap<_, _> = kept.into_iter().flat_map(|before| before.data.clone()).collect();
+                values.extend(
+                    kept.into_iter().filter(|(key, _)| [CA_KEY, CERTIFICATE, KEY].contains(&key.as_str())),
+                );
+                values.extend(ca.map(|ca| data([(CA_KEY, &ca)])).unwrap_or_default());
+            }
+            (_, None) => {}
+        }
+        for (known, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
+            values.extend(values.get(key).cloned().map(|value| (known.to_owned(), value)));
+        }
+        if let Some(password) = self.value(&name, PASSWORD).or_else(random::<16>).filter(|_| has_user) {
+            values.extend(data([("username", APPLICATION), (PASSWORD, &password)]));
+        }
+        self.put(&name, "servicebinding.io/etcd", values);
+    }
+}

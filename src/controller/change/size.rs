@@ -1,0 +1,95 @@
+//! How many pods an Etcd needs for now. If fewer members are wanted than there are, the others keep their pods until they have
+//! left the cluster.
+
+use std::collections::BTreeMap;
+
+use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
+use crate::controller::observe::{Observed, ReportState};
+use crate::controller::render::Target;
+use crate::member::MemberId;
+
+pub(super) fn shape(observed: &mut Observed) {
+    let is_held = observed.succession().and_then(|succession| succession.pods(&observed.etcd)).is_some();
+    if observed.etcd.spec.replicas > 0 && !is_held {
+        observed.target.pods = needed_pods(observed);
+    }
+    // Until the cluster is recorded, its quorum may need every member that has begun it.
+    if observed.record.is_none() {
+        observed.target.members = observed.target.pods;
+    }
+    observed.target.others = others(observed);
+    observed.target.has_voter = observed.etcd.status.members.iter().any(has_vote);
+    observed.target.departed = departed(&observed.target);
+}
+
+/// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
+fn needed_pods(observed: &Observed) -> u32 {
+    let wanted = observed.target.members;
+    if !has_begun(observed) {
+        return wanted;
+    }
+    let set = observed.stateful_set().and_then(|set| set.object.pointer("/spec/replicas")?.as_u64());
+    let existing = set.and_then(|replicas| u32::try_from(replicas).ok()).unwrap_or_default();
+    let known = observed.etcd.status.members.iter().filter_map(|member| observed.etcd.ordinal(&member.name));
+    let known = known.max().map_or(0, |last| last.saturating_add(1));
+    let is_told = is_told(observed, wanted);
+    let last = (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_told));
+    last.map_or(wanted, |last| last.saturating_add(1))
+}
+
+/// Whether a cluster was formed or joined, or may be at any moment.
+fn has_begun(observed: &Observed) -> bool {
+    let status = &observed.etcd.status;
+    observed.cluster_record().is_some()
+        || status.bootstrap_attempt.is_some()
+        || !status.members.is_empty()
+        || observed.etcd.spec.source().is_some()
+}
+
+/// Whether the members' configuration says already how many remain, so that no other member joins any more.
+fn is_told(observed: &Observed, wanted: u32) -> bool {
+    observed.config().is_some_and(|config| !config.wants(wanted))
+}
+
+/// Whether the member with this ordinal is out of the cluster for good, and the others have seen that.
+fn is_out(observed: &Observed, ordinal: u32, is_told: bool) -> bool {
+    let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
+    let id = observed.member_id(ordinal);
+    // Without an agent, nothing can add a member. One that starts now reads the configuration first.
+    let never_ran =
+        || pod.is_none_or(|pod| !pod.is_running && matches!(pod.report_state, ReportState::Missing));
+    let has_left =
+        pod.is_some_and(|pod| observed.is_outside(pod)) || id.is_some_and(|id| observed.is_evicted(id));
+    let has_no_member = is_told && id.is_none() && never_ran();
+    let may_join = pod.is_some_and(|pod| pod.is_running && pod.may_join());
+    (has_left || has_no_member) && !may_join && !is_listed(observed, &name, id)
+}
+
+/// Whether a member that answers lists this one, or a member that never started and may be this one. If there is a cluster and
+/// none answers, the list may contain it.
+fn is_listed(observed: &Observed, name: &str, id: Option<MemberId>) -> bool {
+    let has_cluster = observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
+    if has_cluster && seen_in_cluster(observed).next().is_none() {
+        return true;
+    }
+    let mut listed = seen_in_cluster(observed).flatten();
+    listed.any(|member| match id {
+        Some(id) => member.id == id,
+        None => member.name == name || member.name.is_empty(),
+    })
+}
+
+/// Returns the last id of each member that has left since fewer were wanted: those known before, and those of pods that aren't
+/// needed any more.
+fn departed(target: &Target) -> BTreeMap<String, MemberId> {
+    let mut departed =
+        target.frozen.as_ref().map(|frozen| frozen.config.departed.clone()).unwrap_or_default();
+    let needed = target.pods;
+    if needed > 0 {
+        departed.extend(target.starts.pods().filter_map(|(pod, seen)| {
+            let ordinal: u32 = pod.rsplit('-').next()?.parse().ok()?;
+            (ordinal >= needed).then(|| (pod.to_owned(), seen.member))
+        }));
+    }
+    departed
+}

@@ -1,0 +1,140 @@
+//! The full snapshot that is taken before a hibernation, and before another minor of etcd. The change waits for it for a limited
+//! time, and not at all if the members can't take it.
+
+use serde_json::Value;
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::ops_task::{KnownTask, snapshot_time};
+use crate::controller::plan::{Plan, Progress, Write};
+use crate::controller::problem::ProblemCode;
+use crate::controller::render::{Destination, image};
+use crate::etcd::Minor;
+use crate::member::Volume;
+
+/// A full snapshot that is taken before a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct SnapshotFirst {
+    /// Name of its `EtcdOpsTask`.
+    task: String,
+    /// Whether the task exists.
+    is_requested: bool,
+    /// Whether the change waits for it. It doesn't if the task can't be created.
+    is_awaited: bool,
+    change: Change,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Change {
+    /// No member runs any more. There are so many now.
+    Hibernation(u32),
+    /// The members run this minor of etcd.
+    Update(Minor),
+}
+
+/// Keeps the pods of an Etcd that is to hibernate.
+pub(super) fn shape(observed: &mut Observed) {
+    if let Some(SnapshotFirst { change: Change::Hibernation(pods), is_awaited: true, .. }) =
+        SnapshotFirst::of(observed)
+    {
+        observed.target.resize(pods);
+    }
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let Some(first) = SnapshotFirst::of(observed) else { return Progress::Done };
+    plan.write((!first.is_requested).then(|| Write::CreateOpsTask(first.task.clone())));
+    first.why().map_or(Progress::Done, Progress::Waits)
+}
+
+/// Says for which snapshot a change waits.
+pub(super) fn awaited_snapshot(observed: &Observed) -> Option<String> {
+    SnapshotFirst::of(observed)?.why()
+}
+
+impl SnapshotFirst {
+    /// Returns the snapshot to take before the change that the spec asks for.
+    fn of(observed: &Observed) -> Option<Self> {
+        let (etcd, tasks) = (&observed.etcd, observed.ops_tasks.as_ref()?);
+        let is_held = observed.succession().and_then(|succession| succession.pods(etcd)).is_some();
+        if etcd.is_terminating || is_held || !matches!(Destination::of(etcd), Destination::Store(..)) {
+            return None;
+        }
+        let change = Change::of(observed, &observed.stateful_set()?.object)?;
+        let name = match change {
+            Change::Hibernation(_) => "hibernation".to_owned(),
+            Change::Update(minor) => format!("etcd-{minor}"),
+        };
+        let task = snapshot_task(etcd, &format!("before-{name}"));
+        let (is_requested, is_awaited) = match tasks.get(&task) {
+            Some(known) if known.has_ended || is_late(observed, known) => return None,
+            Some(_) => (true, true),
+            None if !observed.pods.iter().any(Pod::can_take_snapshot) => return None,
+            None => (false, observed.failure(ProblemCode::CreateOpsTask).is_none()),
+        };
+        Some(Self { task, is_requested, is_awaited, change })
+    }
+
+    /// Says what a change waits for.
+    fn why(&self) -> Option<String> {
+        let what = match self.change {
+            Change::Hibernation(_) => "the hibernation".to_owned(),
+            Change::Update(minor) => format!("the update to etcd {minor}"),
+        };
+        self.is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {}", self.task))
+    }
+}
+
+/// Names the task for a snapshot on an occasion.
+pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
+    // The generation counts changes of the spec, so that a later hibernation has a snapshot of its own. So does a later Etcd.
+    format!("{}-{occasion}-{}-{}", etcd.name, etcd.generation, etcd.uid.split('-').next().unwrap_or_default())
+}
+
+/// Whether a snapshot has taken longer than it may, perhaps since others are taken first.
+fn is_late(observed: &Observed, task: &KnownTask) -> bool {
+    let passed = observed.now.as_second().saturating_sub(task.created.as_second());
+    u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&observed.etcd))
+}
+
+impl Change {
+    fn of(observed: &Observed, set: &Value) -> Option<Self> {
+        if observed.etcd.spec.replicas == 0 {
+            let pods = set.pointer("/spec/replicas")?.as_u64()?;
+            let pods = u32::try_from(pods).ok().filter(|pods| *pods > 0)?;
+            // Members that are about to leave would be wanted again.
+            return observed.config()?.wants(pods - 1).then_some(Self::Hibernation(pods));
+        }
+        let before = Minor::of_image(image(set)?)?;
+        let after = Minor::of_image(observed.wanted_image()?)?;
+        // The image stays until every log can be read, which may take days.
+        (before != after && unreadable_log(observed, before, after).is_none()).then_some(Self::Update(after))
+    }
+}
+
+/// Names a member whose log etcd of the minor `after` can't read, or may not be able to read.
+pub(super) fn unreadable_log(observed: &Observed, before: Minor, after: Minor) -> Option<String> {
+    if !before.reads_v2() || after.reads_v2() {
+        return None;
+    }
+    if observed.target.pods == 0 {
+        return Some(
+            "no member runs that could say whether its log can be read: set spec.replicas to the number of members"
+                .to_owned(),
+        );
+    }
+    (0..observed.target.pods).find_map(|ordinal| {
+        let name = format!("{}-{ordinal}", observed.etcd.name);
+        match observed.pod(ordinal).and_then(Pod::report) {
+            // A member that joins again begins with a log that the others can read.
+            Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => None,
+            Some(report) if report.holds_v2 == Some(true) => Some(format!(
+                "the log of {name} holds what etcd 3.5 wrote, and etcd {} can't read that: the next snapshot takes its \
+                 place, some {} writes (spec.etcd.snapshotCount) after etcd's last start or snapshot",
+                Minor::WITHOUT_V2,
+                observed.etcd.spec.etcd.snapshot_count,
+            )),
+            _ => Some(format!("{name} has not reported yet whether etcd {} can read its log", Minor::WITHOUT_V2)),
+        }
+    })
+}

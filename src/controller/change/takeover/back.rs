@@ -1,0 +1,57 @@
+//! The stages of the way back, from any stage of a takeover. The pods keep running, with etcd-druid's labels and without a
+//! StatefulSet. etcd-druid creates its own, which adopts and replaces them.
+
+use serde_json::json;
+
+use super::{Stage, Takeover, interim_role, relabel, stage};
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::LiveObject;
+use crate::controller::plan::{MergePatch, Write};
+use crate::controller::render::{
+    BELONGS_TO, COMPONENT, DRUID, MANAGED_BY, MANAGER, MEMBERS, members_service,
+};
+use crate::etcd::raw::at;
+use crate::member::ClusterRecord;
+
+impl Takeover<'_> {
+    /// Returns the first stage that isn't done.
+    pub(super) fn back(self) -> Stage {
+        let name = &self.etcd.name;
+        let own = || self.observed.objects.iter().filter(|object| object.belongs_to(&self.etcd.uid));
+        let unknown = [members_service(name), ClusterRecord::name(name), interim_role(name)];
+        let give_back = |object: &LiveObject| {
+            let patch =
+                json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
+            let patch = Write::HandOver(MergePatch::of(Resource::Object(object.kind), &object.object, patch));
+            if unknown.contains(&object.name) { Write::delete(object) } else { patch }
+        };
+        let claims = relabel(Resource::Claim, self.claims(), DRUID);
+        let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
+        stage("Services and budget serve old and new pods", own().filter_map(widen))
+            .or_else(|| self.own(Kind::StatefulSet, name).map(Self::orphan))
+            .or_else(|| stage("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID)))
+            .or_else(|| {
+                stage("the objects get etcd-druid's label", claims.into_iter().chain(own().map(give_back)))
+            })
+            .or_else(|| stage("the controller's finalizer is removed", finalizer))
+    }
+}
+
+/// Lets a selector match the pods of both managers.
+fn widen(live: &LiveObject) -> Option<Write> {
+    let (field, patch) = match live.kind {
+        Kind::Service => ("spec.selector", json!({MANAGED_BY: null})),
+        Kind::PodDisruptionBudget => {
+            ("spec.selector.matchLabels", json!({"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}))
+        }
+        _ => return None,
+    };
+    let is_narrow = at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
+    is_narrow.then(|| {
+        Write::HandOver(MergePatch::of(
+            Resource::Object(live.kind),
+            &live.object,
+            json!({"spec": {"selector": patch}}),
+        ))
+    })
+}

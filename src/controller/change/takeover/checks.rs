@@ -1,0 +1,197 @@
+//! What must hold before a takeover or the way back begins. The commands print the same list.
+
+use serde_json::Value;
+
+use super::{Takeover, has_agent, is_ready};
+use crate::controller::kind::Kind;
+use crate::controller::observe::secrets::Secrets;
+use crate::controller::render::protection::{Port, Protection};
+use crate::controller::render::{CONTAINER, Destination, Target, claim_template, config};
+use crate::etcd::annotations::PREFIX;
+use crate::etcd::raw::{at, items_of};
+use crate::etcd::{Minor, OwnedSecurity};
+use crate::member::{Config, TlsFiles};
+
+/// What is checked, and why it doesn't hold.
+pub(crate) type Check = (&'static str, Option<String>);
+
+pub(super) fn first_fault(checks: Vec<Check>) -> Option<String> {
+    checks.into_iter().find_map(|(_, fault)| fault)
+}
+
+fn unless(holds: bool, fault: &str) -> Option<String> {
+    (!holds).then(|| fault.to_owned())
+}
+
+impl Takeover<'_> {
+    /// Returns the configuration that the agents will have.
+    pub(super) fn config(self) -> Result<Config, String> {
+        config(self.etcd, &Target::of(self.etcd)).map_err(|error| error.to_string())
+    }
+
+    /// Checks what the API server shows of a takeover.
+    pub(super) fn checks(self) -> Vec<Check> {
+        let spec = &self.etcd.spec;
+        let druid = self.inventory.druid.as_ref();
+        let mut objects = self.observed.objects.iter();
+        let foreign = objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
+        let is_alone = spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
+        vec![
+            (
+                "etcd-druid is stopped",
+                druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0")),
+            ),
+            (
+                "all objects are etcd-druid's",
+                foreign.map(|object| {
+                    format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
+                }),
+            ),
+            ("all pods are ready", self.unready()),
+            ("the pods are as the spec says", self.unapplied()),
+            (
+                "no join is under way",
+                unless(
+                    is_alone,
+                    "the spec names members of others: end the join, and remove them from the spec",
+                ),
+            ),
+            ("the spec can be carried out", self.unsupported()),
+            ("the certificates fit", self.misfit_certificate()),
+            ("backups work, and go on", self.no_backup()),
+        ]
+    }
+
+    fn unready(self) -> Option<String> {
+        if self.etcd.spec.replicas == 0 {
+            return Some("the cluster is hibernated: let etcd-druid wake it first".to_owned());
+        }
+        (0..self.etcd.spec.replicas).find_map(|ordinal| {
+            let name = self.pod_name(ordinal);
+            let Some(pod) = self.pod(ordinal).filter(|pod| is_ready(pod)) else {
+                return Some(format!("{name} is not ready: let etcd-druid repair it first"));
+            };
+            // The policies haven't protected them.
+            let mut annotations = at(pod, "metadata.annotations").as_object().into_iter().flatten();
+            (has_agent(pod) || annotations.any(|(key, _)| key.starts_with(PREFIX))).then(|| {
+                format!("{name} has an agent or annotations of etcd-warden: let etcd-druid replace it first")
+            })
+        })
+    }
+
+    /// etcd-druid applies a change only on request.
+    fn unapplied(self) -> Option<String> {
+        let Some(set) = self.observed.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
+        else {
+            return Some("there is no StatefulSet: let etcd-druid create it first".to_owned());
+        };
+        let (spec, pod) = (&self.etcd.spec, at(set, "spec.template.spec"));
+        let etcd =
+            items_of(at(pod, "containers")).iter().find(|container| at(container, "name") == CONTAINER);
+        let mounts = etcd.map(|etcd| items_of(at(etcd, "volumeMounts"))).unwrap_or_default();
+        let mounts = |files: TlsFiles| mounts.iter().any(|mount| at(mount, "mountPath") == files.server);
+        let template = set.pointer("/spec/volumeClaimTemplates/0/metadata/name").and_then(Value::as_str);
+        let fields = [
+            ("replicas", *at(set, "spec.replicas") == spec.replicas),
+            ("volumeClaimTemplate", template == Some(claim_template(self.etcd))),
+            ("runAsRoot", (*at(pod, "securityContext.runAsUser") == 0) == spec.run_as_root),
+            ("etcd.peerUrlTls", mounts(TlsFiles::PEER) == spec.etcd.peer_url_tls.is_some()),
+            ("etcd.clientUrlTls", mounts(TlsFiles::CLIENT) == spec.etcd.client_url_tls.is_some()),
+        ];
+        let (field, _) = fields.into_iter().find(|(_, is_applied)| !is_applied)?;
+        Some(format!(
+            "spec.{field} differs from the StatefulSet: change it back, or let etcd-druid apply it first"
+        ))
+    }
+
+    fn has_own_security(self) -> bool {
+        self.etcd.spec.security != OwnedSecurity::default() || self.etcd.spec.etcd.auth_secret_ref.is_some()
+    }
+
+    fn unsupported(self) -> Option<String> {
+        let spec = &self.etcd.spec;
+        let Some(minor) = spec.etcd.image.as_deref().and_then(Minor::of_image) else {
+            return Some(
+                "spec.etcd.image must name plain etcd of the running minor, with the version in its tag"
+                    .to_owned(),
+            );
+        };
+        let skips = spec.etcd.peer_url_tls.as_ref().is_some_and(|tls| tls.skip_client_san_verification);
+        let unknown =
+            self.etcd.unknown.first().map(|field| format!("{field} isn't known to this version: remove it"));
+        unless(self.cluster().is_some(), "the annotation etcd-warden.dev/takeover must have the cluster's id")
+            .or_else(|| {
+                unless(
+                    minor >= Minor::new(3, 5),
+                    "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first",
+                )
+            })
+            .or_else(|| {
+                unless(
+                    !self.has_own_security(),
+                    "remove spec.security and spec.etcd.authSecretRef until the takeover is complete",
+                )
+            })
+            .or_else(|| {
+                let fault =
+                    "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join";
+                unless(!skips || minor.can_skip_client_san_verification(), fault)
+            })
+            .or(unknown)
+            .or_else(|| self.config().err())
+    }
+
+    fn misfit_certificate(self) -> Option<String> {
+        let (secrets, wanted) = (Secrets::of(self.observed)?, Protection::wanted(self.etcd));
+        let config = self.config().ok()?;
+        Port::ALL
+            .into_iter()
+            .find_map(|port| secrets.check(port, wanted.side(port).secrets()?, &config).err())
+    }
+
+    fn no_backup(self) -> Option<String> {
+        match Destination::of(self.etcd) {
+            Destination::None => None,
+            Destination::Unsupported(provider) => {
+                Some(format!("etcd-warden takes no backups to {provider}: change the store first"))
+            }
+            Destination::Store(..) => self.observed.refused_store.clone().or_else(|| {
+                unless(
+                    self.etcd.status.is_true("BackupReady"),
+                    "BackupReady isn't True: let etcd-druid take a snapshot first",
+                )
+            }),
+        }
+    }
+
+    /// Checks that etcd-druid can run the cluster.
+    pub(super) fn checks_of_way_back(self) -> Vec<Check> {
+        let (etcd, status) = (self.etcd, &self.etcd.status);
+        let has_higher_quota = status.autoscaling.as_ref().is_some_and(|scaled| scaled.quota.is_some());
+        let is_known = !self.has_own_security() && status.authentication_revision.is_none();
+        let active = status.operations.iter().find(|operation| operation.is_active());
+        let is_changing =
+            etcd.status.condition("Reconciling").is_some_and(|condition| condition.status != "False");
+        // etcd-druid's rollout begins with the last pod that isn't its own, whatever the earlier ones do.
+        let is_up = |ordinal: &u32| self.pod(*ordinal).is_some_and(is_ready);
+        let down = (0..etcd.spec.replicas).find(|ordinal| !is_up(ordinal));
+        let down = down.filter(|down| {
+            (*down..etcd.spec.replicas).filter(is_up).any(|later| self.pod(later).is_some_and(has_agent))
+        });
+        vec![
+            (
+                "etcd-druid knows the spec",
+                unless(is_known, "etcd-druid has neither spec.security nor authentication: remove them, and wait until that is done")
+                    .or_else(|| unless(etcd.spec.backup.verification_schedule.is_none(), "remove spec.backup.verificationSchedule"))
+                    .or_else(|| unless(!has_higher_quota, "write the quota of status.autoscaling into spec.etcd.quota")),
+            ),
+            ("the cluster has no members of others", unless(status.other_voters.is_empty(), "let the other members leave first")),
+            (
+                "nothing else is under way",
+                active.map(|operation| format!("{} hasn't ended", operation.title()))
+                    .or_else(|| unless(!is_changing, "a change of the spec is being carried out")),
+            ),
+            ("a rollout keeps the quorum", down.map(|ordinal| format!("{} is not ready: repair it first", self.pod_name(ordinal)))),
+        ]
+    }
+}

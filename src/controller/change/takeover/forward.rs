@@ -1,0 +1,196 @@
+//! The stages of a takeover. Old pods keep their configuration and their permissions until the last of them is gone.
+
+use serde_json::{Value, json};
+
+use super::{DRUID_FINALIZER, Stage, Takeover, has_agent, has_druid_finalizer, interim_role, relabel, stage};
+use crate::controller::change::restart::propose;
+use crate::controller::change::returning::of_member;
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::Pod;
+use crate::controller::plan::{Cost, MergePatch, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::render::{
+    COMPONENT, Hold, MANAGED_BY, MANAGER, MEMBERS, Rendered, Target, render_for,
+};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::annotations::TAKEOVER;
+use crate::etcd::raw::{at, items_of};
+use crate::member::{ClusterId, ClusterRecord};
+
+/// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
+const DRUID_CONFIG: &str = "etcd.conf.yaml";
+
+impl Takeover<'_> {
+    /// Returns the id of the cluster: the recorded one, or else the requested one.
+    pub(super) fn cluster(self) -> Option<ClusterId> {
+        let recorded = self.record().and_then(|record| {
+            let data = serde_json::from_value(at(&record.object, "data").clone()).ok();
+            Some(ClusterRecord::read(data.as_ref()).ok()?.cluster)
+        });
+        recorded.or_else(|| self.etcd.annotations.get(TAKEOVER)?.parse().ok())
+    }
+
+    /// Returns the first stage that isn't done.
+    pub(super) fn forward(self, cluster: ClusterId, plan: &mut Plan) -> Stage {
+        let mut target = Target {
+            has_voter: true,
+            refused_store: self.observed.refused_store.clone(),
+            ..Target::of(self.etcd)
+        };
+        let existing = &self.observed.target;
+        (target.storage, target.storage_class) = (existing.storage.clone(), existing.storage_class.clone());
+        target.resize(existing.pods);
+        let rendered = match render_for(&self.observed.installation, self.etcd, &target) {
+            Ok(rendered) => rendered,
+            Err(error) => return Some((Progress::Stalled(format!("waits: {error}")), Vec::new())),
+        };
+        let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
+            rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
+        let name = &self.etcd.name;
+        let (set, own_set) =
+            (self.observed.object(Kind::StatefulSet, name), self.own(Kind::StatefulSet, name));
+        let is_shared = own_set.is_none() || self.pods().any(|pod| !has_agent(pod));
+        let first = [
+            (!self.etcd.has_finalizer()).then_some(Write::AddFinalizer),
+            self.record().is_none().then_some(Write::RecordCluster(cluster)),
+        ];
+        let shared = others.iter().filter(|_| is_shared).filter_map(|object| self.shared(object.clone()));
+        stage(&format!("cluster {cluster} is recorded"), first.into_iter().flatten())
+            .or_else(|| {
+                stage("Services, budget and configuration serve old and new pods", self.apply(shared))
+            })
+            .or_else(|| set.filter(|_| own_set.is_none()).map(Self::orphan))
+            .or_else(|| stage("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER)))
+            .or_else(|| {
+                stage(
+                    "a new StatefulSet adopts the pods",
+                    self.apply(
+                        sets.into_iter().filter(|_| set.is_none() || Safeguard::CorrectedTakeover.is_on()),
+                    ),
+                )
+            })
+            .or_else(|| self.replace_pod(cluster, plan).map(|progress| (progress, Vec::new())))
+            .or_else(|| stage("the objects serve the new pods alone", self.apply(others.iter().cloned())))
+            .or_else(|| stage("what is left of etcd-druid is removed", self.leftovers(&others)))
+    }
+
+    /// Returns an object as it serves both kinds of pods. `None` if etcd-druid's does.
+    fn shared(self, mut wanted: Rendered) -> Option<Rendered> {
+        let role = interim_role(&self.etcd.name);
+        let change = match wanted.kind {
+            Kind::ServiceAccount => return None,
+            Kind::Role => json!({"metadata": {"name": role}}),
+            Kind::RoleBinding => json!({"metadata": {"name": role}, "roleRef": {"name": role}}),
+            Kind::Service => json!({"spec": {"selector": {MANAGED_BY: null}}}),
+            Kind::PodDisruptionBudget => {
+                Hold::Own.apply(&mut wanted, self.observed.target.pods);
+                json!({"spec": {"selector": {"matchLabels": {MANAGED_BY: null, COMPONENT: MEMBERS}}}})
+            }
+            Kind::ConfigMap | Kind::StatefulSet => json!({}),
+        };
+        json_patch::merge(&mut wanted.object, &change);
+        at(&wanted.object, "metadata.name").as_str()?.clone_into(&mut wanted.name);
+        Some(wanted)
+    }
+
+    /// Applies the objects that differ, over those of etcd-druid.
+    fn apply(self, all: impl Iterator<Item = Rendered>) -> Vec<Write> {
+        let may_change = |wanted: &Rendered| {
+            self.observed
+                .object(wanted.kind, &wanted.name)
+                .is_none_or(|live| live.belongs_to(&self.etcd.uid) || self.is_druids(live))
+        };
+        all.filter(may_change).filter_map(|wanted| Write::apply(self.observed, &wanted)).collect()
+    }
+
+    /// Replaces the next old pod: from the first, since etcd-druid's rollout repairs from the last. The leader comes at the end.
+    /// A new pod that doesn't work gets a corrected spec first.
+    fn replace_pod(self, cluster: ClusterId, plan: &mut Plan) -> Option<Progress> {
+        let (etcd, observed, all) = (self.etcd, self.observed, 0..self.observed.target.pods);
+        let is_old = |ordinal: &u32| self.pod(*ordinal).is_some_and(|pod| !has_agent(pod));
+        let preface = format!(
+            "{} of {} pods are replaced; ",
+            all.len() - all.clone().filter(is_old).count(),
+            all.len()
+        );
+        let leads = |ordinal: u32| {
+            let mut members = etcd.status.members.iter();
+            members
+                .any(|member| member.name == etcd.member(ordinal) && member.role.as_deref() == Some("Leader"))
+        };
+        let is_broken = |pod: &&Pod| {
+            !is_old(&pod.ordinal) && pod.outdated.is_some() && !pod.is_ready && !pod.is_terminating
+        };
+        let (pod, proposal) = if let Some(pod) = observed.pods.iter().find(is_broken) {
+            (pod, propose(observed, pod, Write::restart(pod, "the spec has changed"), Priority::Repair))
+        } else if let Some(wait) = all.clone().find_map(|ordinal| self.why_unconfirmed(ordinal, cluster)) {
+            return Some(wait.after(&format!("{preface}waits: ")));
+        } else {
+            let pod = observed.pod(all.filter(is_old).min_by_key(|ordinal| (leads(*ordinal), *ordinal))?)?;
+            // An Etcd that is being deleted needs no quorum.
+            let cost = if etcd.is_terminating { Cost::Nothing } else { Cost::Voter };
+            (pod, Proposal::new(Write::restart(pod, "it is taken over"), cost, Priority::Rollout))
+        };
+        let wait = plan.pass(observed, Proposal { preface: "waits: ".to_owned(), ..proposal }).err();
+        Some(wait.unwrap_or_else(|| Progress::Working(format!("{} is next", pod.name))).after(&preface))
+    }
+
+    /// Says why a pod isn't adopted yet, or why a new one doesn't confirm the cluster that was requested.
+    fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
+        let (name, observed) = (self.pod_name(ordinal), self.observed);
+        let pod = observed.revision().and_then(|_| observed.pod(ordinal));
+        if pod.is_none() && self.pod(ordinal).is_some() {
+            return Some(Progress::Waits(format!("the StatefulSet hasn't adopted {name} yet")));
+        }
+        if self.etcd.is_terminating || self.pod(ordinal).is_some_and(|pod| !has_agent(pod)) {
+            return None;
+        }
+        let Some(report) = pod.filter(|pod| pod.proves_quorum()).and_then(Pod::report) else {
+            return of_member(observed, ordinal)
+                .or_else(|| Some(Progress::Waits(format!("{name} is not ready"))));
+        };
+        Some(Progress::Stalled(match report.alarms.first() {
+            _ if report.cluster != Some(cluster) => format!("{name} doesn't vote in cluster {cluster}"),
+            Some(alarm) => format!("the alarm {} is raised", alarm.kind),
+            None if u32::try_from(report.members.len()) == Ok(observed.target.pods) => return None,
+            None => format!("{name} lists {} members", report.members.len()),
+        }))
+    }
+
+    /// Removes what an apply leaves, since another manager has written it.
+    fn leftovers(self, rendered: &[Rendered]) -> Vec<Write> {
+        let etcd = self.etcd;
+        let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);
+        for (wanted, live) in
+            rendered.iter().filter_map(|wanted| Some((wanted, self.own(wanted.kind, &wanted.name)?)))
+        {
+            let has = |object: &Value, path| !at(object, path).is_null();
+            let ports = |object| items_of(at(object, "spec.ports")).len();
+            let patch = if has(&live.object, "metadata.ownerReferences")
+                && !has(&wanted.object, "metadata.ownerReferences")
+            {
+                json!({"metadata": {"ownerReferences": null}})
+            } else if at(&live.object, "data").get(DRUID_CONFIG).is_some() {
+                json!({"data": {DRUID_CONFIG: null}})
+            } else if ports(&live.object) > ports(&wanted.object) {
+                json!({"spec": {"ports": at(&wanted.object, "spec.ports")}})
+            } else {
+                continue;
+            };
+            writes.push(Write::HandOver(MergePatch::of(Resource::Object(live.kind), &live.object, patch)));
+        }
+        let interim = [Kind::RoleBinding, Kind::Role].map(|kind| self.own(kind, &interim_role(&etcd.name)));
+        writes.extend(interim.into_iter().flatten().map(Write::delete));
+        writes.extend(has_druid_finalizer(etcd).then(|| {
+            let others: Vec<&String> =
+                etcd.finalizers.iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
+            let patch = json!({"metadata": {"finalizers": others}});
+            Write::HandOver(MergePatch {
+                resource: Resource::Etcd,
+                namespace: etcd.namespace.clone(),
+                object: etcd.into(),
+                patch,
+            })
+        }));
+        writes
+    }
+}

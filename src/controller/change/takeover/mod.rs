@@ -1,0 +1,256 @@
+//! An Etcd of etcd-druid is left alone, taken over in place, or handed back. Nothing else is done about it
+//! meanwhile. Each stage follows from what is observed, and the condition `TakenOver` only stores the direction.
+//!
+//! | file | what is in it |
+//! |---|---|
+//! | `checks` | what must hold before either begins |
+//! | `forward` | the stages of a takeover |
+//! | `back` | those of the way back |
+
+mod back;
+mod checks;
+mod forward;
+#[cfg(test)]
+mod tests;
+
+use serde_json::{Value, json};
+
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::{Inputs, Inventory, LiveObject, Observed};
+use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
+use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
+use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
+use crate::etcd::raw::{at, items_of};
+use crate::member::Config;
+
+pub(crate) use checks::Check;
+
+/// The condition.
+pub(crate) const TAKEN_OVER: &str = "TakenOver";
+/// etcd-druid's finalizer, on Etcds and on their Secrets.
+pub(crate) const DRUID_FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
+
+/// The reason of the condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+pub(crate) enum State {
+    ManagedByDruid,
+    /// A takeover is requested, and nothing has changed.
+    ChecksFailed,
+    InProgress,
+    Complete,
+    /// The way back is requested, and the controller still runs the cluster.
+    HandBackWaits,
+    HandingBack,
+}
+
+impl State {
+    /// Reads it from an Etcd's status.
+    pub(crate) fn of(etcd: &Etcd) -> Option<Self> {
+        etcd.status.condition(TAKEN_OVER)?.reason.parse().ok()
+    }
+}
+
+/// How far a stage is, with its writes. `None` once it is done.
+type Stage = Option<(Progress, Vec<Write>)>;
+
+/// Returns a stage that is done once nothing is left to write.
+fn stage(message: &str, writes: impl IntoIterator<Item = Write>) -> Stage {
+    let writes: Vec<Write> = writes.into_iter().collect();
+    (!writes.is_empty()).then(|| (Progress::Working(message.to_owned()), writes))
+}
+
+#[derive(Clone, Copy)]
+struct Takeover<'a> {
+    etcd: &'a Etcd,
+    inventory: &'a Inventory,
+    observed: &'a Observed,
+}
+
+/// Keeps the number of members until the takeover is complete.
+pub(in crate::controller) fn shape(observed: &mut Observed) {
+    let Some(inventory) =
+        observed.inventory.as_ref().filter(|_| State::of(&observed.etcd) == Some(State::InProgress))
+    else {
+        return;
+    };
+    let set = observed
+        .object(Kind::StatefulSet, &observed.etcd.name)
+        .and_then(|set| at(&set.object, "spec.replicas").as_u64());
+    let present =
+        set.or_else(|| Some(observed.config()?.replicas.into())).unwrap_or(inventory.pods.len() as u64);
+    observed.target.resize(u32::try_from(present).unwrap_or(u32::MAX));
+}
+
+/// Decides what is next. Returns `None` for an Etcd that the controller runs as any other.
+pub(in crate::controller) fn next(observed: &Observed) -> Option<(State, Plan)> {
+    let takeover = Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
+    let mut plan = Plan::new(observed);
+    let (state, (progress, writes)) = takeover.next(&mut plan)?;
+    plan.write(writes);
+    let failure = observed.failures.first().filter(|_| !plan.writes().is_empty()).zip(progress.message());
+    let failure = failure.map(|(failure, stage)| {
+        Progress::Stalled(format!("{stage}. That fails, and is tried again: {}", failure.message))
+    });
+    plan.note(Mechanism::Takeover, failure.unwrap_or(progress));
+    Some((state, plan))
+}
+
+/// What the commands show before they request a takeover, or the way back.
+pub(crate) struct Preview {
+    pub(crate) forward: Vec<Check>,
+    pub(crate) back: Vec<Check>,
+    /// The configuration that the agents will have.
+    pub(crate) config: Option<Config>,
+}
+
+pub(in crate::controller) fn preview(inputs: Inputs) -> Preview {
+    let (inventory, observed) = (inputs.inventory.clone().unwrap_or_default(), Observed::new(inputs));
+    let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
+    Preview {
+        forward: takeover.checks(),
+        back: takeover.checks_of_way_back(),
+        config: takeover.config().ok(),
+    }
+}
+
+/// Whether the inventory of an Etcd has to be read.
+pub(in crate::controller) fn may_concern(etcd: &Etcd) -> bool {
+    has_druid_finalizer(etcd)
+        || wants_back(etcd)
+        || State::of(etcd)
+            .map_or_else(|| etcd.annotations.contains_key(TAKEOVER), |state| state != State::Complete)
+}
+
+fn has_druid_finalizer(etcd: &Etcd) -> bool {
+    etcd.finalizers.iter().any(|finalizer| finalizer == DRUID_FINALIZER)
+}
+
+fn wants_back(etcd: &Etcd) -> bool {
+    etcd.annotations.get(HAND_BACK).is_some_and(|value| value == "true")
+}
+
+/// Returns the name of the Role and the `RoleBinding` that agents have until etcd-druid's can be changed. The controller can't write
+/// a Role with the permissions of both.
+fn interim_role(etcd: &str) -> String {
+    format!("{}:takeover", role_name(etcd))
+}
+
+/// Lists the objects of an inventory.
+pub(in crate::controller) fn object_names(etcd: &str) -> impl Iterator<Item = (Kind, String)> {
+    names(etcd).into_iter().chain([Kind::Role, Kind::RoleBinding].map(|kind| (kind, interim_role(etcd))))
+}
+
+fn label<'v>(object: &'v Value, name: &str) -> &'v str {
+    at(object, "metadata.labels").get(name).and_then(Value::as_str).unwrap_or_default()
+}
+
+fn is_ready(pod: &Value) -> bool {
+    let mut conditions = items_of(at(pod, "status.conditions")).iter();
+    at(pod, "metadata.deletionTimestamp").is_null()
+        && conditions.any(|condition| at(condition, "type") == "Ready" && at(condition, "status") == "True")
+}
+
+fn has_agent(pod: &Value) -> bool {
+    agent_of_pod(pod).is_some()
+}
+
+/// Gives pods or claims to a manager.
+fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, manager: &str) -> Vec<Write> {
+    let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
+    let others = all.into_iter().filter(|object| label(object, MANAGED_BY) != manager);
+    others.map(|object| Write::HandOver(MergePatch::of(resource, object, patch.clone()))).collect()
+}
+
+impl<'a> Takeover<'a> {
+    /// A state is stored before its first write.
+    fn next(self, plan: &mut Plan) -> Option<(State, (Progress, Vec<Write>))> {
+        let says = |state, message: String| (state, (Progress::Waits(message), Vec::new()));
+        let (before, Etcd { name, namespace, .. }) = (State::of(self.etcd), self.etcd);
+        let complete = || says(State::Complete, "the controller runs the cluster".to_owned());
+        let is_own = self.own(Kind::StatefulSet, name).is_some() || self.record().is_some();
+        let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
+        match before {
+            Some(State::HandingBack) if let Some(stage) = self.back() => Some((State::HandingBack, stage)),
+            Some(State::InProgress) if !wants_back(self.etcd) || self.etcd.is_terminating => {
+                Some(match self.cluster() {
+                    Some(cluster) => {
+                        self.forward(cluster, plan).map_or_else(complete, |stage| (State::InProgress, stage))
+                    }
+                    None => says(State::ManagedByDruid, "the takeover was withdrawn".to_owned()),
+                })
+            }
+            _ if wants_back(self.etcd) && is_own && !self.etcd.is_terminating => {
+                Some(match checks::first_fault(self.checks_of_way_back()) {
+                    None => says(State::HandingBack, "the way back begins".to_owned()),
+                    Some(fault) => {
+                        let state = before
+                            .filter(|state| *state == State::InProgress)
+                            .unwrap_or(State::HandBackWaits);
+                        says(state, format!("the way back waits: {fault}"))
+                    }
+                })
+            }
+            _ if !is_druids => before.map(|_| complete()),
+            _ if self.etcd.annotations.contains_key(TAKEOVER)
+                && !wants_back(self.etcd)
+                && !self.etcd.is_terminating =>
+            {
+                Some(match checks::first_fault(self.checks()) {
+                    None => says(State::InProgress, "the takeover begins".to_owned()),
+                    Some(fault) => says(State::ChecksFailed, format!("nothing has changed: {fault}")),
+                })
+            }
+            _ => {
+                let message = format!(
+                    "etcd-druid has created this cluster, and the controller leaves it alone: etcd-warden takeover {name} -n \
+                     {namespace} --dry-run"
+                );
+                let writes = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
+                Some((State::ManagedByDruid, (Progress::Waits(message), writes.into_iter().collect())))
+            }
+        }
+    }
+
+    fn own(self, kind: Kind, name: &str) -> Option<&'a LiveObject> {
+        self.observed.object(kind, name).filter(|object| object.belongs_to(&self.etcd.uid))
+    }
+
+    fn is_druids(self, LiveObject { object, .. }: &LiveObject) -> bool {
+        label(object, MANAGED_BY) == DRUID && label(object, PART_OF) == self.etcd.name
+    }
+
+    fn record(self) -> Option<&'a LiveObject> {
+        self.own(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
+    }
+
+    fn pod_name(self, ordinal: u32) -> String {
+        format!("{}-{ordinal}", self.etcd.name)
+    }
+
+    fn pod(self, ordinal: u32) -> Option<&'a Value> {
+        self.inventory.pods.iter().find(|pod| *at(pod, "metadata.name") == self.pod_name(ordinal))
+    }
+
+    fn pods(self) -> impl Iterator<Item = &'a Value> {
+        (0..self.observed.target.pods).filter_map(move |ordinal| self.pod(ordinal))
+    }
+
+    /// Lists the members' claims, also those of members that have left.
+    fn claims(self) -> impl Iterator<Item = &'a Value> {
+        let prefix = crate::controller::render::claim_name(self.etcd, &format!("{}-", self.etcd.name));
+        self.inventory.claims.iter().filter(move |claim| {
+            at(claim, "metadata.name").as_str().is_some_and(|name| name.starts_with(&prefix))
+        })
+    }
+
+    /// Deletes a StatefulSet without its pods.
+    fn orphan(set: &LiveObject) -> (Progress, Vec<Write>) {
+        let write =
+            (!set.is_terminating).then(|| Write::OrphanPods { uid: set.uid.clone(), successor: None });
+        (
+            Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned()),
+            write.into_iter().collect(),
+        )
+    }
+}

@@ -1,0 +1,58 @@
+//! The pod template of a cluster changes only if pods can be created from the next one. Otherwise a member that is evicted, or
+//! whose node fails, wouldn't return.
+
+use serde_json::{Value, json};
+
+use crate::controller::diff::contains;
+use crate::controller::etcd::without_nulls;
+use crate::controller::kind::Kind;
+use crate::controller::observe::Observed;
+use crate::controller::plan::{Need, Plan, Progress};
+use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, annotation};
+use crate::etcd::raw::at;
+
+pub(super) fn shape(observed: &mut Observed) {
+    if !observed.has_members || observed.etcd.is_terminating {
+        return;
+    }
+    let Some((wanted, live)) = observed.rendered(Kind::StatefulSet).zip(observed.stateful_set()) else {
+        return;
+    };
+    if observed.adjustments.is_applied(&wanted.object, &live.object) {
+        return;
+    }
+    let template = at(&wanted.object, "spec.template").clone();
+    observed.refusal = observed.check_template(&template).err();
+    observed.next_template = Some(template);
+    if observed.refusal.is_some() {
+        keep_template(observed, |_, _| {});
+    }
+}
+
+pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
+    match (&observed.refusal, plan.unmet(&[Need::Template])) {
+        (Some(why), _) => Progress::Stalled(format!(
+            "the pods stay as they are, since their successors couldn't start: {why}"
+        )),
+        (None, Some(Progress::Waits(_))) => {
+            Progress::Working("the last change is being carried out".to_owned())
+        }
+        (None, unmet) => unmet.unwrap_or(Progress::Done),
+    }
+}
+
+/// Gives the rendered StatefulSet the present template. `update` may take something over into it from the rendered one.
+pub(super) fn keep_template(observed: &mut Observed, update: impl FnOnce(&mut Value, &Value)) -> Option<()> {
+    let live = observed.stateful_set()?.object.clone();
+    let all = observed.rendered.as_mut().ok()?;
+    let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
+    let images = [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(&live, name))));
+    json_patch::merge(set, &json!({"metadata": {"annotations": images.collect::<Value>()}}));
+    let template = set.pointer_mut("/spec/template")?;
+    let rendered = std::mem::replace(template, without_nulls(at(&live, "spec.template").clone()));
+    update(template, &rendered);
+    if contains(&live, set) {
+        all.retain(|object| object.kind != Kind::StatefulSet);
+    }
+    Some(())
+}

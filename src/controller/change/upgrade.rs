@@ -1,0 +1,180 @@
+//! The restart of the members after an upgrade of etcd-warden. It waits for its turn among all Etcds, and for the maintenance
+//! window. Whatever else needs a restart doesn't wait, and brings the new agent along.
+
+use jiff::SignedDuration;
+use serde_json::Value;
+
+use super::template::keep_template;
+use crate::controller::kind::Kind;
+use crate::controller::observe::attendance::{absences, absences_elsewhere};
+use crate::controller::observe::{Observed, Pod};
+use crate::controller::plan::{Mechanism, Plan, Progress};
+use crate::controller::render::{POD_HASH, agent_image, annotation, hash};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::Upgrade;
+use crate::etcd::raw::{at, items_of};
+use crate::text::sha256;
+
+/// `status.upgrade.state`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+pub(in crate::controller) enum Turn {
+    Waiting,
+    Running,
+    /// A member hasn't returned, and no other Etcd begins.
+    Stalled,
+}
+
+impl Turn {
+    pub(in crate::controller) fn of(upgrade: Option<&Upgrade>) -> Option<Self> {
+        upgrade?.state.parse().ok()
+    }
+}
+
+/// After this time without a restarted member, no other Etcd begins.
+const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
+
+/// The operations that leave the pods as they are.
+const WITHOUT_RESTART: [&str; 5] =
+    ["compact", "defragment", "lead", "onDemandSnapshot", "syncAuthentication"];
+
+/// Keeps the former agent in the template until the Etcd has its turn. Only CPU and memory change meanwhile.
+pub(super) fn shape(observed: &mut Observed) {
+    observed.upgrade = upgrade(observed);
+    let queued = observed.upgrade.as_ref().filter(|upgrade| upgrade.revision.is_some());
+    observed.awaits_turn = Turn::of(queued) == Some(Turn::Waiting);
+    if observed.awaits_turn && has_former_agent(observed) {
+        keep_template(observed, |kept, rendered| {
+            for container in
+                kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut).into_iter().flatten()
+            {
+                let mut wanted = items_of(at(rendered, "spec.containers")).iter();
+                if let Some(wanted) = wanted.find(|wanted| wanted["name"] == container["name"]) {
+                    container["resources"] = wanted["resources"].clone();
+                }
+            }
+        });
+    }
+}
+
+pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    plan.status.upgrade.clone_from(&observed.upgrade);
+    let stall = [Mechanism::Template, Mechanism::Rollout]
+        .into_iter()
+        .map(|mechanism| plan.progress(mechanism))
+        .find(|it| it.is_stalled());
+    let stall =
+        stall.and_then(Progress::message).filter(|_| Safeguard::ReturnTurn.is_on()).map(str::to_owned);
+    let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
+    // An Etcd that can't restart a member leaves its turn to others.
+    if let Some(why) = stall.filter(|_| Turn::of(Some(upgrade)) == Some(Turn::Running)) {
+        (upgrade.state, upgrade.message) = (Turn::Waiting.to_string(), why);
+    }
+    match Turn::of(Some(upgrade)) {
+        Some(Turn::Running) => Progress::Working(upgrade.message.clone()),
+        Some(Turn::Stalled) => Progress::Stalled(upgrade.message.clone()),
+        _ => Progress::Waits(format!(
+            "the members have yet to restart for this release of etcd-warden: {}",
+            upgrade.message
+        )),
+    }
+}
+
+fn has_former_agent(observed: &Observed) -> bool {
+    let present = observed.stateful_set().and_then(|set| agent_image(&set.object));
+    present.is_some_and(|image| image != observed.installation.settings.agent_image)
+}
+
+/// Returns the next `status.upgrade`. It has a `revision` while the restart has no other reason.
+fn upgrade(observed: &Observed) -> Option<Upgrade> {
+    let (etcd, before) = (&observed.etcd, observed.etcd.status.upgrade.as_ref());
+    let Some(wanted) = observed.stateful_set().and_then(|_| observed.rendered(Kind::StatefulSet)) else {
+        return before.cloned();
+    };
+    let is_pending = has_former_agent(observed);
+    let is_current = |pod: &Pod| Some(pod.revision.as_str()) == observed.revision();
+    let is_back = |ordinal: &u32| {
+        observed
+            .pod(*ordinal)
+            .is_some_and(|pod| is_current(pod) && pod.proves_quorum() && !pod.is_terminating)
+    };
+    let mut left = (0..observed.target.pods).filter(|ordinal| !is_back(ordinal)).peekable();
+    if observed.target.pods == 0
+        || etcd.is_terminating
+        || !is_pending && (before.is_none() || left.peek().is_none())
+    {
+        return None;
+    }
+    let revision = revision(observed, at(&wanted.object, "spec.template"));
+    let revision = Some(revision).filter(|revision| can_wait(observed, revision));
+    let restarted = left.filter(|ordinal| !is_pending && observed.pod(*ordinal).is_none_or(is_current));
+    let restarted: Vec<String> = restarted.map(|ordinal| etcd.member(ordinal)).collect();
+    let absences = absences(observed).into_iter().chain(absences_elsewhere(observed));
+    let mut obstacles = absences.filter(|_| Safeguard::ReturnTurn.is_on());
+    let has_turn = revision.is_none() || matches!(Turn::of(before), Some(Turn::Running | Turn::Stalled));
+    let (turn, message) = match restarted.iter().find(|member| is_overdue(observed, member)) {
+        Some(member) if has_turn => {
+            (Turn::Stalled, format!("{member} hasn't returned, and no other Etcd begins its upgrade"))
+        }
+        _ if let Some(obstacle) =
+            obstacles.find(|absence| !has_turn || is_overdue(observed, &absence.member)) =>
+        {
+            (Turn::Waiting, obstacle.why)
+        }
+        _ if !has_turn && let Some(wait) = why_no_turn(observed) => (Turn::Waiting, wait),
+        _ => (Turn::Running, "the members restart".to_owned()),
+    };
+    Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
+}
+
+fn why_no_turn(observed: &Observed) -> Option<String> {
+    match observed.etcd.status.upgrade {
+        _ if !observed.is_maintenance_time() => Some("spec.maintenanceWindow is closed".to_owned()),
+        None => Some("it joins the queue".to_owned()),
+        Some(_) => observed.upgrade_waits.clone(),
+    }
+}
+
+/// Identifies the agent, and all else in a template that needs a restart.
+fn revision(observed: &Observed, template: &Value) -> String {
+    let lasting = annotation(template, POD_HASH).filter(|_| Safeguard::UpgradeInTurn.is_on());
+    let agent = sha256(observed.installation.settings.agent_image.as_bytes());
+    format!("{agent:.8}/{:.16}", lasting.map_or_else(|| hash(template), str::to_owned))
+}
+
+/// Whether the members have no other reason to restart. A broken cluster may need the new agent.
+fn can_wait(observed: &Observed, revision: &str) -> bool {
+    let (etcd, status) = (&observed.etcd, &observed.etcd.status);
+    let is_unchanged = match &status.upgrade {
+        None => {
+            status.observed_generation == Some(etcd.generation)
+                && status.is_up_to_date()
+                && status.is_true("Ready")
+        }
+        Some(before) => {
+            // The templates of two agents can't be compared.
+            let is_same =
+                |known: &String| known == revision || known.split('/').next() != revision.split('/').next();
+            let is_correction = Turn::of(Some(before)) == Some(Turn::Stalled) && has_former_agent(observed);
+            before.generation == etcd.generation
+                && before.revision.as_ref().is_some_and(is_same)
+                && !is_correction
+        }
+    };
+    is_unchanged && !needs_restart(observed)
+}
+
+fn needs_restart(observed: &Observed) -> bool {
+    let needs_one = |pod: &Pod| {
+        pod.report().is_some_and(|report| report.ca_changed)
+            || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
+    };
+    let mut active = observed.etcd.status.operations.iter().filter(|operation| operation.is_active());
+    observed.pods.iter().any(needs_one)
+        || active.any(|operation| !WITHOUT_RESTART.contains(&operation.kind.as_str()))
+}
+
+fn is_overdue(observed: &Observed, member: &str) -> bool {
+    let down =
+        observed.etcd.status.members.iter().find(|known| known.name == member && known.status != "Ready");
+    down.is_some_and(|down| observed.is_older(&down.last_transition_time, RETURNS_WITHIN))
+}

@@ -1,0 +1,122 @@
+//! Who is absent in the cluster of an Etcd, by its own objects and by those of related Etcds.
+
+use super::absence::{Absence, Cause, evicted, requested};
+use super::observed::Observed;
+use super::pod::Pod;
+use super::resize::is_being_resized;
+use crate::controller::kind::Kind;
+use crate::controller::render::agent_of_pod;
+
+/// Lists the absent members of an Etcd's cluster, as far as its own objects show them.
+pub(in crate::controller) fn absences(observed: &Observed) -> Vec<Absence> {
+    let etcd = &observed.etcd;
+    let is_gone = |pod: &Pod| observed.is_to_leave(pod) && observed.is_outside(pod);
+    let mut all = requested(etcd, &observed.pods, observed.target.members, &is_gone);
+
+    let of_pod = |pod: &Pod, why: String| Absence::new(etcd.member(pod.ordinal), Cause::Pod, why);
+    let voters = || observed.pods.iter().filter(|pod| is_required_voter(observed, pod));
+    let not_ready = |pod: &Pod| pod.waits_for().unwrap_or_else(|| format!("{} is not ready", pod.name));
+    all.extend(voters().filter(|pod| !votes(observed, pod)).map(|pod| of_pod(pod, not_ready(pod))));
+    let reporting = voters().filter(|pod| pod.report().is_some());
+    all.extend(reporting.filter_map(|pod| Some(of_pod(pod, pod.waits_for()?))));
+    all.extend(without_pod(observed));
+    let budget = observed.object(Kind::PodDisruptionBudget, &etcd.name);
+    all.extend(evicted(etcd, &observed.pods, budget.map(|budget| &budget.object)));
+    all.extend(listed(observed));
+    all.extend(stopping(observed));
+    all.extend(observed.pods.iter().filter(|pod| is_being_resized(observed, pod)).map(|pod| {
+        Absence::new(
+            etcd.member(pod.ordinal),
+            Cause::Request,
+            format!("{} gets its new CPU and memory", pod.name),
+        )
+    }));
+    all
+}
+
+/// Lists the absent members of the other Etcds in the cluster.
+pub(in crate::controller) fn absences_elsewhere(observed: &Observed) -> impl Iterator<Item = Absence> {
+    observed.related_etcds.iter().flat_map(|related| {
+        match observed.neighbours.iter().find(|neighbour| neighbour.etcd == related.etcd) {
+            Some(neighbour) => neighbour.absences.clone(),
+            None => related
+                .unhealthy
+                .iter()
+                .map(|why| Absence::new(String::new(), Cause::Pod, why.clone()))
+                .collect(),
+        }
+    })
+}
+
+/// A pod of etcd-druid shows only whether it is ready.
+fn votes(observed: &Observed, pod: &Pod) -> bool {
+    let is_druids = || {
+        observed.inventory.is_some()
+            && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none())
+    };
+    pod.is_ready && (pod.is_voter() || is_druids() && !pod.is_terminating)
+}
+
+/// Lists the source members that their StatefulSet is about to stop. Once they are down, the others report that.
+fn stopping(observed: &Observed) -> Vec<Absence> {
+    let healthy =
+        super::membership::listed(observed).unwrap_or_default().iter().filter(|member| !member.unhealthy);
+    let dropped =
+        healthy.filter_map(|member| observed.source_set(&member.name)).filter(|set| set.has_dropped());
+    dropped
+        .map(|set| {
+            Absence::new(set.member.clone(), Cause::Request, format!("{} is being stopped", set.member))
+        })
+        .collect()
+}
+
+/// Lists the members that the cluster has, and that have no pod.
+fn without_pod(observed: &Observed) -> Vec<Absence> {
+    let is_missing = |ordinal: &u32| {
+        let name = observed.etcd.member(*ordinal);
+        let is_removed = *ordinal >= observed.target.members
+            && observed.member_id(*ordinal).is_some_and(|id| observed.is_evicted(id));
+        let is_known = observed.etcd.status.members.iter().any(|member| member.name == name);
+        // The status forgets a member that is being replaced.
+        let is_expected = *ordinal < observed.target.members && !observed.etcd.is_terminating;
+        observed.pod(*ordinal).is_none() && (is_known || is_expected) && !is_removed
+    };
+    let missing = (0..observed.target.pods).filter(is_missing).map(|ordinal| observed.etcd.member(ordinal));
+    missing.map(|name| Absence::new(name.clone(), Cause::Pod, format!("{name} has no pod"))).collect()
+}
+
+/// Whether the cluster may count on the member of a pod. One that is to leave doesn't join any more: if it isn't a member, it
+/// keeps no other from leaving.
+fn is_required_voter(observed: &Observed, pod: &Pod) -> bool {
+    let is_outside =
+        observed.is_outside(pod) || pod.gave_up_joining() || pod.is_unlisted() || !is_known(observed, pod);
+    !(observed.is_to_leave(pod) && is_outside)
+}
+
+/// Whether the pod itself, the status, or a list of the cluster's members shows a member in this pod.
+fn is_known(observed: &Observed, pod: &Pod) -> bool {
+    let name = observed.etcd.member(pod.ordinal);
+    let mut listed = observed.pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
+    pod.report().is_some_and(|report| report.id.is_some())
+        || observed.lists(pod)
+        || listed.any(|member| member.name == name)
+}
+
+/// Lists the learners and the unhealthy voters in the lists that members report.
+fn listed(observed: &Observed) -> Vec<Absence> {
+    let lists = observed.pods.iter().filter_map(|pod| Some((pod, &pod.report()?.members)));
+    let listed = lists.flat_map(|(pod, members)| members.iter().map(move |member| (pod, member)));
+    // A member's probe shows its own health. It may only lack the credentials to ask itself.
+    let listed = listed.filter(|(pod, member)| {
+        member.learner || pod.report().and_then(|report| report.id) != Some(member.id)
+    });
+    let troubled = listed.filter(|(_, member)| member.learner || member.unhealthy).map(|(pod, member)| {
+        let why = if member.learner {
+            format!("a membership change is under way: {} ({}) is a learner", member.id, member.name)
+        } else {
+            format!("{} ({}) is not healthy, as another member sees it", member.name, member.id)
+        };
+        Absence::new(member.name.clone(), Cause::SeenBy(observed.etcd.member(pod.ordinal)), why)
+    });
+    troubled.collect()
+}

@@ -1,0 +1,279 @@
+//! The input of a decision: an Etcd, the objects that exist for it, and its members' pods.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use kube::core::{DynamicObject, TypeMeta};
+use serde_json::Value;
+
+use super::claim::ClaimFacts;
+use super::pod::{Pod, PodFacts};
+use super::quota::Trial;
+use super::related_etcd::{Neighbour, RelatedEtcd};
+use super::source_set::SourceSet;
+use super::succession::Succession;
+use crate::controller::diff::Adjustments;
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::Kind;
+use crate::controller::ops_task::{KnownTask, OpsTask};
+use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::render::{BELONGS_TO, Installation, annotation, current_revision};
+use crate::controller::secret::Secret;
+use crate::etcd::raw::at;
+use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
+use crate::member::{ClusterRecord, Config, MemberId, SecurityReport, SeenStarts};
+
+/// Begins the hint, in conditions, to the command that shows more. Its output omits it.
+pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
+
+/// An object that exists in the API server.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LiveObject {
+    /// Its kind.
+    pub kind: Kind,
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Whether it is being deleted.
+    pub is_terminating: bool,
+    /// The whole object.
+    pub object: Value,
+}
+
+/// All that a decision depends on: what the API server has about an Etcd, what the administrator has set, and what became of the
+/// last writes.
+#[derive(Clone, Debug, Default)]
+pub(in crate::controller) struct Inputs {
+    pub(in crate::controller) etcd: Etcd,
+    pub(in crate::controller) installation: Installation,
+    /// Every object that has a name of one of the Etcd's objects.
+    pub(in crate::controller) objects: Vec<LiveObject>,
+    pub(in crate::controller) pods: Vec<Pod>,
+    /// More about the pods, by name.
+    pub(in crate::controller) details: BTreeMap<String, PodFacts>,
+    /// The claims of the pods, and that of a spare member whose pod is gone, by pod.
+    pub(in crate::controller) claims: BTreeMap<String, ClaimFacts>,
+    /// The last reports of pods that are gone, by pod.
+    pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
+    /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible write.
+    pub(in crate::controller) namespace_ends: bool,
+    /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
+    pub(in crate::controller) definition_ends: bool,
+    /// The `EtcdOpsTasks` about the Etcd, and the same by name. `None` if their CRD isn't installed.
+    pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
+    pub(in crate::controller) ops_tasks: Option<BTreeMap<String, KnownTask>>,
+    /// Etcds with members in the same cluster, or that join the same one.
+    pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
+    pub(in crate::controller) neighbours: Vec<Neighbour>,
+    /// The `StatefulSets` that run source members which have to leave.
+    pub(in crate::controller) source_sets: Vec<SourceSet>,
+    /// The Secrets that the Etcd names or gets, as far as they exist. `None` if they can't be read.
+    pub(in crate::controller) secrets: Option<Vec<Secret>>,
+    /// Its Certificates of cert-manager, by name.
+    pub(in crate::controller) certificates: BTreeMap<String, Value>,
+    /// Why one of those Secrets or Certificates can't be read or written.
+    pub(in crate::controller) secrets_fault: Option<String>,
+    /// The `CronJob` with the name of the one that verifies backups, and why it can't be read or written.
+    pub(in crate::controller) verification: Option<Value>,
+    pub(in crate::controller) verification_fault: Option<String>,
+    /// Whether the `ServiceAccount` that the spec names doesn't exist.
+    pub(in crate::controller) lacks_account: bool,
+    /// Why the administrator forbids the store in the spec.
+    pub(in crate::controller) refused_store: Option<String>,
+    /// Why it isn't the Etcd's turn to restart members after an upgrade of etcd-warden.
+    pub(in crate::controller) upgrade_waits: Option<String>,
+    /// The namespace's `ResourceQuotas`. Read for autoscaling, and before an irreversible write.
+    pub(in crate::controller) quotas: Vec<Value>,
+    /// The pod templates that were tried, each with its result.
+    pub(in crate::controller) trials: Vec<(Value, Trial)>,
+    /// What exists of any manager, if the Etcd is or was etcd-druid's.
+    pub(in crate::controller) inventory: Option<Inventory>,
+    /// What failed when the last decision was applied.
+    pub(in crate::controller) failures: Vec<Problem>,
+    pub(in crate::controller) adjustments: Adjustments,
+    pub(in crate::controller) now: Timestamp,
+}
+
+/// What exists for an Etcd, of any manager.
+#[derive(Clone, Debug, Default)]
+pub(in crate::controller) struct Inventory {
+    pub(in crate::controller) pods: Vec<Value>,
+    pub(in crate::controller) claims: Vec<Value>,
+    /// A pod of etcd-druid's controller.
+    pub(in crate::controller) druid: Option<String>,
+}
+
+impl Inputs {
+    pub(in crate::controller) fn set_tasks(&mut self, tasks: Option<Vec<OpsTask>>) {
+        self.ops_tasks =
+            tasks.as_ref().map(|tasks| tasks.iter().map(|task| (task.name.clone(), task.known())).collect());
+        self.tasks = tasks;
+    }
+
+    /// Returns the image of etcd that the spec, or else the administrator, names.
+    pub(in crate::controller) fn wanted_image(&self) -> Option<&str> {
+        self.installation.settings.image(&self.etcd)
+    }
+
+    /// Returns the pod template of the Etcd's StatefulSet.
+    pub(in crate::controller) fn template(&self) -> Option<&Value> {
+        Some(at(&self.stateful_set()?.object, "spec.template"))
+    }
+
+    /// Returns the revision of that template, once the StatefulSet's controller has seen it.
+    pub(in crate::controller) fn revision(&self) -> Option<&str> {
+        current_revision(&self.stateful_set()?.object)
+    }
+
+    /// Whether a pod has another hash in this annotation than the template.
+    pub(in crate::controller) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
+        pod.outdated
+            .as_ref()
+            .zip(self.template())
+            .is_some_and(|(pod, template)| annotation(pod, hash) != annotation(template, hash))
+    }
+
+    /// Returns what a member reports about TLS and authentication.
+    pub(in crate::controller) fn security_of(&self, pod: &Pod) -> Option<&SecurityReport> {
+        pod.report().and_then(|_| self.details.get(&pod.name)).map(|details| &details.security)
+    }
+
+    /// Returns the node of a pod, if that doesn't answer.
+    pub(in crate::controller) fn lost_node(&self, pod: &Pod) -> Option<&str> {
+        self.details.get(&pod.name)?.lost_node(self.now)
+    }
+
+    /// Whether a pod is on a lost node, or finds no node for the volume that it has.
+    pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
+        self.details.get(&pod.name).is_some_and(|details| details.is_stranded(pod, self.now))
+    }
+
+    /// Returns why the last write of a kind has failed.
+    pub(in crate::controller) fn failure(&self, code: ProblemCode) -> Option<&String> {
+        self.failures.iter().find(|problem| problem.code == code).map(|problem| &problem.message)
+    }
+
+    /// Whether a time in the status lies at least so far back.
+    pub(in crate::controller) fn is_older(&self, time: &str, span: SignedDuration) -> bool {
+        time.parse().is_ok_and(|time| self.now.duration_since(time) >= span)
+    }
+
+    /// Whether a member reports this alarm.
+    pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
+        self.pods
+            .iter()
+            .filter_map(Pod::report)
+            .flat_map(|report| &report.alarms)
+            .any(|alarm| alarm.kind == kind)
+    }
+
+    pub(in crate::controller) fn succession(&self) -> Option<Succession<'_>> {
+        Succession::of(&self.etcd)
+    }
+
+    /// Finds a member's pod by the member's name.
+    pub(in crate::controller) fn pod_of(&self, member: &str) -> Option<&Pod> {
+        self.pods.iter().find(|pod| self.etcd.member(pod.ordinal) == member)
+    }
+
+    /// Finds a pod by its ordinal.
+    pub(in crate::controller) fn pod(&self, ordinal: u32) -> Option<&Pod> {
+        self.pods.iter().find(|pod| pod.ordinal == ordinal)
+    }
+
+    /// Finds an object of any owner.
+    pub(in crate::controller) fn object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
+        self.objects.iter().find(|object| object.kind == kind && object.name == name)
+    }
+
+    /// Returns the members' present configuration, if it can be read.
+    pub(in crate::controller) fn config(&self) -> Option<Config> {
+        let found = self.object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
+        Config::read(found.object.get("data")?.get(Config::KEY)?.as_str()?).ok()
+    }
+
+    /// Whether a disruption may begin that nobody has requested, and that can wait.
+    pub(in crate::controller) fn is_maintenance_time(&self) -> bool {
+        self.etcd.spec.maintenance_window.as_ref().is_none_or(|window| window.is_open(self.now))
+    }
+
+    /// Finds the record of the cluster, of any owner.
+    pub(in crate::controller) fn cluster_record(&self) -> Option<&LiveObject> {
+        self.object(Kind::ConfigMap, &ClusterRecord::name(&self.etcd.name))
+    }
+
+    /// Finds the Etcd's own StatefulSet.
+    pub(in crate::controller) fn stateful_set(&self) -> Option<&LiveObject> {
+        self.object(Kind::StatefulSet, &self.etcd.name).filter(|set| set.belongs_to(&self.etcd.uid))
+    }
+
+    /// Whether the status lists the member of a pod.
+    pub(in crate::controller) fn lists(&self, pod: &Pod) -> bool {
+        let name = self.etcd.member(pod.ordinal);
+        self.etcd.status.members.iter().any(|member| member.name == name)
+    }
+
+    /// Whether a pod's member is in no cluster, and never will be.
+    pub(in crate::controller) fn is_outside(&self, pod: &Pod) -> bool {
+        let is_evicted = self.member_id(pod.ordinal).is_some_and(|id| self.is_evicted(id));
+        is_evicted || pod.is_outside(self.known_id(pod.ordinal))
+    }
+
+    /// Returns the id of a member, as its pod reports it or as it was last known.
+    pub(in crate::controller) fn member_id(&self, ordinal: u32) -> Option<MemberId> {
+        let reported = self.pod(ordinal).and_then(|pod| pod.report()?.id);
+        reported.or_else(|| self.known_id(ordinal))
+    }
+
+    /// Returns the id of a member in the status.
+    fn known_id(&self, ordinal: u32) -> Option<MemberId> {
+        let name = self.etcd.member(ordinal);
+        self.etcd.status.members.iter().find(|member| member.name == name)?.id.as_deref()?.parse().ok()
+    }
+
+    /// Whether another member has removed this one at the controller's request.
+    pub(in crate::controller) fn is_evicted(&self, member: MemberId) -> bool {
+        self.pods.iter().any(|pod| pod.has_evicted(member))
+    }
+
+    /// Whether the join is complete, now or once.
+    pub(in crate::controller) fn is_joined(&self) -> bool {
+        let status = &self.etcd.status;
+        status.bootstrap_with_existing_cluster.is_some() || status.is_true(BOOTSTRAPPED)
+    }
+
+    /// Counts the members of a combined cluster that came from the source cluster.
+    pub(in crate::controller) fn sources(&self) -> usize {
+        let status = &self.etcd.status;
+        if status.is_true(SOURCES_LEFT) {
+            return 0;
+        }
+        match (&status.bootstrap_with_existing_cluster, self.etcd.spec.source()) {
+            (Some(snapshot), _) => snapshot.members.len(),
+            (None, Some(source)) => source.members.len(),
+            (None, None) => 0,
+        }
+    }
+}
+
+impl LiveObject {
+    pub(in crate::controller) fn read(kind: Kind, object: DynamicObject) -> Self {
+        // The objects in a list don't name their kind.
+        let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
+        let object = DynamicObject { types: Some(types), ..object };
+        Self {
+            kind,
+            name: object.metadata.name.clone().unwrap_or_default(),
+            uid: object.metadata.uid.clone().unwrap_or_default(),
+            is_terminating: object.metadata.deletion_timestamp.is_some(),
+            // What was read can be written.
+            object: serde_json::to_value(object).unwrap_or_default(),
+        }
+    }
+
+    /// Whether it was created for the Etcd with this UID.
+    pub fn belongs_to(&self, uid: &str) -> bool {
+        annotation(&self.object, BELONGS_TO) == Some(uid)
+    }
+}

@@ -1,0 +1,48 @@
+//! Which claims don't fit the class and the size that the spec wants.
+
+use serde_json::Value;
+
+use super::claim::ClaimFacts;
+use super::observed::Observed;
+use crate::controller::render::{storage, storage_class};
+use crate::etcd::checks::Quantity;
+
+impl Observed {
+    fn wanted_class(&self) -> Option<&str> {
+        self.etcd.spec.storage_class.as_deref().filter(|class| !class.is_empty())
+    }
+
+    fn wanted_size(&self) -> Option<Quantity> {
+        Quantity::read(&self.target.storage_capacity.as_text())
+    }
+
+    /// Returns the claim of a pod if it is to be replaced. Without a class in the spec, every class fits.
+    pub(in crate::controller) fn misfit(&self, pod: &str) -> Option<&ClaimFacts> {
+        self.claims.get(pod).filter(|ClaimFacts { claim, class }| {
+            let is_larger =
+                claim.requested().zip(self.wanted_size()).is_some_and(|(size, wanted)| size > wanted);
+            let is_elsewhere = self.wanted_class().is_some_and(|wanted| Some(wanted) != class.as_deref());
+            self.etcd.spec.replace_volumes && (is_larger || is_elsewhere)
+        })
+    }
+
+    /// Whether a StatefulSet would create claims of another class, or of a size for which `differs` holds.
+    pub(in crate::controller) fn creates_misfits(
+        &self,
+        set: &Value,
+        differs: fn(&Quantity, &Quantity) -> bool,
+    ) -> bool {
+        let sizes = storage(set).and_then(|size| Quantity::read(&size)).zip(self.wanted_size());
+        storage_class(set) != self.wanted_class()
+            || sizes.is_some_and(|(size, wanted)| differs(&size, &wanted))
+    }
+
+    /// Whether the spec asks for other volumes than the members have, or would get.
+    pub(in crate::controller) fn wants_other_volumes(&self) -> bool {
+        let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
+        self.etcd.spec.replace_volumes
+            && self.target.members > 0
+            && (staying.any(|pod| self.misfit(&pod.name).is_some())
+                || self.stateful_set().is_some_and(|set| self.creates_misfits(&set.object, Quantity::gt)))
+    }
+}

@@ -1,0 +1,60 @@
+//! Whether the node of a pod is lost. The pod shows that, so the controller needs no permission for nodes.
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::Pod as KubernetesPod;
+
+use crate::controller::etcd::Etcd;
+
+/// A kubelet that runs has removed a pod this long after its grace period.
+const REMOVED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
+
+/// Where a pod is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::controller) enum Placement {
+    #[default]
+    Usual,
+    /// Its node has stopped reporting.
+    Lost,
+    /// It is being deleted, and its grace period ends at this time.
+    Ends(Timestamp),
+    Unschedulable,
+}
+
+impl Placement {
+    pub(super) fn of(pod: &KubernetesPod) -> Self {
+        let conditions = || pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
+        let find = |kind: &str, status: &str| conditions().find(|it| it.type_ == kind && it.status == status);
+        // The node controller takes `Ready` away, and leaves what the kubelet has said about the containers.
+        let is_marked = find("Ready", "False")
+            .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
+        match &pod.metadata.deletion_timestamp {
+            _ if is_marked && find("ContainersReady", "True").is_some() => Self::Lost,
+            Some(end) => Self::Ends(end.0),
+            None if find("PodScheduled", "False").is_some() => Self::Unschedulable,
+            None => Self::Usual,
+        }
+    }
+
+    pub(super) fn is_lost(self, now: Timestamp) -> bool {
+        self == Self::Lost || matches!(self, Self::Ends(end) if now.duration_since(end) > REMOVED_WITHIN)
+    }
+}
+
+/// Says how the pods of lost nodes are removed.
+pub(crate) fn how_to_fence<'a>(nodes: impl IntoIterator<Item = &'a str>) -> String {
+    let nodes = nodes.into_iter().collect::<Vec<_>>().join(" ");
+    format!(
+        "the pods on the lost node {nodes} must end first. Make sure that the machine is off, then: kubectl taint \
+         node {nodes} node.kubernetes.io/out-of-service=nodeshutdown:NoExecute"
+    )
+}
+
+/// Returns the command that gives a member a new volume.
+pub(in crate::controller) fn command_to_replace(etcd: &Etcd, member: &str) -> String {
+    format!("etcd-warden replace-member {} {member} -n {} --delete-volume", etcd.name, etcd.namespace)
+}
+
+/// Returns the node of a pod, if that is lost.
+pub(crate) fn lost_node(pod: &KubernetesPod, now: Timestamp) -> Option<&str> {
+    pod.spec.as_ref()?.node_name.as_deref().filter(|_| Placement::of(pod).is_lost(now))
+}

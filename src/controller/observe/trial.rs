@@ -1,0 +1,147 @@
+//! Whether a pod could be created from a template: by a dry run, by what it names, and by the room in the namespace.
+//!
+//! A template that wasn't tried counts as possible here. `reconcile` tries it before it carries out such a decision.
+
+use serde_json::{Value, json};
+
+use super::inputs::{Inputs, LiveObject};
+use super::quota::{Demand, Room, quantity, rooms};
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::render::claim_name;
+use crate::controller::render::claim_template;
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::raw::{at, items_of};
+
+/// Returns the pod that the StatefulSet would create from a template, under a name that no member has.
+pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
+    let (name, first) = (&etcd.name, format!("{}-0", etcd.name));
+    let data = json!({"name": claim_template(etcd), "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}});
+    let volumes: Vec<&Value> = items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
+    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set.uid, "controller": true});
+    let mut pod = template.clone();
+    let own = json!({
+        "apiVersion": "v1", "kind": "Pod",
+        "metadata": {"name": format!("{name}-dry-run"), "ownerReferences": [owner]},
+        "spec": {"volumes": volumes, "hostname": first, "subdomain": format!("{name}-peer")},
+    });
+    json_patch::merge(&mut pod, &own);
+    pod
+}
+
+/// A Secret or a ConfigMap without which a pod can't start, with the keys that it must have.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::controller) struct Reference<'a> {
+    pub(in crate::controller) resource: Resource,
+    pub(in crate::controller) name: &'a str,
+    pub(in crate::controller) keys: Vec<&'a str>,
+}
+
+/// Lists those in the volumes and variables of a pod's spec.
+pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
+    let mut all: Vec<Reference<'_>> = items_of(value).iter().flat_map(references).collect();
+    for (field, source) in value.as_object().into_iter().flatten() {
+        let resource = match field.as_str() {
+            "secret" | "secretKeyRef" | "secretRef" => Resource::Secret,
+            "configMap" | "configMapKeyRef" | "configMapRef" => Resource::Object(Kind::ConfigMap),
+            _ => {
+                all.extend(references(source));
+                continue;
+            }
+        };
+        let name = source.get("secretName").or_else(|| source.get("name")).and_then(Value::as_str);
+        let keys = items_of(at(source, "items"))
+            .iter()
+            .chain([source])
+            .filter_map(|item| item.get("key")?.as_str())
+            .collect();
+        all.extend(name.filter(|_| at(source, "optional") != true).map(|name| Reference {
+            resource,
+            name,
+            keys,
+        }));
+    }
+    all
+}
+
+impl Inputs {
+    /// Lists the pods as the API server has them.
+    pub(in crate::controller) fn whole_pods(&self) -> Vec<&Value> {
+        self.details.values().map(|details| &*details.whole).collect()
+    }
+
+    /// Checks that the present template can give a member its next pod, once the one with this name is gone.
+    pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), String> {
+        let Some(template) = self.template() else { return Ok(()) };
+        let gone: Vec<&Value> = self.details.get(pod).map(|details| &*details.whole).into_iter().collect();
+        self.check_pods(template, &gone, 1, &Demand::default())
+    }
+
+    /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to keep one that
+    /// takes as much.
+    pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), String> {
+        let present = self.template().map(|present| self.estimate(present)).unwrap_or_default();
+        self.check_pods(
+            template,
+            &self.whole_pods(),
+            self.pods.len().max(self.etcd.status.members.len()),
+            &present,
+        )
+    }
+
+    fn check_pods(
+        &self,
+        template: &Value,
+        gone: &[&Value],
+        count: usize,
+        granted: &Demand,
+    ) -> Result<(), String> {
+        let tried = self
+            .trials
+            .iter()
+            .find(|(tried, _)| tried == template)
+            .filter(|_| Safeguard::TrySuccessor.is_on());
+        let Some((_, trial)) = tried else { return Ok(()) };
+        let demand = self.estimate(template).merge(&trial.clone()?, |_, known| known);
+        for Room { quota, resource, free } in rooms(&self.quotas, template, gone) {
+            let needed = demand.get(&resource).saturating_mul(count as u64);
+            if needed > free && demand.get(&resource) > granted.get(&resource) {
+                let lack = needed - free;
+                let lack = if lack.is_multiple_of(1000) { quantity(lack / 1000) } else { format!("{lack}m") };
+                return Err(format!(
+                    "the ResourceQuota {quota} lacks {lack} of {resource}: raise it, or request less"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds to a template's demand what admission has added to the present pods: defaults and sidecars.
+    fn estimate(&self, template: &Value) -> Demand {
+        let least =
+            self.whole_pods().into_iter().map(Demand::of).reduce(|least, one| least.merge(&one, u64::min));
+        let present = self.template().map(Demand::of).unwrap_or_default();
+        least
+            .unwrap_or_default()
+            .merge(&present, u64::saturating_sub)
+            .merge(&Demand::of(template), u64::saturating_add)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn optional_references_are_not_needed() {
+        let spec = json!({
+            "containers": [{"env": [{"valueFrom": {"secretKeyRef": {"name": "a", "key": "k"}}}]}],
+            "volumes": [
+                {"secret": {"secretName": "b", "optional": true}},
+                {"projected": {"sources": [{"configMap": {"name": "c", "items": [{"key": "l"}]}}]}},
+            ],
+        });
+        let found: Vec<_> = references(&spec).into_iter().map(|it| (it.name, it.keys)).collect();
+        assert_eq!(found, [("a", vec!["k"]), ("c", vec!["l"])]);
+    }
+}

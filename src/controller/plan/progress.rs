@@ -1,0 +1,76 @@
+//! How far each mechanism is. The phase, the conditions about changes and the next reconciliation follow from that.
+
+/// What changes a cluster. Each has a file in `change`, and they decide in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
+pub(in crate::controller) enum Mechanism {
+    /// A cluster passes from etcd-druid to the controller, or back. Nothing else happens meanwhile.
+    Takeover,
+    /// Certificates, CAs and passwords are created and renewed.
+    Secrets,
+    Objects,
+    /// The pod template changes once a pod can be created from it.
+    Template,
+    Bootstrap,
+    /// Outdated pods are replaced or resized.
+    Rollout,
+    /// A full snapshot precedes a hibernation, and another minor of etcd.
+    SnapshotFirst,
+    /// etcd's image stays until all members can run the next one.
+    Image,
+    /// The heartbeat interval and the election timeout change in two rounds.
+    Timing,
+    /// A port changes between plain and TLS by way of a level with both.
+    Tls,
+    /// A source member is stopped before it is removed.
+    SourceStop,
+    Departure,
+    /// What was requested once.
+    Operation,
+    /// The operations that give members other pods or volumes.
+    Replacement,
+    /// The one that gives the cluster the users of the spec.
+    Authentication,
+    /// Members start in their new pods.
+    Return,
+    /// Volumes grow.
+    Growth,
+    Autoscaling,
+    /// Members restart for a later etcd-warden, in turn with other Etcds.
+    Upgrade,
+    /// The job that verifies backups.
+    Verification,
+    Deletion,
+}
+
+/// How far a mechanism is, with a message for a person.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::controller) enum Progress {
+    Done,
+    Working(String),
+    /// It waits for something that normally happens by itself.
+    Waits(String),
+    /// It waits for something that probably needs a person.
+    Stalled(String),
+}
+
+impl Progress {
+    /// Returns `None` if it is done.
+    pub(in crate::controller) fn message(&self) -> Option<&str> {
+        match self {
+            Self::Done => None,
+            Self::Working(message) | Self::Waits(message) | Self::Stalled(message) => Some(message),
+        }
+    }
+
+    pub(in crate::controller) const fn is_stalled(&self) -> bool {
+        matches!(self, Self::Stalled(_))
+    }
+
+    /// Puts a text before its message.
+    pub(in crate::controller) fn after(mut self, preface: &str) -> Self {
+        if let Self::Working(message) | Self::Waits(message) | Self::Stalled(message) = &mut self {
+            message.insert_str(0, preface);
+        }
+        self
+    }
+}

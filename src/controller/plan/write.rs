@@ -1,0 +1,301 @@
+//! Every write of the controller, as a value. `apply` and the model both match all of them.
+
+use serde_json::Value;
+
+use crate::controller::diff::with_hash;
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Pod};
+use crate::controller::problem::ProblemCode;
+use crate::controller::render::Rendered;
+use crate::controller::secret::Secret;
+use crate::etcd::raw::at;
+use crate::member::{
+    Action, ActionRequest, BootstrapPermit, ClusterId, EvictionRequest, RemovalRequest, SnapshotRequest,
+};
+
+/// One write to the API server. Those to an existing object fail if it isn't the observed one any more.
+#[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(test, derive(strum::IntoStaticStr, strum::VariantNames))]
+pub(in crate::controller) enum Write {
+    /// Lets the Etcd's deletion wait for its members.
+    AddFinalizer,
+    RemoveFinalizer,
+    /// Removes the annotation that allows a loss of quorum, since it was used.
+    ClearQuorumLossPermission,
+    /// `uid` is that of the existing object.
+    Apply {
+        kind: Kind,
+        name: String,
+        uid: Option<String>,
+        object: Value,
+    },
+    Delete {
+        kind: Kind,
+        name: String,
+        uid: String,
+    },
+    /// Records which cluster was formed or joined.
+    RecordCluster(ClusterId),
+    /// Deletes a pod, which its StatefulSet creates again from the present template.
+    ReplacePod {
+        pod: VersionedRef,
+        because: &'static str,
+    },
+    /// Gives containers other resources while they run: a list of their names and resources.
+    ResizePod {
+        pod: VersionedRef,
+        containers: Vec<Value>,
+    },
+    /// Changes the revision that a pod is marked with, before it is resized and afterwards.
+    MarkRevision(VersionedRef, String),
+    GrowVolume {
+        ordinal: u32,
+        claim: VersionedRef,
+        size: String,
+    },
+    /// Deletes a claim that holds no member's data, and its pod. Only force removes a pod from a lost node.
+    DeleteClaim {
+        claim: VersionedRef,
+        pod: Option<VersionedRef>,
+        by_force: bool,
+    },
+    /// Deletes the StatefulSet without its pods, and creates its successor, which adopts them.
+    OrphanPods {
+        uid: String,
+        successor: Option<Value>,
+    },
+    GrantBootstrap(VersionedRef, BootstrapPermit),
+    RevokeBootstrap(VersionedRef),
+    /// Asks a member to remove itself from the cluster.
+    RequestRemoval(VersionedRef, RemovalRequest),
+    /// Asks a member to remove another one, which can't do so itself.
+    RequestEviction(VersionedRef, EvictionRequest),
+    RequestTask(VersionedRef, ActionRequest),
+    /// Takes back all three.
+    RevokeRequests(VersionedRef),
+    RevokeTask(VersionedRef),
+    /// Asks a backup process for a snapshot, or takes that back.
+    RequestSnapshot(VersionedRef, Option<SnapshotRequest>),
+    /// Creates the `EtcdOpsTask` with this name, for a full snapshot.
+    CreateOpsTask(String),
+    /// Stops the source member with this name, by a patch of its StatefulSet.
+    StopSource(String, MergePatch),
+    /// Passes an object from etcd-druid to the controller, or back.
+    HandOver(MergePatch),
+    /// If it fails, no later one is written: a certificate must not be stored without its CA.
+    PutSecret(Secret),
+    /// Applies a Certificate of cert-manager.
+    ApplyCertificate(Value),
+    /// Applies the `CronJob` that verifies backups. An existing one has this UID.
+    ApplyJob(Value, Option<String>),
+    DeleteJob(String),
+}
+
+/// How much care a write takes, from the least.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) enum Risk {
+    /// The next reconciliation can correct it.
+    Reversible,
+    /// It must be decided by a fresh read of everything.
+    Irreversible,
+    /// It may take a voter away, or let an eviction do so. It must also be the only such one, in all Etcds.
+    Disruptive,
+}
+
+/// What must be as rendered before a write that depends on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::controller) enum Need {
+    /// The StatefulSet.
+    Template,
+    /// The members' ConfigMap, and the record of the cluster.
+    Configuration,
+    /// Their `ServiceAccount` and permissions.
+    Access,
+    /// The Services for peers and clients, and a budget.
+    Addresses,
+    /// The requests in the annotations of their pods.
+    Requests,
+}
+
+impl Need {
+    pub(in crate::controller) const ALL: [Self; 5] =
+        [Self::Template, Self::Configuration, Self::Access, Self::Addresses, Self::Requests];
+}
+
+impl Write {
+    pub(in crate::controller) fn restart(pod: &Pod, because: &'static str) -> Self {
+        Self::ReplacePod { pod: pod.into(), because }
+    }
+
+    pub(in crate::controller) fn task(pod: &Pod, occasion: String, task: Action) -> Self {
+        Self::RequestTask(pod.into(), ActionRequest { occasion, task })
+    }
+
+    pub(in crate::controller) fn delete(object: &LiveObject) -> Self {
+        Self::Delete { kind: object.kind, name: object.name.clone(), uid: object.uid.clone() }
+    }
+
+    /// Returns the write that an object needs, over the existing one of any owner.
+    pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
+        let live = inputs.object(wanted.kind, &wanted.name);
+        let stays = live.is_some_and(|live| {
+            live.is_terminating || inputs.adjustments.is_applied(&wanted.object, &live.object)
+        });
+        (!stays).then(|| Self::Apply {
+            kind: wanted.kind,
+            name: wanted.name.clone(),
+            uid: live.map(|live| live.uid.clone()),
+            object: with_hash(wanted.object.clone()),
+        })
+    }
+
+    /// Returns its risk, and its code in `status.lastErrors`. A write without a code has a condition for its failure.
+    const fn class(&self) -> (Risk, Option<ProblemCode>) {
+        use Risk::{Disruptive, Irreversible, Reversible};
+        let (risk, code) = match self {
+            Self::AddFinalizer => (Reversible, ProblemCode::Finalizer),
+            Self::RemoveFinalizer => (Irreversible, ProblemCode::Finalizer),
+            Self::ClearQuorumLossPermission => (Reversible, ProblemCode::PatchEtcd),
+            Self::Apply { kind: kind @ Kind::PodDisruptionBudget, uid: Some(_), .. } => {
+                (Disruptive, ProblemCode::Sync(*kind))
+            }
+            Self::Apply { kind, .. } => (Reversible, ProblemCode::Sync(*kind)),
+            Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
+            Self::RecordCluster(_) => (Irreversible, ProblemCode::RecordCluster),
+            Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
+            Self::ResizePod { .. } => (Disruptive, ProblemCode::ResizePod),
+            Self::GrowVolume { ordinal, .. } => (Irreversible, ProblemCode::GrowVolume(*ordinal)),
+            Self::DeleteClaim { .. } | Self::OrphanPods { .. } => (Irreversible, ProblemCode::ReplacePod),
+            Self::MarkRevision(..)
+            | Self::GrantBootstrap(..)
+            | Self::RevokeBootstrap(_)
+            | Self::RevokeRequests(_)
+            | Self::HandOver(_) => (Irreversible, ProblemCode::PatchPod),
+            Self::RequestRemoval(..)
+            | Self::RequestEviction(..)
+            | Self::RequestTask(..)
+            | Self::RevokeTask(_) => (Disruptive, ProblemCode::PatchPod),
+            Self::RequestSnapshot(..) => (Reversible, ProblemCode::PatchPod),
+            Self::CreateOpsTask(_) => (Reversible, ProblemCode::CreateOpsTask),
+            Self::StopSource(..) => (Disruptive, ProblemCode::Sync(Kind::StatefulSet)),
+            Self::PutSecret(_) | Self::ApplyCertificate(_) | Self::ApplyJob(..) | Self::DeleteJob(_) => {
+                return (Reversible, None);
+            }
+        };
+        (risk, Some(code))
+    }
+
+    pub(in crate::controller) const fn risk(&self) -> Risk {
+        self.class().0
+    }
+
+    pub(in crate::controller) const fn code(&self) -> Option<ProblemCode> {
+        self.class().1
+    }
+
+    /// Returns what it waits for at the gate, and what a message calls it. `None` if it needs no grant.
+    pub(super) fn at_gate(&self) -> Option<(&'static [Need], String)> {
+        use Need::{Access, Configuration, Requests, Template};
+        // A member that leaves reads the present configuration first.
+        const TO_LEAVE: &[Need] = &[Configuration, Access, Requests];
+        Some(match self {
+            Self::ReplacePod { pod, .. } => (&Need::ALL, format!("the restart of {}", pod.name)),
+            Self::ResizePod { pod, .. } | Self::MarkRevision(pod, _) => {
+                (&[Template, Requests], format!("the resizing of {}", pod.name))
+            }
+            Self::RequestRemoval(pod, _) => (TO_LEAVE, format!("the removal of {}", pod.name)),
+            Self::RequestEviction(_, request) => (TO_LEAVE, format!("the removal of {}", request.name)),
+            Self::StopSource(member, _) => (TO_LEAVE, format!("the stop of {member}")),
+            Self::RequestTask(pod, ActionRequest { task, .. }) => {
+                let needs: &[Need] = match task {
+                    Action::Prepare(_) | Action::Inspect { .. } => &[Template, Configuration, Requests],
+                    Action::EnableAuthentication { .. } | Action::EnableDowngrade { .. } => {
+                        &[Template, Configuration, Access, Requests]
+                    }
+                    _ => &[Requests],
+                };
+                (needs, format!("the task {} of {}", task.kind(), pod.name))
+            }
+            Self::AddFinalizer
+            | Self::RemoveFinalizer
+            | Self::ClearQuorumLossPermission
+            | Self::Apply { .. }
+            | Self::Delete { .. }
+            | Self::RecordCluster(_)
+            | Self::GrowVolume { .. }
+            | Self::DeleteClaim { .. }
+            | Self::OrphanPods { .. }
+            | Self::GrantBootstrap(..)
+            | Self::RevokeBootstrap(_)
+            | Self::RevokeRequests(_)
+            | Self::RevokeTask(_)
+            | Self::RequestSnapshot(..)
+            | Self::CreateOpsTask(_)
+            | Self::HandOver(_)
+            | Self::PutSecret(_)
+            | Self::ApplyCertificate(_)
+            | Self::ApplyJob(..)
+            | Self::DeleteJob(_) => return None,
+        })
+    }
+}
+
+/// A merge patch of an object that the controller doesn't render. It fails if the object has changed since it was observed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::controller) struct MergePatch {
+    pub(in crate::controller) resource: Resource,
+    pub(in crate::controller) namespace: String,
+    pub(in crate::controller) object: VersionedRef,
+    pub(in crate::controller) patch: Value,
+}
+
+impl MergePatch {
+    /// Creates the patch of an object as the API server has returned it.
+    pub(in crate::controller) fn of(resource: Resource, object: &Value, patch: Value) -> Self {
+        let field = |name| at(at(object, "metadata"), name).as_str().unwrap_or_default().to_owned();
+        let object = VersionedRef {
+            name: field("name"),
+            uid: field("uid"),
+            resource_version: field("resourceVersion"),
+        };
+        Self { resource, namespace: field("namespace"), object, patch }
+    }
+}
+
+/// A pod or a claim in the version that was observed: a write to it fails if it has changed since.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VersionedRef {
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Its resource version.
+    pub resource_version: String,
+}
+
+impl From<&Pod> for VersionedRef {
+    fn from(pod: &Pod) -> Self {
+        Self { name: pod.name.clone(), uid: pod.uid.clone(), resource_version: pod.resource_version.clone() }
+    }
+}
+
+impl From<&Claim> for VersionedRef {
+    fn from(claim: &Claim) -> Self {
+        Self {
+            name: claim.name.clone(),
+            uid: claim.uid.clone(),
+            resource_version: claim.resource_version.clone(),
+        }
+    }
+}
+
+impl From<&Etcd> for VersionedRef {
+    fn from(etcd: &Etcd) -> Self {
+        Self {
+            name: etcd.name.clone(),
+            uid: etcd.uid.clone(),
+            resource_version: etcd.resource_version.clone(),
+        }
+    }
+}

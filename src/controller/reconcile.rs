@@ -1,0 +1,179 @@
+//! One reconciliation: read, decide, try, decide again, write. The program and the model run it against their [`Environment`].
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::decide::Outcome;
+use super::diff::Adjustments;
+use super::etcd::Etcd;
+use super::observe::Inputs;
+use super::observe::quota::Trial;
+use super::plan::{Risk, Write};
+use super::problem::{Problem, ProblemCode};
+use super::status::EtcdEvent;
+use crate::etcd::OwnedStatus;
+
+/// The API server, as the reconciliation of one Etcd sees it.
+pub(super) trait Environment {
+    type Error;
+    /// Held while a voter is taken away.
+    type Lock;
+
+    /// Reads the inputs from the watches, or all of them from the API server. Returns `None` if the Etcd is gone.
+    async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, Self::Error>;
+    /// Calls `decide`, with the Etcd's turn for an upgrade if one is free.
+    fn decide(&mut self, inputs: Inputs) -> Outcome;
+    /// Finds out whether a pod could be created and started.
+    async fn try_pod(&mut self, pod: &Value) -> Trial;
+    /// Waits until no other Etcd takes a voter away.
+    async fn lock(&mut self) -> Self::Lock;
+    /// Returns the problem if a part of the status wasn't kept.
+    async fn write_status(
+        &mut self,
+        etcd: &Etcd,
+        status: &OwnedStatus,
+    ) -> Result<Option<Problem>, Self::Error>;
+    async fn publish(&mut self, etcd: &Etcd, events: &[EtcdEvent]);
+    /// Returns the stored object after an apply.
+    async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError>;
+}
+
+/// Why a write has failed.
+pub(super) enum WriteError {
+    /// The object has changed since it was read. The next reconciliation sees how.
+    Outrun,
+    Failed(String),
+    /// The API server will never accept it.
+    Unsupported(String),
+}
+
+/// What became of an Etcd's last writes. It is lost with the process, and found again by writing once more.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Memory {
+    failures: Vec<Problem>,
+    secrets_fault: Option<String>,
+    verification_fault: Option<String>,
+    adjustments: Adjustments,
+}
+
+/// When an Etcd is reconciled again.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Again {
+    After(Duration),
+    /// Writes have failed in the same way as before.
+    WithBackoff(String),
+    /// It is gone.
+    Never,
+}
+
+pub(super) async fn reconcile<E: Environment>(
+    environment: &mut E,
+    memory: &mut Memory,
+) -> Result<Again, E::Error> {
+    let Some(inputs) = environment.read(false).await? else { return Ok(Again::Never) };
+    let mut outcome = environment.decide(memory.recall(inputs));
+    let mut trials = Vec::new();
+    for (template, pod) in std::mem::take(&mut outcome.untried) {
+        trials.push((template, environment.try_pod(&pod).await));
+    }
+    // One voter is taken away at a time, in all Etcds: the next reconciliation sees what became of it.
+    let mut lock = None;
+    let mut is_provisional = outcome.risk > Risk::Reversible || !trials.is_empty();
+    while is_provisional {
+        if outcome.risk == Risk::Disruptive {
+            lock = Some(environment.lock().await);
+        }
+        let Some(inputs) = environment.read(true).await? else { return Ok(Again::Never) };
+        outcome = environment.decide(Inputs { trials: trials.clone(), ..memory.recall(inputs) });
+        is_provisional = outcome.risk == Risk::Disruptive && lock.is_none();
+    }
+    if !outcome.untried.is_empty() {
+        return Ok(Again::After(Duration::ZERO));
+    }
+    let before = memory.clone();
+    carry_out(environment, &outcome, memory).await?;
+
+    // No watch brings what was written to Secrets.
+    let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
+    let urgent = memory.failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
+    let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();
+    Ok(match () {
+        // A new failure, and the end of one, are written into the status at once.
+        () if *memory != before || has_new_secrets => Again::After(Duration::ZERO),
+        () if !urgent.is_empty() => Again::WithBackoff(urgent.join("; ")),
+        () => Again::After(outcome.again),
+    })
+}
+
+const fn is_about_secrets(write: &Write) -> bool {
+    matches!(write, Write::PutSecret(_) | Write::ApplyCertificate(_))
+}
+
+/// Only a status that can't be written stops everything.
+async fn carry_out<E: Environment>(
+    environment: &mut E,
+    outcome: &Outcome,
+    memory: &mut Memory,
+) -> Result<(), E::Error> {
+    let Outcome { etcd, status, writes, events, .. } = outcome;
+    let unkept = if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
+    (memory.failures, memory.secrets_fault, memory.verification_fault) = (Vec::from_iter(unkept), None, None);
+    environment.publish(etcd, events).await;
+    let mut skips_secrets = false;
+    for write in writes {
+        if skips_secrets && is_about_secrets(write) {
+            continue;
+        }
+        match environment.write(etcd, write).await.and_then(|answer| memory.accept(write, answer.as_ref())) {
+            Ok(None) => {}
+            Ok(Some(warning)) => {
+                environment
+                    .publish(etcd, &[EtcdEvent::new("ObjectAdjusted", "Reconcile", warning).warning().cut()])
+                    .await;
+            }
+            Err(error) => {
+                skips_secrets |= is_about_secrets(write);
+                memory.note(write, error);
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Memory {
+    fn recall(&self, inputs: Inputs) -> Inputs {
+        Inputs {
+            failures: self.failures.clone(),
+            adjustments: self.adjustments.clone(),
+            secrets_fault: inputs.secrets_fault.or_else(|| self.secrets_fault.clone()),
+            verification_fault: inputs.verification_fault.or_else(|| self.verification_fault.clone()),
+            ..inputs
+        }
+    }
+
+    /// Notes the answer to an apply. Returns a warning if it differs from what was applied.
+    fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
+        match (write, answer) {
+            (
+                Write::Apply { object, .. } | Write::ApplyCertificate(object) | Write::ApplyJob(object, _),
+                Some(answer),
+            ) => self.adjustments.note(object, answer).map_err(WriteError::Failed),
+            _ => Ok(None),
+        }
+    }
+
+    fn note(&mut self, write: &Write, error: WriteError) {
+        match (error, write.code()) {
+            (WriteError::Outrun, _) => {}
+            (WriteError::Unsupported(why), Some(ProblemCode::ResizePod)) => {
+                self.failures.push(Problem::new(ProblemCode::ResizeUnsupported, why));
+            }
+            (WriteError::Failed(why) | WriteError::Unsupported(why), code) => match code {
+                Some(code) => self.failures.push(Problem::new(code, why)),
+                None if is_about_secrets(write) => self.secrets_fault = Some(why),
+                None => self.verification_fault = Some(why),
+            },
+        }
+    }
+}

@@ -1,0 +1,118 @@
+//! What the objects of an Etcd are to be for now. It differs from the spec while a change goes in stages, and after autoscaling.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::api::core::v1::ResourceRequirements;
+use serde_json::Value;
+
+use super::protection::Protection;
+use crate::controller::etcd::Etcd;
+use crate::etcd::IntOrText;
+use crate::member::{Config, MemberId, Starts};
+
+/// What is rendered, next to the fields of the spec that take effect at once. Each mechanism shapes its part.
+#[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "independent choices")]
+pub(crate) struct Target {
+    /// How many members the cluster is to have.
+    pub(crate) members: u32,
+    /// How many pods there must be. Members that have to leave keep theirs until they have left.
+    pub(crate) pods: u32,
+    pub(crate) quota: IntOrText<'static>,
+    pub(crate) storage_capacity: IntOrText<'static>,
+    /// Those of etcd's container.
+    pub(crate) resources: Option<ResourceRequirements>,
+    /// The present image, while it stays although the spec names another.
+    pub(crate) image: Option<String>,
+    pub(crate) protection: Protection,
+    /// The heartbeat interval and the election timeout, on the way to those of the spec.
+    pub(crate) times: Option<[u64; 2]>,
+    /// Whether the pods can read the backup from which a new cluster is restored.
+    pub(crate) restores: bool,
+    /// Whether the pods prefer different nodes and zones, unless the spec says where they run.
+    pub(crate) spreads: bool,
+    /// Why the administrator forbids the store in the spec.
+    pub(crate) refused_store: Option<String>,
+    /// The `ServiceAccounts` of pods that have yet to be replaced.
+    pub(crate) former_accounts: Vec<String>,
+    /// Size and class in the existing volume claim template, which can't be changed. The default class is empty.
+    pub(crate) storage: Option<String>,
+    pub(crate) storage_class: Option<String>,
+    /// The settings that members are registered with. `None` while there are no members.
+    pub(crate) frozen: Option<Frozen>,
+    pub(crate) others: Others,
+    /// Whether one of this Etcd's members has a vote.
+    pub(crate) has_voter: bool,
+    /// Whether the join is complete. The source cluster is no longer rendered then.
+    pub(crate) is_joined: bool,
+    /// The source's client endpoints once the join is complete. The spec has no effect on them any more.
+    pub(crate) source_endpoints: Option<Vec<String>>,
+    /// Members of other Etcds that join the same cluster, with their peer URLs.
+    pub(crate) related_members: BTreeMap<String, Vec<String>>,
+    /// The highest number of starts that each member has reported.
+    pub(crate) starts: Starts,
+    /// The last id of each member that has left since fewer were wanted, by pod.
+    pub(crate) departed: BTreeMap<String, MemberId>,
+}
+
+impl Target {
+    /// Returns what the spec asks of a new cluster.
+    pub(crate) fn of(etcd: &Etcd) -> Self {
+        Self {
+            members: etcd.spec.replicas,
+            pods: etcd.spec.replicas,
+            quota: etcd.spec.etcd.quota.clone(),
+            storage_capacity: etcd.spec.storage_capacity.clone(),
+            resources: etcd.spec.etcd.resources.clone(),
+            image: None,
+            protection: Protection::wanted(etcd),
+            times: None,
+            restores: false,
+            spreads: false,
+            refused_store: None,
+            former_accounts: Vec::new(),
+            storage: None,
+            storage_class: None,
+            frozen: None,
+            others: Others::default(),
+            has_voter: false,
+            is_joined: false,
+            source_endpoints: None,
+            related_members: BTreeMap::new(),
+            starts: Starts::default(),
+            departed: BTreeMap::new(),
+        }
+    }
+
+    /// Sets the number of members, and of pods.
+    pub(in crate::controller) const fn resize(&mut self, members: u32) {
+        (self.members, self.pods) = (members, members);
+    }
+}
+
+/// Voters of a cluster that don't belong to this Etcd.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Others {
+    /// Number of these voters.
+    pub all: usize,
+    /// Number of these voters that don't answer.
+    pub dead: usize,
+}
+
+/// Settings that can't change once members are registered: a change would replace the peer URLs of a running cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Frozen {
+    /// The configuration that was rendered last.
+    pub config: Config,
+    /// How the existing pods use TLS and authentication.
+    pub(in crate::controller) protection: Protection,
+}
+
+impl Frozen {
+    /// Reads the settings from the existing objects. Fails if the ConfigMap can't be read.
+    pub fn of(config_map: &Value, stateful_set: Option<&Value>) -> Result<Self, String> {
+        let text = config_map.get("data").and_then(|data| data.get(Config::KEY)).and_then(Value::as_str);
+        let config = Config::read(text.ok_or_else(|| format!("it has no {}", Config::KEY))?)?;
+        Ok(Self { protection: Protection::read(config_map, &config, stateful_set)?, config })
+    }
+}

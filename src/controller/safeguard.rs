@@ -1,0 +1,43 @@
+//! The checks that the model switches off, one at a time, to show that it finds the fault which each prevents.
+
+/// A check. It is always on in the program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(strum::EnumIter, strum::IntoStaticStr))]
+pub(super) enum Safeguard {
+    /// A member is stopped for good only if the other voters are a quorum.
+    CountVoters,
+    /// A proposal waits only for the writes that it needs.
+    NeededWritesOnly,
+    /// A takeover follows corrections of the spec.
+    CorrectedTakeover,
+    /// Only a change that needs a restart takes an Etcd out of the queue for an upgrade.
+    UpgradeInTurn,
+    /// An Etcd that can't restart a member leaves its turn to others.
+    ReturnTurn,
+    /// A change is complete once all members have returned.
+    AwaitReturn,
+    /// `True` and `Ready` need evidence from a member that works now.
+    PresentEvidence,
+    /// No downgrade begins without a snapshot.
+    DowngradeSnapshot,
+    /// A second member gets other TLS settings only after peer handshakes with the first.
+    PeerHandshake,
+    /// A pod is tried before it replaces another.
+    TrySuccessor,
+    /// A corrected spec reaches members that have no quorum.
+    RepairWithoutQuorum,
+}
+
+#[cfg(test)]
+thread_local!(pub(super) static OFF: std::cell::Cell<Option<Safeguard>> = const { std::cell::Cell::new(None) });
+
+impl Safeguard {
+    #[cfg_attr(not(test), allow(clippy::unused_self, reason = "only tests switch one off"))]
+    pub(super) fn is_on(self) -> bool {
+        #[cfg(test)]
+        if OFF.get() == Some(self) {
+            return false;
+        }
+        true
+    }
+}

@@ -1,0 +1,112 @@
+//! The conditions about changes. They follow from how far the mechanisms are.
+#![allow(clippy::unnecessary_wraps, reason = "the checks are rows of one table")]
+
+use jiff::SignedDuration;
+
+use super::reason::Reason;
+use super::{Finding, STALLED, finding, stopped};
+use crate::controller::observe::membership::new_members;
+use crate::controller::observe::{CORRUPT, NOSPACE, Observed};
+use crate::controller::plan::{Farewell, Mechanism, Plan, Progress};
+use crate::controller::status::Phase;
+use crate::controller::status::phase::{departure, updates};
+
+/// An obstacle that lasts this long is a stall. A restart of a webhook, or a pull of an image, passes sooner.
+const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
+
+pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if observed.stateful_set().is_none() {
+        return Some(finding(
+            Reason::StatefulSetNotFound,
+            format!("there is no StatefulSet {}", observed.etcd.name),
+        ));
+    }
+    let first = updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
+    Some(match (first, plan.progress(Mechanism::Upgrade)) {
+        _ if observed.etcd.is_terminating => finding(Reason::NotAllMembersUpdated, "it is being deleted"),
+        (Some(Progress::Waits(why) | Progress::Stalled(why)), _) => {
+            finding(Reason::NotAllMembersUpdated, format!("waits: {why}"))
+        }
+        (Some(Progress::Working(what)), _) => finding(Reason::NotAllMembersUpdated, what),
+        (_, Progress::Waits(why)) => finding(Reason::UpgradePending, why),
+        _ => finding(Reason::AllMembersUpdated, "every pod is as the spec wants it"),
+    })
+}
+
+/// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD: `Ready` stays `True` meanwhile.
+/// Flux doesn't read `Stalled` while this is `True`.
+pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    Some(match Phase::now(observed, plan, observed.is_joined()) {
+        _ if stalled(observed, plan)?.reason.status() == "True" => {
+            finding(Reason::Stalled, "see the condition Stalled")
+        }
+        Phase::Running if plan.is_open(Mechanism::Growth) => {
+            finding(Reason::Stalled, "see the condition Stalled")
+        }
+        Phase::Running if plan.is_open(Mechanism::Return) => {
+            finding(Reason::NothingInProgress, "no change is under way")
+        }
+        Phase::Running | Phase::Hibernated => finding(Reason::NothingInProgress, "the spec is carried out"),
+        phase => finding(Reason::InProgress, format!("the phase is {phase}")),
+    })
+}
+
+pub(super) fn stalled(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    let (etcd, mut stalls) = (&observed.etcd, plan.open().filter(|(_, progress)| progress.is_stalled()));
+    // The patience begins again with a corrected spec.
+    let is_corrected =
+        etcd.status.observed_generation != Some(etcd.generation) && observed.inventory.is_none();
+    let has_lasted = etcd.status.condition(STALLED).is_some_and(|before| match before.status.as_str() {
+        "Unknown" => observed.is_older(&before.last_transition_time, PATIENCE),
+        status => status == "True" && !is_corrected,
+    });
+    let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
+    Some(match stalls.next().and_then(|(_, progress)| progress.message()) {
+        Some(why) => finding(if has_lasted { Reason::NoProgress } else { Reason::Hindered }, why),
+        None if !has_remedy && [NOSPACE, CORRUPT].iter().any(|alarm| observed.has_alarm(alarm)) => {
+            finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable")
+        }
+        None => finding(Reason::NotStalled, "nothing hinders the controller"),
+    })
+}
+
+/// Reasons and type are etcd-druid's, for programs that wait for it. It is there before any member leaves, since admission then
+/// knows that a controller takes members out.
+pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Option<Finding> {
+    if observed.etcd.is_terminating {
+        return None;
+    }
+    if observed.target.pods == 0 {
+        return Some(stopped(observed));
+    }
+    let (wanted, present) = (observed.target.members, observed.target.pods);
+    let new: Vec<String> = new_members(observed).collect();
+    Some(match departure(plan) {
+        Some(next) if wanted < present => {
+            finding(Reason::ScalingIn, format!("{present} members become {wanted}: {next}"))
+        }
+        Some(next) => {
+            finding(Reason::BootstrapMembersRemoval, format!("members of the source cluster leave: {next}"))
+        }
+        None if observed.is_joining() || observed.record.is_some() && !new.is_empty() => {
+            let joining = if new.is_empty() {
+                "the join is being completed".to_owned()
+            } else {
+                format!("{} will join the cluster", new.join(", "))
+            };
+            finding(Reason::ScalingOut, joining)
+        }
+        None => finding(Reason::NoScaleOperation, "no member joins or leaves"),
+    })
+}
+
+/// How far the members of an Etcd that is being deleted are with leaving.
+pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Finding> {
+    let reason = match plan.farewell? {
+        Farewell::MembersLeave => Reason::LeaveInProgress,
+        Farewell::GivingUp => Reason::GivingUp,
+        Farewell::ObjectsGo => Reason::ObjectsBeingDeleted,
+        Farewell::NothingIsLeft => Reason::AllObjectsDeleted,
+    };
+    Some(finding(reason, plan.progress(Mechanism::Deletion).message()?))
+}

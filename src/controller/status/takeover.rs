@@ -1,0 +1,45 @@
+//! The status of an Etcd that is etcd-druid's, or on its way from or to it.
+
+use super::conditions::{STALLED, check, written};
+use super::phase::Phase;
+use super::time;
+use crate::controller::change::takeover::{State, TAKEN_OVER};
+use crate::controller::observe::Observed;
+use crate::controller::plan::{Mechanism, Plan};
+use crate::etcd::OwnedStatus;
+
+/// Returns the phase in a state, unless the controller runs the cluster.
+pub(in crate::controller) const fn takeover_phase(state: State) -> Option<Phase> {
+    match state {
+        State::ManagedByDruid | State::ChecksFailed => Some(Phase::Unmanaged),
+        State::InProgress => Some(Phase::TakingOver),
+        State::HandingBack => Some(Phase::HandingBack),
+        State::Complete | State::HandBackWaits => None,
+    }
+}
+
+pub(in crate::controller) fn takeover_status(observed: &Observed, plan: &Plan, state: State) -> OwnedStatus {
+    let (before, mut status, phase) = (&observed.etcd.status, plan.status.clone(), takeover_phase(state));
+    let written = |kind, status, message| {
+        written(kind, (status, state.to_string()), message, before.condition(kind), &time(observed.now))
+    };
+    status.phase = phase.map(|phase| phase.to_string()).or(status.phase);
+    if matches!(state, State::InProgress | State::HandingBack) {
+        // Nothing keeps the others true meanwhile.
+        let message = "the cluster changes hands: see the condition TakenOver";
+        status.conditions = vec![written("Ready", "Unknown", message)];
+        status.conditions.extend(check(observed, plan, STALLED).filter(|stalled| stalled.status != "False"));
+        if status.is_true(STALLED) {
+            status.observed_generation = Some(observed.etcd.generation);
+        }
+        (status.ready, status.health, status.last_errors) =
+            (Some(false), Some("Unknown".to_owned()), Vec::new());
+    }
+    let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
+    let own = written(TAKEN_OVER, if phase.is_none() { "True" } else { "False" }, message);
+    match status.conditions.iter_mut().find(|condition| condition.kind == TAKEN_OVER) {
+        Some(present) => *present = own,
+        None => status.conditions.push(own),
+    }
+    status
+}

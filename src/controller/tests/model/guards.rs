@@ -1,0 +1,158 @@
+//! The model finds a fault without each guard. Otherwise finding none with it would prove nothing.
+
+use strum::IntoEnumIterator;
+
+use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, RESTORE};
+use super::choices::Choices;
+use super::obstacles::Obstacle;
+use super::pairs::Pair;
+use super::run::Run;
+use super::searches::{
+    BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
+};
+use super::world::{Scenario, Wish};
+use crate::controller::safeguard::Safeguard;
+
+/// Takes away what the gate knows or does, one thing at a time.
+#[test]
+fn without_a_part_of_the_gate_a_promise_is_broken() {
+    for (guard, scenario, changes, wrong) in [
+        ("open_requests", BOOTSTRAP, [DEFRAGMENT, Change::Update], "two voters are away"),
+        ("held_evictions", BOOTSTRAP, [DEFRAGMENT, Change::Drain], "two voters are away"),
+        ("neighbours", TWO_ETCDS, [DEFRAGMENT, Change::Drain], "two voters are away"),
+        ("other_voters", one(3, 1, None), [RESTORE, Change::Update], "there are 2 clusters"),
+        ("remedy", BOOTSTRAP, [Change::Fill, Change::LoseDisk], "never comes about"),
+    ] {
+        find_without(guard, scenario, changes, wrong);
+    }
+}
+
+fn find_without(guard: &'static str, scenario: Scenario, changes: [Change; 2], wrong: &str) {
+    let pairs: Vec<Pair> = (0..30).map(|seed| Pair { scenario, changes, seed: 2 * seed }).collect();
+    let found = search(&pairs, |pair| {
+        let found = pair.run(guard).err().filter(|found| found.contains(wrong));
+        found.map_or(Ok(()), |found| {
+            pair.run("").map_or_else(|too| panic!("with {guard}, too: {too}"), |_| Err(found))
+        })
+    });
+    let found = found.unwrap_or_else(|| panic!("nothing goes wrong without {guard}"));
+    println!("{guard}: {:.200}", found.lines().next().unwrap());
+}
+
+#[test]
+fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
+    use Change::{Lasting, Nothing};
+    let single = one(0, 1, None);
+    for guard in Safeguard::iter() {
+        let find = |scenario, changes, wrong| find_without(guard.into(), scenario, changes, wrong);
+        match guard {
+            Safeguard::CountVoters => {
+                let world =
+                    Run::new(&one(1, 1, Some(Wish::StopSource)), Choices::given([].into()), guard.into())
+                        .finish();
+                assert_eq!(
+                    world.borrow().violations,
+                    ["a source member is stopped for good, and the others are no quorum"]
+                );
+            }
+            Safeguard::NeededWritesOnly => {
+                find(BOOTSTRAP, [Lasting(Obstacle::ServiceLabels), RECOVER], "a write that it doesn't need");
+            }
+            Safeguard::CorrectedTakeover => {
+                find(single, [Change::HandBack, Lasting(Obstacle::WrongImage)], "never comes about");
+            }
+            Safeguard::UpgradeInTurn => {
+                find(single, [Lasting(Obstacle::UpgradeQueue), Change::Busy], "out of turn");
+            }
+            Safeguard::ReturnTurn => {
+                find(one(3, 1, None), [Lasting(Obstacle::DeadSource), Change::Upgrade], "keeps its turn");
+            }
+            Safeguard::AwaitReturn => {
+                find(single, [Lasting(Obstacle::WrongImage), Nothing], "says condition Reconciling False");
+            }
+            Safeguard::PresentEvidence => {
+                find(single, [Lasting(Obstacle::TooMuchData), Nothing], "says health Ready");
+                find(
+                    BOOTSTRAP,
+                    [Lasting(Obstacle::LostNode), Nothing],
+                    "says condition DataVolumesReady True",
+                );
+                find(
+                    BOOTSTRAP,
+                    [Lasting(Obstacle::NoTaskDefinition), RECOVER],
+                    "says condition BackupReady True",
+                );
+            }
+            Safeguard::DowngradeSnapshot => {
+                find(single, [Lasting(Obstacle::NoTaskDefinition), DOWNGRADE], "no snapshot precedes");
+            }
+            Safeguard::PeerHandshake => {
+                find(BOOTSTRAP, [Lasting(Obstacle::WrongCertificate), Nothing], "has lost its quorum");
+            }
+            Safeguard::TrySuccessor => {
+                find(single, [Lasting(Obstacle::OverLimit), Nothing], "were given up");
+                find(BOOTSTRAP, [Lasting(Obstacle::OverQuota), Nothing], "were given up");
+            }
+            Safeguard::RepairWithoutQuorum => {
+                find(BOOTSTRAP, [Lasting(Obstacle::BrokenPeers), Nothing], "never comes about");
+            }
+        }
+    }
+}
+
+/// The guards. Each one has its name (a row of the agent's decision table, or what its comment describes), a
+/// scenario, the fault against which it protects, the violation without it, and a seed that shows this soon.
+const GUARDS: [(&str, Scenario, &str, &str, u64); 13] = [
+    ("rolled_back", BOOTSTRAP, "Restore", "acknowledged writes are lost", 1),
+    ("another_members_data", JOIN_THREE, "Swap", "runs with the identity of", 0),
+    ("removed_by_somebody", JOIN_THREE, "Swap", "never comes about", 5),
+    ("never_had_a_log", BOOTSTRAP, "", "never comes about", 61),
+    ("own_entry_prepared", JOIN_ONE, "Delete", "never comes about", 0),
+    ("own_entry_voter", JOIN_THREE, "Lose", "never comes about", 6),
+    ("collision", NAMESAKES, "", "never comes about", 0),
+    // The record of the bootstrapped cluster, and the members in the status.
+    ("cluster_record", BOOTSTRAP, "Lose", "there are 2 clusters", 33),
+    // Readiness and member lists need a quorum.
+    ("linearizable_read", BOOTSTRAP, "Lose", "says condition Ready True", 56),
+    // A learner is promoted only if the cluster can do without it.
+    ("promotion_gate", JOIN_THREE, "Stop", "the cluster can't do without it", 11),
+    // No member starts while another one still lists the identity that the member gave up.
+    ("lags_behind_add", JOIN_THREE, "L", "which was removed", 179),
+    // The controller reads everything again before irreversible steps.
+    ("fresh_read", JOIN_AND_LEAVE, "Lose", "which are still in the list", 9),
+    // The controller's writes fail if the object has changed.
+    ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 2),
+];
+
+/// `GUARD=collision` prints everything that happened without that guard.
+#[test]
+fn without_a_guard_a_promise_is_broken() {
+    let wanted = std::env::var("GUARD").ok();
+    assert!(
+        wanted.as_ref().is_none_or(|name| GUARDS.iter().any(|guard| guard.0 == name)),
+        "no guard {wanted:?}"
+    );
+    for (guard, scenario, fault, wrong, first) in GUARDS {
+        if wanted.as_ref().is_some_and(|wanted| wanted != guard) {
+            continue;
+        }
+        assert!(!wrong.is_empty(), "any violation would satisfy {guard}");
+        let seeds: Vec<u64> = seeds(300).into_iter().map(|seed| first + seed).collect();
+        let found = search(&seeds, |seed| {
+            let world = Run::new(&scenario, Choices::seeded(*seed), guard).often(fault).finish();
+            let world = world.borrow();
+            let found = world.violations.iter().find(|found| found.contains(wrong));
+            found.map_or(Ok(()), |found| {
+                let guarded = Run::new(&scenario, Choices::seeded(*seed), "").often(fault).finish();
+                let guarded = guarded.borrow();
+                let history = guarded.history.join("\n");
+                assert!(guarded.violations.is_empty(), "seed {seed} fails with {guard}, too:\n{history}");
+                Err(format!("seed {seed}: {found}\n{}", world.history.join("\n")))
+            })
+        });
+        let lines = if wanted.is_some() { usize::MAX } else { 1 };
+        let trace: Vec<&str> = found.as_deref().unwrap_or("nothing").lines().take(lines).collect();
+        println!("{guard}: {}", trace.join("\n"));
+        assert!(found.is_some(), "nothing goes wrong without {guard}");
+    }
+}

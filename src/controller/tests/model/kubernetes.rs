@@ -1,0 +1,291 @@
+//! A small model of the API server, and of the controllers that work on its objects: an Etcd, its objects, and its
+//! pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::pod::Pod;
+use crate::controller::observe::node::Placement;
+use crate::controller::render::storage;
+use crate::controller::{Claim, ClaimFacts, Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
+use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, Usage};
+
+/// Everything that an API server stores for one Etcd.
+#[derive(Clone, Default)]
+pub(super) struct Kubernetes {
+    /// The Kubernetes cluster to which it belongs. One controller works for all Etcds in a cluster.
+    pub(super) place: usize,
+    pub(super) etcd: Etcd,
+    /// Whether the Etcd was deleted, and nothing is left of it.
+    pub(super) is_gone: bool,
+    pub(super) objects: Rc<Vec<LiveObject>>,
+    pub(super) pods: BTreeMap<u32, Pod>,
+    /// The claim of each ordinal, as the name of its volume.
+    pub(super) claims: BTreeMap<u32, String>,
+    /// Class and size of each volume.
+    pub(super) volumes: BTreeMap<String, ClaimFacts>,
+    /// The volumes whose node is lost.
+    pub(super) stranded: BTreeSet<String>,
+    /// The volumes whose claims have etcd-druid's label.
+    pub(super) of_druid: BTreeSet<String>,
+    /// What a `ResourceQuota` allows all pods to request, in bytes of memory.
+    pub(super) quota: Option<u64>,
+    /// What each member uses.
+    pub(super) usage: Usage,
+    pub(super) job: Option<Rc<Value>>,
+    pub(super) certificates: BTreeMap<String, Value>,
+    /// How often cert-manager has renewed its CA.
+    pub(super) issuer: u32,
+    /// The last reports of deleted pods. A watch event delivers them, so a controller must run when a pod is deleted
+    /// whose volume is then restored.
+    pub(super) last_reports: BTreeMap<String, SeenStarts>,
+    /// The `EtcdOpsTasks` about it.
+    pub(super) tasks: Vec<Value>,
+    pub(super) secrets: Rc<Vec<Secret>>,
+    last: u64,
+}
+
+impl Kubernetes {
+    pub(super) fn new(place: usize, name: &str, spec: &Value) -> Self {
+        let uid = format!("{name}-in-{place}");
+        let metadata =
+            json!({"name": name, "namespace": "shop", "uid": uid, "resourceVersion": "1", "generation": 1});
+        let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
+        let etcd = Etcd::read(&serde_json::from_value(object).unwrap()).unwrap();
+        Self { place, etcd, last: 1, ..Self::default() }
+    }
+
+    /// Returns the name of a pod.
+    pub(super) fn pod(&self, ordinal: u32) -> String {
+        format!("{}-{ordinal}", self.etcd.name)
+    }
+
+    /// Changes the spec, as a user does.
+    pub(super) fn change(&mut self, change: impl FnOnce(&mut Etcd)) {
+        let version = self.next();
+        change(&mut self.etcd);
+        self.etcd.generation += 1;
+        self.etcd.resource_version = version.to_string();
+    }
+
+    /// Returns a number that was never used before, for a version or a part of a UID.
+    pub(super) fn next(&mut self) -> u64 {
+        self.last += 1;
+        self.last
+    }
+
+    /// Returns a number that changes with every write.
+    pub(super) const fn version(&self) -> u64 {
+        self.last
+    }
+
+    pub(super) fn object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
+        self.objects.iter().find(|object| (object.kind, object.name.as_str()) == (kind, name))
+    }
+
+    /// Returns a text from a ConfigMap.
+    pub(super) fn text(&self, map: &str, key: &str) -> Option<&str> {
+        self.object(Kind::ConfigMap, map)?.object.pointer("/data")?.get(key)?.as_str()
+    }
+
+    /// Returns the recorded cluster.
+    pub(super) fn formed(&self) -> Option<ClusterId> {
+        let data = [(
+            ClusterRecord::KEY.to_owned(),
+            self.text(&ClusterRecord::name(&self.etcd.name), ClusterRecord::KEY)?.to_owned(),
+        )];
+        ClusterRecord::read(Some(&data.into())).ok().map(|formed| formed.cluster)
+    }
+
+    /// Applies an object. Returns `false` if another object has its name.
+    pub(super) fn apply(&mut self, kind: Kind, name: &str, uid: Option<&str>, mut object: Value) -> bool {
+        let found =
+            self.objects.iter().position(|object| (object.kind, object.name.as_str()) == (kind, name));
+        if found.map(|at| self.objects[at].uid.as_str()) != uid {
+            return false;
+        }
+        if kind == Kind::StatefulSet {
+            object["metadata"]["generation"] = 1.into();
+            object["status"] = json!({"observedGeneration": 1, "updateRevision": revision(&object)});
+        }
+        self.next();
+        if let (Kind::PodDisruptionBudget, Some(at)) = (kind, found) {
+            object["status"] = self.objects[at].object["status"].clone();
+        }
+        let uid = uid.map_or_else(|| format!("object-{}", self.next()), str::to_owned);
+        let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating: false, object };
+        let objects = Rc::make_mut(&mut self.objects);
+        match found {
+            Some(at) => objects[at] = live,
+            None => objects.push(live),
+        }
+        true
+    }
+
+    /// Deletes an object. A StatefulSet stays until its pods are gone.
+    pub(super) fn delete(&mut self, kind: Kind, uid: &str) {
+        self.next();
+        let objects = Rc::make_mut(&mut self.objects);
+        if kind != Kind::StatefulSet {
+            objects.retain(|object| object.uid != uid);
+            return;
+        }
+        for set in objects.iter_mut().filter(|object| object.uid == uid) {
+            set.is_terminating = true;
+        }
+    }
+
+    /// Creates a missing pod of the StatefulSet with its claim, or deletes a pod that isn't wanted. Returns what it
+    /// did.
+    pub(super) fn scale(&mut self, now: Timestamp) -> Option<String> {
+        let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
+        let is_terminating = set.is_terminating;
+        let replicas =
+            if is_terminating { 0 } else { u32::try_from(set.object["spec"]["replicas"].as_u64()?).ok()? };
+        if let Some(ordinal) = self.pods.keys().copied().find(|ordinal| *ordinal >= replicas) {
+            self.delete_pod(ordinal);
+            return Some(format!("pod {} is deleted", self.pod(ordinal)));
+        }
+        if is_terminating {
+            self.next();
+            Rc::make_mut(&mut self.objects).retain(|object| object.kind != Kind::StatefulSet);
+            return Some("the StatefulSet is gone".to_owned());
+        }
+        let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
+        let (revision, template) = (revision(&set.object), Arc::new(set.object["spec"]["template"].clone()));
+        self.can_create(&template).then_some(())?;
+        let size = storage(&set.object)?;
+        let class = set.object["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
+            .as_str()
+            .map(str::to_owned);
+        let number = self.next();
+        let volume = format!("{}/{}/{number}", self.place, self.pod(missing));
+
+        let claim = self.claims.entry(missing).or_insert(volume).clone();
+        let new =
+            Claim { uid: claim.clone(), requested: size.clone(), capacity: Some(size), ..Claim::default() };
+        self.volumes.entry(claim.clone()).or_insert_with(|| ClaimFacts::new(new, class));
+        let pod = Pod {
+            placement: if self.stranded.contains(&claim) {
+                Placement::Unschedulable
+            } else {
+                Placement::Usual
+            },
+            uid: format!("pod-{number}"),
+            version: number,
+            claim,
+            revision,
+            container: number,
+
+            backup: self.etcd.spec.backup.store.as_ref().map(|_| BackupReport::default()),
+            created: Timestamp::from_second(now.as_second()).unwrap(),
+            template,
+            ..Pod::default()
+        };
+        self.pods.insert(missing, pod);
+        Some(format!("pod {} is created", self.pod(missing)))
+    }
+
+    /// Forgets that a cluster was bootstrapped.
+    pub(super) fn forget_cluster(&mut self) {
+        self.etcd.status.members.clear();
+        self.last_reports.clear();
+        let record = ClusterRecord::name(&self.etcd.name);
+        let objects = Rc::make_mut(&mut self.objects);
+        objects.retain(|object| object.name != record);
+        for object in objects {
+            if let Some(starts) = object.object.pointer_mut(&format!("/data/{}", Starts::KEY)) {
+                *starts = Starts::default().text().into();
+            }
+        }
+    }
+
+    /// Returns a pod with a new version.
+    pub(super) fn change_pod(&mut self, ordinal: u32) -> Option<&mut Pod> {
+        let version = self.next();
+        let pod = self.pods.get_mut(&ordinal)?;
+        pod.version = version;
+        Some(pod)
+    }
+
+    pub(super) fn stateful_set(&self) -> Option<&Value> {
+        self.object(Kind::StatefulSet, &self.etcd.name).map(|set| &set.object)
+    }
+
+    /// Deletes a pod.
+    pub(super) fn delete_pod(&mut self, ordinal: u32) {
+        self.next();
+        let seen = self.pods.remove(&ordinal).and_then(|pod| pod.report?.1.seen());
+        self.last_reports.extend(seen.map(|seen| (self.pod(ordinal), seen)));
+    }
+
+    /// Exchanges the volumes of two members. Returns `false` if one of them has none.
+    pub(super) fn swap(&mut self, one: u32, other: u32) -> bool {
+        let claim = |ordinal| self.claims.get(&ordinal).cloned();
+        let (Some(of_one), Some(of_other)) = (claim(one), claim(other)) else { return false };
+        self.claims.extend([(one, of_other), (other, of_one)]);
+        self.delete_pod(one);
+        self.delete_pod(other);
+        true
+    }
+
+    /// Returns the claims as the controller reads them. One that is deleted stays while its pod does.
+    pub(super) fn read_claims(&self) -> BTreeMap<String, ClaimFacts> {
+        let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
+
+        all.map(|(ordinal, volume)| (self.pod(*ordinal), self.volumes[volume].clone())).collect()
+    }
+
+    /// Returns the pods as the controller reads them.
+    pub(super) fn read_pods(&self) -> Vec<crate::controller::Pod> {
+        let set = self.object(Kind::StatefulSet, &self.etcd.name);
+        let present = set.and_then(|set| set.object["status"]["updateRevision"].as_str());
+        let read = |(ordinal, pod): (&u32, &Pod)| crate::controller::Pod {
+            name: self.pod(*ordinal),
+            uid: pod.uid.clone(),
+            resource_version: pod.version.to_string(),
+            ordinal: *ordinal,
+            is_terminating: false,
+            is_ready: pod.ready,
+            is_running: pod.trouble().is_none(),
+            trouble: pod.trouble().map(str::to_owned),
+            revision: pod.revision.clone(),
+            claim: Some(self.volumes[&pod.claim].claim.clone()),
+            outdated: (Some(pod.revision.as_str()) != present).then(|| pod.whole(self.pod(*ordinal))),
+            permit: pod.permit.clone().map(HeldPermit::Valid),
+            removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
+            eviction_requested: pod.eviction_request.as_ref().map(|eviction| eviction.member),
+            task_requested: pod.task_request.as_ref().map(|request| request.occasion.clone()),
+            snapshot_requested: pod.snapshot_request.clone(),
+            created: Some(pod.created),
+            report_state: match &pod.report {
+                None => ReportState::Missing,
+                Some((container, _)) if *container != pod.container => ReportState::Stale,
+                Some((_, report)) => ReportState::Current(Box::new(report.clone())),
+            },
+            backup: pod.backup.clone(),
+        };
+        let mut all: Vec<_> = self.pods.iter().map(read).collect();
+        all.iter_mut()
+            .filter(|pod| self.pods[&pod.ordinal].placement == Placement::Lost)
+            .for_each(|pod| pod.lose_node("lost"));
+        all
+    }
+}
+
+fn revision(set: &Value) -> String {
+    let mut hasher = DefaultHasher::new();
+    set["spec"]["template"].to_string().hash(&mut hasher);
+    format!("{:x}", hasher.finish())
+}
+
+/// Returns a new `EtcdOpsTask`.
+pub(super) fn task(name: &str, spec: &Value, now: Timestamp) -> Value {
+    let metadata = json!({"name": name, "uid": name, "creationTimestamp": format!("{now:.0}")});
+    json!({"apiVersion": "v", "kind": "EtcdOpsTask", "metadata": metadata, "spec": spec})
+}

@@ -1,0 +1,37 @@
+//! A model of every interleaving. The product's own decisions of controller and agents run against a small etcd and a
+//! small API server, in which anything may fail between any two steps.
+//!
+//! | files | what is in them |
+//! |---|---|
+//! | `searches`, `guards` | the tests: no run breaks a promise, and one does without each guard |
+//! | `run`, `pairs`, `choices` | runs with faults while a cluster forms, and with two changes afterwards |
+//! | `changes`, `obstacles`, `person` | what happens to a cluster, and what a user does |
+//! | `controller`, `writes`, `agent` | the product's decisions, and their effects |
+//! | `truth` | what each statement in a status claims |
+//! | the others | etcd, Kubernetes and other programs, with the promises about them |
+
+#![allow(clippy::print_stdout, reason = "a search says how much it has tried")]
+
+mod agent;
+mod changes;
+mod choices;
+mod controller;
+mod druid;
+mod etcd;
+mod fitting;
+mod guards;
+mod kubernetes;
+mod namespace;
+mod obstacles;
+mod pairs;
+mod person;
+mod pod;
+mod run;
+mod searches;
+mod security;
+mod source;
+mod succession;
+mod truth;
+mod upkeep;
+mod world;
+mod writes;

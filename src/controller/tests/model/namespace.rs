@@ -1,0 +1,34 @@
+//! What the namespace allows: a `LimitRange`, and perhaps a `ResourceQuota`. Both are about memory.
+
+use serde_json::{Value, json};
+
+use super::kubernetes::Kubernetes;
+use crate::etcd::checks::Quantity;
+
+pub(super) const OVER_LIMIT: &str = "a pod may request 1Gi at most";
+
+pub(super) fn memory(pod: &Value) -> u64 {
+    let of = |container: &Value| {
+        Quantity::read(container["resources"]["requests"]["memory"].as_str()?)?.rounded_up()
+    };
+    pod["spec"]["containers"].as_array().unwrap().iter().filter_map(of).sum()
+}
+
+pub(super) fn check_limit(pod: &Value) -> Result<(), String> {
+    if memory(pod) > 1 << 30 { Err(OVER_LIMIT.to_owned()) } else { Ok(()) }
+}
+
+impl Kubernetes {
+    pub(super) fn used_memory(&self) -> u64 {
+        self.pods.values().map(|pod| memory(&pod.template)).sum()
+    }
+
+    pub(super) fn can_create(&self, pod: &Value) -> bool {
+        check_limit(pod).is_ok() && self.quota.is_none_or(|quota| self.used_memory() + memory(pod) <= quota)
+    }
+
+    pub(super) fn read_quotas(&self) -> Vec<Value> {
+        let list = |bytes: u64| json!({"requests.memory": bytes.to_string()});
+        Vec::from_iter(self.quota.map(|hard| json!({"metadata": {"name": "tight"}, "status": {"hard": list(hard), "used": list(self.used_memory())}})))
+    }
+}

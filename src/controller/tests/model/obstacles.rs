@@ -1,0 +1,149 @@
+//! What lasts until a person corrects it. Meanwhile the cluster must keep working, and the status must name the cause.
+
+use serde_json::json;
+
+use super::changes::{Change, from};
+use super::kubernetes::Kubernetes;
+use super::namespace::{OVER_LIMIT, memory};
+use super::pod::{ETCD, TYPO};
+use super::security::{MISFIT, REJECTED};
+use super::world::World;
+use crate::controller::observe::node::Placement;
+
+pub(super) const DENIED: &str = "denied by a policy";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle {
+    /// A policy rejects this kind of write.
+    Rejected(&'static str),
+    /// A policy rejects the new labels of a Service.
+    ServiceLabels,
+    /// The spec names an image that can't be pulled.
+    WrongImage,
+    /// It requests more than the `LimitRange` allows.
+    OverLimit,
+    /// It requests more than the `ResourceQuota` leaves.
+    OverQuota,
+    /// Members use so much that autoscaling would exceed the quota.
+    BusyUnderQuota,
+    /// It names a certificate that peers reject. The person then names another one.
+    WrongCertificate,
+    /// The same with agents of an earlier release, which try no handshake. The person then removes the field.
+    BrokenPeers,
+    /// The database is full, and defragmentation frees nothing.
+    TooMuchData,
+    /// The node of the last member is lost. The person has it replaced with its volume.
+    LostNode,
+    /// A voter of the source is down.
+    DeadSource,
+    /// etcd-warden is upgraded, and other Etcds come first.
+    UpgradeQueue,
+    NoTaskDefinition,
+}
+
+fn name_certificate(site: &mut Kubernetes, name: &str) {
+    site.sign(name);
+    site.change(|etcd| {
+        etcd.spec.etcd.peer_url_tls =
+            from(json!({"tlsCASecretRef": {"name": name}, "serverTLSSecretRef": {"name": name}}));
+    });
+}
+
+fn request(site: &mut Kubernetes, memory: &str) {
+    site.change(|etcd| {
+        etcd.spec.etcd.resources = from(json!({"requests": {"cpu": "50m", "memory": memory}}));
+        etcd.spec.etcd.snapshot_count += 1;
+    });
+}
+
+impl Obstacle {
+    pub(super) fn rejects(self, write: &str) -> bool {
+        matches!(self, Self::Rejected(rejected) if rejected == write)
+            || self == Self::ServiceLabels && write == "write Apply Service"
+    }
+
+    pub(super) fn begin(self, world: &mut World) {
+        world.obstacles.push(self);
+        let site = &mut world.sites[0];
+        match self {
+            Self::Rejected(_) | Self::NoTaskDefinition => {}
+            Self::ServiceLabels => {
+                site.change(|etcd| etcd.spec.etcd.client_service = from(json!({"labels": {"team": "a"}})));
+            }
+            Self::WrongImage => site.change(|etcd| {
+                etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned()).insert_str(0, TYPO);
+            }),
+            Self::OverLimit => request(site, "2Gi"),
+            Self::OverQuota | Self::BusyUnderQuota => {
+                let pod = site.stateful_set().map_or(0, |set| memory(&set["spec"]["template"]));
+                site.quota =
+                    Some(site.used_memory().max(pod * u64::from(site.etcd.spec.replicas)) + (64 << 20));
+                if self == Self::OverQuota { request(site, "700Mi") } else { Change::Busy.happen(world, 0) }
+            }
+            Self::WrongCertificate | Self::BrokenPeers => {
+                world.upkeep.has_misfits = true;
+                name_certificate(site, MISFIT);
+            }
+            Self::TooMuchData => Change::Fill.happen(world, 0),
+            Self::LostNode => {
+                world.damaged.extend(site.claims.get(&2).cloned());
+                site.stranded.extend(site.claims.get(&2).cloned());
+                if let Some(pod) = site.change_pod(2) {
+                    pod.placement = Placement::Lost;
+                }
+            }
+            Self::DeadSource => drop(world.stop("source-1")),
+            Self::UpgradeQueue => Change::Upgrade.happen(world, 0),
+        }
+    }
+
+    pub(super) fn correct(self, world: &mut World) {
+        world.event(format!("a person corrects {self:?}"));
+        let site = &mut world.sites[0];
+        site.next();
+        match self {
+            Self::Rejected(_)
+            | Self::ServiceLabels
+            | Self::NoTaskDefinition
+            | Self::TooMuchData
+            | Self::UpgradeQueue => {}
+            Self::WrongImage => site.change(|etcd| {
+                etcd.spec.etcd.image = etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
+            }),
+            Self::OverLimit => request(site, "128Mi"),
+            Self::OverQuota | Self::BusyUnderQuota => site.quota = None,
+            Self::WrongCertificate => name_certificate(site, "fitting"),
+            Self::BrokenPeers => site.change(|etcd| etcd.spec.etcd.peer_url_tls = None),
+            Self::LostNode => Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
+                .happen(world, 0),
+            Self::DeadSource => world.run("source-1", "source-1"),
+        }
+    }
+
+    /// Returns the condition that names it, and the words.
+    pub(super) const fn cause(self) -> Option<(&'static str, &'static str)> {
+        match self {
+            Self::ServiceLabels => Some(("Stalled", DENIED)),
+            Self::WrongImage => Some(("Stalled", "can't pull")),
+            Self::OverLimit => Some(("Stalled", OVER_LIMIT)),
+            Self::OverQuota => Some(("Stalled", "ResourceQuota tight")),
+            Self::BusyUnderQuota => Some(("Autoscaling", "ResourceQuota tight")),
+            Self::WrongCertificate => Some(("Stalled", REJECTED)),
+            Self::BrokenPeers => Some(("Ready", "no member answers")),
+            Self::TooMuchData => Some(("Stalled", "rejects writes")),
+            Self::LostNode => Some(("AllMembersReady", "node")),
+            Self::DeadSource => Some(("Ready", "source-1")),
+            Self::UpgradeQueue => Some(("AllMembersUpdated", "other Etcds come first")),
+            Self::Rejected(_) | Self::NoTaskDefinition => None,
+        }
+    }
+
+    /// Returns how many members it may cost.
+    pub(super) const fn cost(self) -> usize {
+        match self {
+            Self::WrongImage | Self::LostNode => 1,
+            Self::BrokenPeers => 5,
+            _ => 0,
+        }
+    }
+}

@@ -1,0 +1,344 @@
+//! The searches: no run breaks a promise.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use strum::{IntoEnumIterator, VariantNames};
+
+use super::changes::NEW_VOLUME;
+use super::changes::{CHANGES, Change, DEFRAGMENT, OBSTACLES, RESTART, RESTORE};
+use super::choices::Choices;
+use super::obstacles::Obstacle;
+use super::pairs::Pair;
+use super::run::{Run, may_hit};
+use super::world::{Scenario, Wish};
+use crate::controller::plan::{Mechanism, Write};
+use crate::controller::status::Phase;
+
+pub(super) const fn one(sources: u64, replicas: u32, wish: Option<Wish>) -> Scenario {
+    let etcds: &[_] = match replicas {
+        1 => &[(0, "main", 1)],
+        2 => &[(0, "main", 2)],
+        3 => &[(0, "main", 3)],
+        _ => &[(0, "main", 5)],
+    };
+    Scenario { sources, etcds, wish }
+}
+
+pub(super) const BOOTSTRAP: Scenario = one(0, 3, None);
+pub(super) const JOIN_ONE: Scenario = one(1, 3, None);
+pub(super) const JOIN_THREE: Scenario = one(3, 3, None);
+pub(super) const JOIN_AND_LEAVE: Scenario = one(3, 3, Some(Wish::Delete));
+
+pub(super) const TWO_ETCDS: Scenario =
+    Scenario { sources: 3, etcds: &[(0, "main", 2), (0, "spare", 2)], wish: None };
+
+/// One manifest in two Kubernetes clusters, with the same names and URLs in both.
+pub(super) const NAMESAKES: Scenario =
+    Scenario { sources: 3, etcds: &[(0, "main", 1), (1, "main", 1)], wish: None };
+
+/// The scenarios of the runs, by name.
+const SCENARIOS: [(&str, Scenario); 16] = [
+    ("bootstrap", BOOTSTRAP),
+    ("join one", JOIN_ONE),
+    ("join three", JOIN_THREE),
+    ("scale out", one(0, 1, Some(Wish::Scale(3)))),
+    ("join, then scale out", one(3, 1, Some(Wish::Scale(3)))),
+    ("scale in", one(0, 3, Some(Wish::Scale(1)))),
+    ("join, then retire the source", one(3, 3, Some(Wish::Retire))),
+    ("join one, then retire the source", one(1, 1, Some(Wish::Retire))),
+    ("join, then stop the source", one(3, 3, Some(Wish::StopSource))),
+    ("join one, then stop the source", one(1, 1, Some(Wish::StopSource))),
+    ("two become five", one(0, 2, Some(Wish::Scale(5)))),
+    ("five become two", one(0, 5, Some(Wish::Scale(2)))),
+    ("delete", one(0, 3, Some(Wish::Delete))),
+    ("join, then delete", JOIN_AND_LEAVE),
+    ("two Etcds join", TWO_ETCDS),
+    // One manifest in two Kubernetes clusters, with the same names and URLs in both.
+    (
+        "two Kubernetes clusters",
+        Scenario { sources: 3, etcds: &[(0, "main", 1), (1, "main", 1)], wish: None },
+    ),
+];
+
+/// The most frequent fault of a run. All faults are equally likely if it is empty.
+const OFTEN: [&str; 8] = ["", "Lose", "", "Swap", "Lag", "Restore", "Delete", "Stop"];
+
+/// Does one run. Returns its choices, or an error with the violations and everything that happened before.
+fn run(scenario: &Scenario, choices: Choices, often: &'static str) -> Result<Vec<(usize, u64)>, String> {
+    let world = Run::new(scenario, choices, "").often(often).finish();
+    let mut world = world.borrow_mut();
+    if world.violations.is_empty() {
+        return Ok(std::mem::take(&mut world.choices.made));
+    }
+    Err(format!("{}\n{}", world.violations.join("; "), world.history.join("\n")))
+}
+
+/// Returns one item after the other, by number.
+fn pick<T>(all: &[T], number: u64) -> &T {
+    &all[usize::try_from(number).unwrap() % all.len()]
+}
+
+fn seeded(seed: u64) -> Result<(), String> {
+    let (name, scenario) = pick(&SCENARIOS, seed);
+    let often = pick(&OFTEN, seed / SCENARIOS.len() as u64);
+    let done = run(scenario, Choices::seeded(seed), often);
+    done.map(drop).map_err(|found| format!("seed {seed}, {name}, {often}: {found}"))
+}
+
+/// Calls `once` for all items on two threads, until one call fails. Returns its error. With `ALL=1`, it prints each error and goes on.
+pub(super) fn search<T: Sync>(all: &[T], once: impl Fn(&T) -> Result<(), String> + Sync) -> Option<String> {
+    let next = AtomicUsize::new(0);
+    let work = || {
+        let mut last = None;
+        while let Some(one) = all.get(next.fetch_add(1, Ordering::Relaxed)) {
+            if let Err(found) = once(one) {
+                if std::env::var_os("ALL").is_some() {
+                    println!("found: {found}");
+                    last = Some("see above".to_owned());
+                    continue;
+                }
+                next.store(all.len(), Ordering::Relaxed);
+                return Some(found);
+            }
+        }
+        last
+    };
+    std::thread::scope(|scope| {
+        let threads = [scope.spawn(work), scope.spawn(work)];
+        threads.into_iter().find_map(|thread| thread.join().unwrap())
+    })
+}
+
+pub(super) fn seeds(usual: u64) -> Vec<u64> {
+    let number = |variable, usual| std::env::var(variable).map_or(usual, |text| text.parse().unwrap());
+    let first = number("SEED", 0);
+    (first..first + number("RUNS", usual)).collect()
+}
+
+/// Chooses for the short form, for the tier `model`, or for the long form.
+fn by_depth<T>(short: T, deep: T, long: T) -> T {
+    match ["ETCD_WARDEN_LONG", "ETCD_WARDEN_DEEP"].map(|name| std::env::var_os(name).is_some()) {
+        [true, _] => long,
+        [_, true] => deep,
+        _ => short,
+    }
+}
+
+#[test]
+fn without_faults_everything_comes_about() {
+    for (name, scenario) in SCENARIOS {
+        run(&scenario, Choices::given(BTreeMap::new()), "").unwrap_or_else(|found| panic!("{name}: {found}"));
+    }
+}
+
+/// `SEED=17 RUNS=1` repeats a run.
+#[test]
+fn by_chance_no_promise_is_broken() {
+    let (seeds, start) = (seeds(by_depth(32, 160, 20_000)), Instant::now());
+    if let Some(found) = search(&seeds, |seed| seeded(*seed)) {
+        panic!("{found}");
+    }
+    println!("{} runs in {:.0?}", seeds.len(), start.elapsed());
+}
+
+/// Tries each fault at each step where it makes a difference, or at some of these steps in the short form.
+#[test]
+fn one_fault_at_any_step_breaks_no_promise() {
+    for (name, scenario) in SCENARIOS {
+        let made = run(&scenario, Choices::given(BTreeMap::new()), "").unwrap();
+        let all = Choices::deviations(&made, |fault| may_hit(fault, &scenario));
+        let every = all.len().div_ceil(by_depth(3, 30, usize::MAX));
+        let tried: Vec<_> = all.into_iter().step_by(every).collect();
+        let once = |deviation: &BTreeMap<usize, usize>| {
+            let done = run(&scenario, Choices::given(deviation.clone()), "");
+            done.map(drop).map_err(|found| format!("{name}, {deviation:?}: {found}"))
+        };
+        if let Some(found) = search(&tried, once) {
+            panic!("{found}");
+        }
+        println!("{name}: {} runs with one fault each", tried.len());
+    }
+}
+
+/// Tries two faults for a single member: all pairs, or some of them in the short form.
+#[test]
+fn two_faults_break_no_promise_of_a_single_member() {
+    let scenario = one(0, 1, None);
+    let given = |choices: BTreeMap<usize, usize>| {
+        let done = run(&scenario, Choices::given(choices.clone()), "");
+        done.map_err(|found| format!("{choices:?}: {found}"))
+    };
+    let deviations = |made: &[(usize, u64)]| Choices::deviations(made, |fault| may_hit(fault, &scenario));
+    let some = |all: Vec<BTreeMap<usize, usize>>, some: usize| {
+        let every = all.len().div_ceil(by_depth(5, some, usize::MAX));
+        all.into_iter().step_by(every.max(1))
+    };
+    let number = AtomicUsize::new(0);
+    let once = |first: &BTreeMap<usize, usize>| {
+        let (made, (at, _)) = (given(first.clone())?, first.first_key_value().unwrap_or((&0, &0)));
+        let later = deviations(&made).into_iter().filter(|second| second.keys().all(|other| other > at));
+        for second in some(later.collect(), 5) {
+            number.fetch_add(1, Ordering::Relaxed);
+            given(first.iter().chain(&second).map(|(at, option)| (*at, *option)).collect())?;
+        }
+        Ok(())
+    };
+    let first = deviations(&given(BTreeMap::new()).unwrap());
+    if let Some(found) = search(&some(first, 40).collect::<Vec<_>>(), once) {
+        panic!("{found}");
+    }
+    println!("{} runs with two faults each", number.into_inner());
+}
+
+#[test]
+fn every_kind_of_operation_is_in_the_pairs() {
+    for kind in crate::controller::operation_kinds() {
+        assert!(
+            CHANGES.iter().any(|change| matches!(change, Change::Task(name, _) if *name == kind)),
+            "{kind}"
+        );
+    }
+}
+
+/// Runs each pair once, every second one with crashes; of a share only every so many. `RUNS=20` does so many rounds, from the round
+/// `SEED`. `ONLY=downgrade` selects all pairs with that change.
+fn try_pairs(scenario: Scenario, first: &[Change], second: &[Change], share: usize) {
+    let all = first.iter().flat_map(|first| second.iter().map(|second| [*first, *second]));
+    let fits = |change: &Change| change.least_members() <= scenario.etcds.iter().map(|etcd| etcd.2).sum();
+    // Budgets allow as many evictions as the cluster survives.
+    let all: Vec<[Change; 2]> =
+        all.filter(|pair| *pair != [Change::Drain; 2] && pair.iter().all(fits)).collect();
+    let round = |round: u64| {
+        (round * 1001..).zip(&all).map(move |(seed, changes)| Pair { scenario, changes: *changes, seed })
+    };
+    let pairs = seeds(by_depth(1, 1, 10)).into_iter().flat_map(round);
+    let pairs: Vec<Pair> = match std::env::var("ONLY") {
+        Ok(only) => pairs.filter(|pair| format!("{:?}", pair.changes).contains(&only)).collect(),
+        Err(_) => pairs.step_by(share).collect(),
+    };
+    run_all(&pairs);
+    println!("{} runs of {} pairs", pairs.len(), all.len());
+}
+
+/// Returns what the runs have covered, each with the first of them that has.
+fn run_all(pairs: &[Pair]) -> BTreeMap<String, Pair> {
+    let all = Mutex::new(BTreeMap::new());
+    let numbered: Vec<_> = pairs.iter().enumerate().collect();
+    if let Some(found) = search(&numbered, |(number, pair)| {
+        pair.run("").map(|seen| drop(all.lock().unwrap().insert(*number, seen)))
+    }) {
+        panic!("{found}");
+    }
+    let all = all.into_inner().unwrap().into_iter().rev();
+    all.flat_map(|(number, seen)| seen.into_iter().map(move |one| (one, pairs[number]))).collect()
+}
+
+#[test]
+fn no_pair_of_changes_breaks_a_promise() {
+    try_pairs(BOOTSTRAP, CHANGES, CHANGES, by_depth(59, 1, 1));
+}
+
+#[test]
+fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
+    for (members, share) in [(1, by_depth(59, 5, 1)), (2, by_depth(97, 13, 1)), (5, by_depth(211, 37, 1))] {
+        try_pairs(one(0, members, None), CHANGES, CHANGES, share);
+    }
+}
+
+#[test]
+fn no_change_with_an_obstacle_breaks_a_promise() {
+    let obstacles = OBSTACLES.map(Change::Lasting);
+    for (members, share) in [(1, by_depth(59, 5, 1)), (3, by_depth(97, 7, 1))] {
+        try_pairs(one(0, members, None), &obstacles, CHANGES, share);
+        try_pairs(one(0, members, None), CHANGES, &obstacles, share);
+    }
+}
+
+#[test]
+fn no_change_in_a_takeover_breaks_a_promise() {
+    let [image, limit] = [Obstacle::WrongImage, Obstacle::OverLimit].map(Change::Lasting);
+    let changes = [
+        Change::Update,
+        Change::Resize,
+        Change::Drain,
+        Change::Delete,
+        Change::Upgrade,
+        Change::HandBack,
+        RESTART,
+        image,
+        limit,
+    ];
+    for members in [1, 3] {
+        try_pairs(one(0, members, None), &[Change::HandBack], &changes, by_depth(5, 1, 1));
+    }
+}
+
+#[test]
+fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
+    let changes = [DEFRAGMENT, RESTART, RESTORE, Change::Update, Change::Drain];
+    try_pairs(TWO_ETCDS, &changes, &changes, by_depth(7, 1, 1));
+}
+
+/// Runs each change alone. Then it rejects each kind of write for good, in a change that needs it.
+#[test]
+fn every_mechanism_write_and_statement_is_in_a_run() {
+    let all = CHANGES.iter().copied().chain(OBSTACLES.map(Change::Lasting)).chain([Change::HandBack]);
+    let changes = all.map(|change| [change, Change::Nothing]).chain([[Change::Verify; 2]]);
+    let mut pairs: Vec<Pair> =
+        changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();
+    // A member has a task and another request at once only at some moments.
+    let both = |seed: u64| Pair { scenario: BOOTSTRAP, changes: [NEW_VOLUME, Change::Fill], seed: 2 * seed };
+    pairs.extend((0..30).map(both).find(|pair| pair.run("").unwrap().contains("write RevokeTask")));
+    let covered = run_all(&pairs);
+    let mut seen: BTreeSet<String> = covered.keys().cloned().collect();
+    let moved = Run::new(&one(1, 3, Some(Wish::StopSource)), Choices::given([].into()), "");
+    let mut lost = (0..30).map(|seed| Run::new(&BOOTSTRAP, Choices::seeded(seed), "").often("Lose").finish());
+    for world in lost
+        .find(|world| world.borrow().seen.contains("write RevokeBootstrap"))
+        .into_iter()
+        .chain([moved.finish()])
+    {
+        seen.append(&mut world.borrow_mut().seen);
+    }
+    let wanted = Mechanism::iter()
+        .map(|mechanism| format!("mechanism {mechanism:?}"))
+        .chain(Write::VARIANTS.iter().map(|write| format!("write {write}")))
+        .chain(Phase::VARIANTS.iter().map(|phase| format!("phase {phase}")))
+        .chain(crate::controller::conditions().map(|kind| format!("condition {kind}")));
+    let missing: Vec<String> = wanted
+        .filter(|wanted| !seen.iter().any(|one| one == wanted || one.starts_with(&format!("{wanted} "))))
+        .collect();
+    let writes = covered.into_iter().filter(|(title, _)| title.starts_with("write"));
+    let reject = |(title, pair): (String, Pair)| Pair {
+        changes: [Change::Lasting(Obstacle::Rejected(title.leak())), pair.changes[0]],
+        ..pair
+    };
+    run_all(&writes.map(reject).step_by(by_depth(3, 1, 1)).collect::<Vec<_>>());
+    assert!(missing.is_empty(), "no run has {missing:?}");
+}
+
+#[test]
+fn no_write_that_is_rejected_while_a_cluster_forms_breaks_a_promise() {
+    for scenario in [BOOTSTRAP, one(1, 3, Some(Wish::StopSource)), JOIN_AND_LEAVE] {
+        // The user's request comes early.
+        let begin =
+            || Run::new(&scenario, Choices::given(scenario.wish.map(|_| (0, 5)).into_iter().collect()), "");
+        let seen = begin().finish().borrow().seen.clone();
+        let writes: Vec<String> =
+            seen.into_iter().filter(|title| title.starts_with("write")).step_by(by_depth(5, 1, 1)).collect();
+        let found = search(&writes, |write| {
+            let run = begin();
+            run.world.borrow_mut().obstacles.push(Obstacle::Rejected(write.clone().leak()));
+            let world = run.finish();
+            let world = world.borrow();
+            world
+                .violations
+                .first()
+                .map_or(Ok(()), |fault| Err(format!("{write}: {fault}\n{}", world.history.join("\n"))))
+        });
+        assert!(found.is_none(), "{}", found.unwrap_or_default());
+    }
+}

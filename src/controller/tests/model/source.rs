@@ -1,0 +1,52 @@
+//! A source whose members are pods of a StatefulSet, which the controller may scale down.
+
+use serde_json::json;
+
+use super::world::{SOURCE, World};
+use crate::controller::Etcd;
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, leaving, place};
+use crate::member::quorum;
+
+impl World {
+    pub(super) fn source_sets(&self, etcd: &Etcd) -> Vec<SourceSet> {
+        let Some(replicas) = self.source_replicas else { return Vec::new() };
+        let metadata = json!({"name": "source", "namespace": "shop", "annotations": {REPLACED_BY: format!("shop/{}", etcd.name)}});
+        let object = json!({"metadata": metadata, "spec": {"replicas": replicas}});
+        let all = leaving(etcd).into_iter();
+        all.map(|member| SourceSet {
+            member: member.name.clone(),
+            ordinal: place(member).unwrap().2,
+            object: object.clone(),
+        })
+        .collect()
+    }
+
+    /// Whether the StatefulSet has stopped a source member.
+    pub(super) fn is_dropped(&self, member: &str) -> bool {
+        let ordinal = member.strip_prefix("source-").and_then(|ordinal| ordinal.parse::<u64>().ok());
+        ordinal.zip(self.source_replicas).is_some_and(|(ordinal, replicas)| ordinal >= replicas)
+    }
+
+    pub(super) fn scale_source(&mut self, replicas: u64) {
+        let (dropped, running): (Vec<String>, Vec<String>) =
+            self.source.iter().cloned().partition(|member| self.is_dropped(member));
+        self.source_replicas = Some(replicas);
+        for member in dropped {
+            if !self.is_dropped(&member) {
+                self.run(&member, &member);
+            }
+        }
+        for member in running {
+            if self.is_dropped(&member) {
+                self.stop(&member);
+            }
+        }
+        // A member that loses its disk at this moment is another fault.
+        let voters: Vec<_> = self.members(SOURCE).into_iter().filter(|member| !member.learner).collect();
+        if voters.iter().filter(|voter| !self.is_dropped(&voter.name)).count() < quorum(voters.len())
+            && self.damaged.is_empty()
+        {
+            self.violation("a source member is stopped for good, and the others are no quorum".to_owned());
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! An Etcd that is created again, with another spec than its volumes or its backups need.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::backups::{backed_up, without_proxy};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Output, Writer, eventually, secure, spec};
+
+const ROLLOUTS: Duration = Duration::from_mins(6);
+
+fn create_again(main: &Etcd<'_>, spec: &Value) {
+    main.delete();
+    main.until_gone();
+    Etcd::create(main.shop, "main", spec);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn security_that_was_forgotten_is_added_back() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
+    main.until_ready();
+    let writer = Writer::of(&main, 1);
+    writer.until_more_than(5);
+    create_again(&main, &spec(1, IMAGE_3_6));
+    main.until("AuthenticationReady", "False", "");
+    main.change(&secure(1, IMAGE_3_6));
+    main.until_within(ROLLOUTS, "TLSReady", "True", "");
+    main.until_ready();
+    writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn too_few_replicas_are_named_with_the_number_to_write() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    main.until_ready();
+    let writer = Writer::of(&main, 1);
+    main.change(&json!({"replicas": 5}));
+    eventually(ROLLOUTS, "a fourth member votes", || {
+        main.object()["status"]["readyReplicas"].as_u64() > Some(3)
+    });
+    create_again(&main, &spec(1, IMAGE_3_6));
+    let message = main.until("AllMembersReady", "False", "its data lists the voters main-0, main-1, main-2");
+    let replicas: u32 = message.split_once("set spec.replicas to ").unwrap().1[..1].parse().unwrap();
+    main.change(&json!({"replicas": replicas}));
+    main.until_ready();
+    writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn an_empty_cluster_over_the_backups_of_a_restored_one_is_never_green() {
+    let shop = Installed::with_controller().namespace();
+    let mut wanted = backed_up(&shop);
+    wanted["replicas"] = 1.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    main.until("BackupReady", "True", "");
+    Output::of(
+        &mut without_proxy(main.program(&["restore", "main", "--yes", "--namespace", &shop.name])),
+        "",
+    )
+    .ok();
+    main.until("BackupReady", "True", "");
+    shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
+    create_again(&main, &wanted);
+    eventually(ROLLOUTS, "the other backups are named", || {
+        let (status, message) = main.condition("BackupReady");
+        assert_ne!(status, "True", "{message}");
+        message.contains("this cluster began empty")
+    });
+}

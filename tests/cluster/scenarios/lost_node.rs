@@ -1,0 +1,106 @@
+//! A node is lost, with the volumes that are bound to it. The test runs the commands that the program names.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::operations::refused;
+use crate::harness::installed::{manifests, with_image};
+use crate::harness::{
+    Etcd, FOLDER, IMAGE_3_6, Installed, Namespace, Options, Shell, Writer, eventually, spec,
+};
+
+const SOON: Duration = Duration::from_mins(3);
+
+/// Creates three members, of which the first has its volume on the first node, and the last on the second.
+fn spread<'a>(shop: &'a Namespace<'a>, second: &str) -> Etcd<'a> {
+    for (ordinal, node) in ["node-1", second, "node-2"].into_iter().enumerate() {
+        let (name, claim) = (format!("{}-{ordinal}", shop.name), format!("main-main-{ordinal}"));
+        let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]});
+        let (modes, size) = (["ReadWriteOnce"], json!({"storage": "64Mi"}));
+        let items = json!([
+            {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
+                "accessModes": modes, "capacity": size, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+                "hostPath": {"path": format!("/tmp/hostpath_pv/{name}"), "type": "DirectoryOrCreate"}}},
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": claim}, "spec": {
+                "accessModes": modes, "resources": {"requests": size}, "storageClassName": "", "volumeName": name}},
+        ]);
+        shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+    }
+    Etcd::create(shop, "main", &spec(3, IMAGE_3_6))
+}
+
+/// Returns the rest of the line in which a command begins.
+fn command(text: &str, begin: &str) -> Result<String, String> {
+    text.find(begin)
+        .and_then(|at| text[at..].lines().next())
+        .map(str::to_owned)
+        .ok_or_else(|| text.to_owned())
+}
+
+fn replace(main: &Etcd<'_>, member: &str) {
+    let named = eventually(SOON, "status names the command", || {
+        command(&main.shown(), &format!("etcd-warden replace-member main {member}"))
+    });
+    let shell = Shell::new(main.shop, IMAGE_3_6);
+    assert!(shell.run(&named).rejected().contains("--yes"));
+    println!("{}", shell.run(&format!("{named} --yes --timeout 4m")).ok());
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_lost_node_leads_back_to_all_members() {
+    let installed = Installed::on(
+        with_image(&Options { two_nodes: true, ..Options::default() }),
+        &manifests("standalone"),
+    );
+    let bed = &installed.bed;
+    bed.kubectl(&["cordon", "node-2"]).ok();
+    installed.apply("crd");
+    installed.apply_again();
+    installed.validates();
+    bed.kubectl(&["uncordon", "node-2"]).ok();
+    let shops = [installed.namespace(), installed.namespace()];
+    let etcds = [spread(&shops[0], "node-1"), spread(&shops[1], "node-2")];
+    etcds.iter().for_each(Etcd::until_ready);
+    bed.kubectl(&["cordon", "node-2"]).ok();
+    let (writers, [one, two]) = (etcds.each_ref().map(|etcd| Writer::of(etcd, 1)), &etcds);
+    super::upkeep::asked(one, &["lead", "main", "main-2"]);
+    // A write that only the lost members have can't be recovered, and the leader has all.
+    super::upkeep::asked(two, &["lead", "main", "main-0"]);
+    bed.stop("kubelet-2");
+    let ctr = format!("ctr --address {FOLDER}/{}/node-2/containerd.sock --namespace k8s.io task", bed.number);
+    bed.exec(&[
+        "sh",
+        "-c",
+        &format!("for task in $({ctr} ls -q); do {ctr} kill --signal SIGKILL $task; done; true"),
+    ])
+    .ok();
+
+    one.until("AllMembersReady", "False", "node node-2");
+    let shown = one.shown();
+    println!("{shown}");
+    assert_eq!(shown.to_lowercase().matches(" leader ").count(), 1, "{shown}");
+    assert_ne!(one.condition("DataVolumesReady").0, "True");
+    assert!(refused(one, &["replace-member", "main", "main-2"]).contains("--delete-volume"));
+    replace(one, "main-2");
+
+    let (shell, survivor) = (Shell::new(two.shop, IMAGE_3_6), two.pod_uid(0));
+    let recover =
+        eventually(SOON, "status names the command", || command(&two.shown(), "etcd-warden recover main"))
+            + " --yes";
+    let taint = command(&shell.run(&recover).rejected(), "kubectl taint").unwrap();
+    assert_eq!(two.pod_uid(0), survivor);
+    shell.run(&taint).ok();
+    eventually(SOON, "the pods of the node are gone", || {
+        (1..3).all(|ordinal| two.pod(ordinal)["spec"]["nodeName"].is_null())
+    });
+    println!("{}", shell.run(&format!("{recover} --timeout 4m")).ok());
+    for member in ["main-1", "main-2"] {
+        replace(two, member);
+    }
+    for (etcd, writer) in etcds.iter().zip(writers) {
+        etcd.until_ready();
+        writer.nothing_is_lost_by(etcd, 2);
+    }
+}
