@@ -163,7 +163,7 @@ fn upgrade_from_b04934c_completes_a_rollout_and_an_operation() {
     let updated = || {
         (0..3).filter(|ordinal| rolling.pod(*ordinal)["spec"]["containers"][0]["image"] == IMAGE_3_6).count()
     };
-    let operation = || operating.object()["status"]["operations"][0].take();
+    let operation = || operating.object()["status"]["operations"][0].clone();
     rolling.change(&json!({"etcd": {"image": IMAGE_3_6}}));
     eventually(SOON, "one pod is replaced", || updated() > 0);
     asked(operating, &["replace-member", "main", "main-1", "--no-wait"]);

@@ -125,7 +125,10 @@ impl ReplaceMember {
     fn check(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
         let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
         let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
-        compared.or_else(|| observed.has_alarm(NOSPACE).then(|| Next::Waits(wait.to_owned())))
+        // The others can't defragment while a voter is down for good.
+        let is_down =
+            observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
+        compared.or_else(|| (observed.has_alarm(NOSPACE) && !is_down).then(|| Next::Waits(wait.to_owned())))
     }
 
     fn clear_alarm(&self, observed: &Observed, operation: &Operation) -> Option<Next> {

@@ -112,8 +112,12 @@ impl Obstacle {
             }),
             Self::OverLimit => request(site, "128Mi"),
             Self::OverQuota | Self::BusyUnderQuota => site.quota = None,
-            Self::WrongCertificate => name_certificate(site, "fitting"),
-            Self::BrokenPeers => site.change(|etcd| etcd.spec.etcd.peer_url_tls = None),
+            Self::WrongCertificate if site.etcd.spec.security.tls.is_none() => {
+                name_certificate(site, "fitting")
+            }
+            Self::WrongCertificate | Self::BrokenPeers => {
+                site.change(|etcd| etcd.spec.etcd.peer_url_tls = None)
+            }
             Self::LostNode => Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
                 .happen(world, 0),
             Self::DeadSource => world.run("source-1", "source-1"),

@@ -1,5 +1,7 @@
 //! The stages from the end of the former cluster's pods until all members have joined the new one.
 
+use jiff::SignedDuration;
+
 use super::prepare::check_pods;
 use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
 use crate::controller::observe::{Observed, Pod};
@@ -7,6 +9,8 @@ use crate::controller::render::current_revision;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
 use crate::member::WaitReason;
+
+const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 
 /// Waits until no pod can run the former cluster, and until the new one is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
@@ -37,10 +41,23 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         }
         return Next::Enter(Entry::new(Stage::Join, None, format!("cluster {cluster} serves")), None);
     }
-    match (0..observed.target.members)
+    let absent: Vec<String> = (0..observed.target.members)
         .map(|ordinal| observed.etcd.member(ordinal))
-        .find(|member| !votes(member))
-    {
+        .filter(|member| !votes(member))
+        .collect();
+    // A member without a node needs a person, who would otherwise wait for this operation.
+    let has_no_node = |pod: &Pod| {
+        observed.is_stranded(pod)
+            && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
+    };
+    match absent.first().cloned() {
+        Some(first) if absent.iter().all(|member| observed.pod_of(member).is_some_and(has_no_node)) => {
+            Next::Succeeded(format!(
+                "cluster {cluster} serves without {}: {}",
+                absent.join(", "),
+                why_no_voter(observed, &first)
+            ))
+        }
         Some(member) => {
             let message = format!(
                 "cluster {cluster} serves, and the others join it: {}",
