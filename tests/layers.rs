@@ -73,8 +73,10 @@ mod tests {
             let text = fs::read_to_string(file.path()).unwrap();
             let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
             let code = code.replace(&"super::".repeat(parts.len()), "crate::controller::");
-            let named =
-                code.split("crate::controller::").skip(1).filter_map(|rest| rest.split([':', ';']).next());
+            let named = code
+                .split("crate::controller::")
+                .skip(1)
+                .filter_map(|rest| rest.split([':', ';', ')']).next());
             upward.extend(
                 named.filter(|module| !allowed.contains(module)).map(|module| format!("{path}: {module}")),
             );

@@ -130,8 +130,10 @@ pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
 
 /// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
 fn untried(observed: &Observed, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
-    let may_delete = risk > Risk::Reversible
-        && [Mechanism::Takeover, Mechanism::Rollout, Mechanism::Operation].iter().any(|it| plan.is_open(*it));
+    // A takeover asks the gate at once, and an operation may stop all members.
+    let may_delete = plan.may_delete_pod
+        || risk > Risk::Reversible
+            && (plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation));
     let is_late =
         |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
     let created = observed.stateful_set().and_then(|set| set.object.pointer("/status/replicas")?.as_u64());

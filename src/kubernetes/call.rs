@@ -77,6 +77,11 @@ impl Target {
 }
 
 impl CallError {
+    /// Returns the API server's own words, if it has answered.
+    pub(crate) fn answer(&self) -> Option<&str> {
+        self.status().map(|status| status.message.as_str())
+    }
+
     /// Whether the object or the resource doesn't exist.
     pub fn is_not_found(&self) -> bool {
         self.code() == Some(404)

@@ -6,12 +6,11 @@ use kube::core::DynamicObject;
 use kube::{Api, Client, ResourceExt as _};
 
 use super::client::Namespaced;
-use crate::controller::change::takeover::{Preview, preview};
+use crate::controller::change::takeover::{Preview, object_names, preview};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::{Inputs, Inventory, LiveObject};
 use crate::controller::render::{COMPONENT, MEMBERS, PART_OF};
-use crate::controller::takeover::object_names;
 use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.

@@ -30,7 +30,10 @@ impl Namespaced<'_> {
                 tracing::warn!(%error, "pods are replaced without a dry run");
                 Ok(Demand::default())
             }
-            Err(error) => over_quota(&error.to_string()).ok_or_else(|| error.to_string()),
+            Err(error) => {
+                let answer = error.answer().ok_or_else(|| error.to_string())?;
+                over_quota(answer).ok_or_else(|| format!("in a dry run, {answer}"))
+            }
         }
     }
 }

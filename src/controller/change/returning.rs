@@ -35,7 +35,7 @@ pub(super) fn of_member(observed: &Observed, ordinal: u32) -> Option<Progress> {
         || pod.is_starting()
         || pod.runs_no_etcd()
         || pod.trouble.is_some();
-    if pod.is_ready || !was_away || observed.is_to_leave(pod) || !Safeguard::AwaitReturn.is_on() {
+    if pod.proves_quorum() || !was_away || observed.is_to_leave(pod) || !Safeguard::AwaitReturn.is_on() {
         return None;
     }
     let is_usual = matches!(

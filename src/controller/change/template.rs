@@ -31,9 +31,9 @@ pub(super) fn shape(observed: &mut Observed) {
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
     match (&observed.refusal, plan.unmet(&[Need::Template])) {
-        (Some(why), _) => Progress::Stalled(format!(
-            "the pods stay as they are, since their successors couldn't start: {why}"
-        )),
+        (Some(why), _) => {
+            Progress::Stalled(format!("the pods stay as they are, since new ones wouldn't start: {why}"))
+        }
         (None, Some(Progress::Waits(_))) => {
             Progress::Working("the last change is being carried out".to_owned())
         }

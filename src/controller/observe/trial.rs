@@ -77,6 +77,12 @@ impl Inputs {
         self.check_pods(template, &gone, 1, &Demand::default())
     }
 
+    /// Does the same for a pod that is about to be deleted.
+    pub(in crate::controller) fn check_deletion(&self, pod: &str) -> Result<(), String> {
+        self.check_successor(pod)
+            .map_err(|why| format!("{pod} isn't deleted, since it wouldn't return: {why}"))
+    }
+
     /// Checks that all members can get pods of another template. A quota that is exceeded already is no reason to keep one that
     /// takes as much.
     pub(in crate::controller) fn check_template(&self, template: &Value) -> Result<(), String> {

@@ -139,10 +139,9 @@ impl<'g> Gate<'g> {
         self.check_voters(proposal).map_err(Progress::Stalled)?;
         match (self.unmet(proposal), &proposal.replaces) {
             (Some(unmet), _) if unmet.is_stalled() => Err(unmet),
-            (None, Some(pod)) => self
-                .observed
-                .check_successor(pod)
-                .map_err(|why| Progress::Stalled(format!("{pod} couldn't be created again: {why}"))),
+            (_, Some(pod)) if !self.unmet.contains_key(&Need::Template) => {
+                self.observed.check_deletion(pod).map_err(Progress::Stalled)
+            }
             _ => Ok(()),
         }
     }

@@ -40,6 +40,10 @@ pub(super) struct Plan {
     /// Whether every object is as the spec wants it.
     pub(super) is_applied: bool,
     pub(super) holds_evictions: bool,
+    /// Whether the cluster could bear the deletion of a pod that was proposed.
+    pub(super) may_delete_pod: bool,
+    /// The ids of the operations that wait for a person.
+    pub(super) stalled_operations: Vec<String>,
     pub(super) limits: Vec<Limit>,
     pub(super) farewell: Option<Farewell>,
 }
@@ -139,7 +143,10 @@ impl Plan {
     pub(super) fn grant(&mut self, observed: &Observed) {
         let (proposers, proposals): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.proposals).into_iter().unzip();
-        let verdict = Gate::new(observed, &self.unmet).decide(&proposals);
+        let gate = Gate::new(observed, &self.unmet);
+        self.may_delete_pod =
+            proposals.iter().any(|proposal| proposal.replaces.is_some() && gate.check(proposal).is_ok());
+        let verdict = gate.decide(&proposals);
         self.holds_evictions = verdict.holds_evictions;
         // The gate's version of the budget has every other change, too.
         if let Some(budget) = verdict.budget {
@@ -160,7 +167,10 @@ impl Plan {
                     };
                     match answer {
                         Ok(()) => *record = *entered,
-                        Err(why) => record.say(&format!("waits: {}", why.message().unwrap_or_default())),
+                        Err(why) => {
+                            record.say(&format!("waits: {}", why.message().unwrap_or_default()));
+                            self.stalled_operations.extend(why.is_stalled().then_some(entered.id));
+                        }
                     }
                 }
             }

@@ -1,5 +1,6 @@
 //! The phase: what the controller is doing with an Etcd, in one word.
 
+use crate::controller::change::operation::is_maintenance;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::new_members;
 use crate::controller::plan::{Mechanism, Plan, Progress};
@@ -40,7 +41,7 @@ impl Phase {
             () if observed.target.pods == 0 => Self::Hibernated,
             () if observed.is_joining() && !is_joined => Self::Joining,
             () if plan.is_open(Mechanism::Bootstrap) => Self::Bootstrapping,
-            () if matches!(plan.progress(Mechanism::Operation), Progress::Working(_)) => Self::Maintaining,
+            () if plan.status.active_operations().any(is_maintenance) => Self::Maintaining,
             () if departure(plan).is_some() || new_members(observed).next().is_some() => Self::Scaling,
             () if updates || plan.is_open(Mechanism::Objects) || plan.is_open(Mechanism::Authentication) => {
                 Self::Updating

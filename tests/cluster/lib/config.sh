@@ -90,6 +90,9 @@ node_files() { # node_files I
             "routes": [{"dst": "0.0.0.0/0"}]}},
   {"type": "portmap", "capabilities": {"portMappings": true}}]}
 JSON
+  # A node asks no registry for a missing image.
+  mkdir -p "$files"/registries/{docker.io,gcr.io,_default}
+  echo 'server = "http://127.0.0.1:1"' | tee "$files"/registries/{docker.io,gcr.io,_default}/hosts.toml >/dev/null
   # restrict_oom_score_adj: a root without CAP_SYS_RESOURCE can't lower the score, and no sandbox would start.
   cat >"$files/containerd.toml" <<TOML
 version = 2
@@ -106,6 +109,8 @@ disabled_plugins = ["io.containerd.snapshotter.v1.aufs", "io.containerd.snapshot
   sandbox_image = "docker.io/local/pause:1"
   restrict_oom_score_adj = true
   disable_apparmor = true
+  [plugins."io.containerd.grpc.v1.cri".registry]
+    config_path = "$files/registries"
   [plugins."io.containerd.grpc.v1.cri".cni]
     bin_dir = "/usr/lib/cni"
     conf_dir = "$files"

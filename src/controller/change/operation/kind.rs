@@ -51,6 +51,8 @@ pub(super) enum Next {
     Failed(Fault),
     /// Nothing can be done now: what it waits for.
     Waits(String),
+    /// The same for something that probably needs a person.
+    Stalled(String),
     /// A member has a result, which is recorded before anything else is decided.
     Note(OperationResult),
     /// It is in a stage that needs no grant, perhaps with a write that takes no voter away.
@@ -63,7 +65,10 @@ pub(super) enum Next {
 
 impl From<Progress> for Next {
     fn from(wait: Progress) -> Self {
-        Self::Waits(wait.message().unwrap_or_default().to_owned())
+        match wait {
+            Progress::Stalled(why) => Self::Stalled(why),
+            wait => Self::Waits(wait.message().unwrap_or_default().to_owned()),
+        }
     }
 }
 

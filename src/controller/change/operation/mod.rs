@@ -132,17 +132,20 @@ pub(super) fn shape(observed: &mut Observed) {
 }
 
 /// A restart counts as an update, and a snapshot disrupts nothing: neither is maintenance.
+pub(in crate::controller) fn is_maintenance(operation: &Operation) -> bool {
+    operation.is(State::InProgress) && ![restart::NAME, snapshot::NAME].contains(&operation.kind.as_str())
+}
+
 pub(super) fn progress(plan: &Plan) -> Progress {
-    let is_maintenance = |it: &Operation| {
-        it.is(State::InProgress) && ![restart::NAME, snapshot::NAME].contains(&it.kind.as_str())
-    };
-    plan.status.active_operations().min_by_key(|operation| !is_maintenance(operation)).map_or(
-        Progress::Done,
-        |operation| {
-            let progress = if is_maintenance(operation) { Progress::Working } else { Progress::Waits };
-            progress(format!("{}: {}", operation.title(), operation.message))
-        },
-    )
+    let is_stalled = |operation: &Operation| plan.stalled_operations.contains(&operation.id);
+    let first = plan.status.active_operations().min_by_key(|it| (!is_stalled(it), !is_maintenance(it)));
+    let message = |operation: &Operation| format!("{}: {}", operation.title(), operation.message);
+    match first {
+        None => Progress::Done,
+        Some(operation) if is_stalled(operation) => Progress::Stalled(message(operation)),
+        Some(operation) if is_maintenance(operation) => Progress::Working(message(operation)),
+        Some(operation) => Progress::Waits(message(operation)),
+    }
 }
 
 /// Says how far the operations are that give members other pods or volumes.

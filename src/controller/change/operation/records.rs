@@ -126,7 +126,7 @@ impl Operations {
         let wait = match &next {
             Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
             Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
-            Next::Waits(wait) => wait.clone(),
+            Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
             Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
                 operation.message.clone()
             }
@@ -155,6 +155,10 @@ impl Operations {
                 let mut entered = operation.clone();
                 entered.enter(&stage, now);
                 plan.propose_stage(entered, proposal);
+            }
+            Next::Stalled(_) => {
+                plan.stalled_operations.push(operation.id.clone());
+                operation.say(&wait);
             }
             _ => operation.say(&wait),
         }

@@ -24,6 +24,8 @@ pub(super) enum Obstacle {
     OverLimit,
     /// It requests more than the `ResourceQuota` leaves.
     OverQuota,
+    /// The quota is lowered below what the members request already.
+    LoweredQuota,
     /// Members use so much that autoscaling would exceed the quota.
     BusyUnderQuota,
     /// It names a certificate that peers reject. The person then names another one.
@@ -74,6 +76,10 @@ impl Obstacle {
                 etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned()).insert_str(0, TYPO);
             }),
             Self::OverLimit => request(site, "2Gi"),
+            Self::LoweredQuota => {
+                site.quota = Some(site.used_memory() - 1);
+                site.next();
+            }
             Self::OverQuota | Self::BusyUnderQuota => {
                 let pod = site.stateful_set().map_or(0, |set| memory(&set["spec"]["template"]));
                 site.quota =
@@ -111,12 +117,12 @@ impl Obstacle {
                 etcd.spec.etcd.image = etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
             }),
             Self::OverLimit => request(site, "128Mi"),
-            Self::OverQuota | Self::BusyUnderQuota => site.quota = None,
+            Self::OverQuota | Self::LoweredQuota | Self::BusyUnderQuota => site.quota = None,
             Self::WrongCertificate if site.etcd.spec.security.tls.is_none() => {
-                name_certificate(site, "fitting")
+                name_certificate(site, "fitting");
             }
             Self::WrongCertificate | Self::BrokenPeers => {
-                site.change(|etcd| etcd.spec.etcd.peer_url_tls = None)
+                site.change(|etcd| etcd.spec.etcd.peer_url_tls = None);
             }
             Self::LostNode => Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
                 .happen(world, 0),
@@ -130,7 +136,7 @@ impl Obstacle {
             Self::ServiceLabels => Some(("Stalled", DENIED)),
             Self::WrongImage => Some(("Stalled", "can't pull")),
             Self::OverLimit => Some(("Stalled", OVER_LIMIT)),
-            Self::OverQuota => Some(("Stalled", "ResourceQuota tight")),
+            Self::OverQuota | Self::LoweredQuota => Some(("Stalled", "ResourceQuota tight")),
             Self::BusyUnderQuota => Some(("Autoscaling", "ResourceQuota tight")),
             Self::WrongCertificate => Some(("Stalled", REJECTED)),
             Self::BrokenPeers => Some(("Ready", "no member answers")),

@@ -394,6 +394,13 @@ impl Run {
         world.remove_unclaimed();
     }
 
+    /// The last of three members loses its volume, and the others do nothing for a minute.
+    pub(super) fn lose_volume_of_delayed_members(&mut self) {
+        let until = self.world.borrow().now + Duration::from_mins(1);
+        self.delayed.extend([0, 1].map(|ordinal| (Actor::Agent(0, ordinal), until)));
+        self.suffer(Fault::Lose(2));
+    }
+
     fn suffer(&mut self, fault: Fault) {
         let mut world = self.world.borrow_mut();
         let until = world.now + DELAY;

@@ -282,6 +282,34 @@ fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
     try_pairs(TWO_ETCDS, &changes, &changes, by_depth(7, 1, 1));
 }
 
+#[test]
+fn operation_that_a_quota_hinders_is_shown_as_stalled() {
+    let pair = |operation| Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::Lasting(Obstacle::LoweredQuota), operation],
+        seed: 0,
+    };
+    run_all(&[RESTART, RESTORE].map(pair));
+}
+
+/// Returns what is covered while a cluster forms. A volume is lost as soon as a pod has the first permit.
+fn cover_forming(scenario: &Scenario) -> BTreeSet<String> {
+    let mut run = Run::new(scenario, Choices::given([].into()), "");
+    run.world.borrow_mut().choices.calm = true;
+    let mut is_lost = false;
+    for _ in 0..1500 {
+        if !is_lost && run.world.borrow().seen.contains("write GrantBootstrap") {
+            run.lose_volume_of_delayed_members();
+            is_lost = true;
+        }
+        run.step();
+    }
+    let world = run.finish();
+    let world = world.borrow();
+    assert!(world.violations.is_empty(), "{:?}\n{}", world.violations, world.history.join("\n"));
+    world.seen.clone()
+}
+
 /// Runs each change alone. Then it rejects each kind of write for good, in a change that needs it.
 #[test]
 fn every_mechanism_write_and_statement_is_in_a_run() {
@@ -294,14 +322,8 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     pairs.extend((0..30).map(both).find(|pair| pair.run("").unwrap().contains("write RevokeTask")));
     let covered = run_all(&pairs);
     let mut seen: BTreeSet<String> = covered.keys().cloned().collect();
-    let moved = Run::new(&one(1, 3, Some(Wish::StopSource)), Choices::given([].into()), "");
-    let mut lost = (0..30).map(|seed| Run::new(&BOOTSTRAP, Choices::seeded(seed), "").often("Lose").finish());
-    for world in lost
-        .find(|world| world.borrow().seen.contains("write RevokeBootstrap"))
-        .into_iter()
-        .chain([moved.finish()])
-    {
-        seen.append(&mut world.borrow_mut().seen);
+    for scenario in [BOOTSTRAP, one(1, 3, Some(Wish::StopSource))] {
+        seen.extend(cover_forming(&scenario));
     }
     let wanted = Mechanism::iter()
         .map(|mechanism| format!("mechanism {mechanism:?}"))

@@ -52,8 +52,7 @@ pub(super) fn prepare(
         }
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
         for pod in &observed.pods {
-            let stays = |why| Next::Waits(format!("waits: {} couldn't be created again: {why}", pod.name));
-            observed.check_successor(&pod.name).map_err(stays)?;
+            observed.check_deletion(&pod.name).map_err(|why| Next::Stalled(format!("waits: {why}")))?;
         }
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
         let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
