@@ -119,7 +119,13 @@ impl Collector<'_> {
                     known => known,
                 };
             let read = |found: PersistentVolumeClaim| {
-                Some((pod, ClaimFacts::new(Claim::read(&found)?, found.spec?.storage_class_name)))
+                Some((
+                    pod,
+                    ClaimFacts::new(
+                        Claim::read(&found)?,
+                        found.spec.and_then(|spec| spec.storage_class_name),
+                    ),
+                ))
             };
             inputs.claims.extend(found.and_then(read));
         }
