@@ -1970,6 +1970,30 @@ spec:
                         default: password
                         description: "Key of root's password in its Secret. Changing it can restart members or lock clients out. Default: \"password\"."
                         type: string
+                      tokenLifetime:
+                        description: "How long a login with a password lasts, from 1m to 365d. Default: 10m. Changing it can restart members."
+                        type: string
+                      users:
+                        description: >-
+                          Users for applications, up to 32. Each gets the Secret <name>-binding-<user>.
+                          Removing an entry deletes its user. Changing it can lock clients out.
+                        items:
+                          properties:
+                            name:
+                              description: "Name of the user in etcd: an RFC 1123 label."
+                              type: string
+                            read:
+                              description: Prefixes of the keys that it may read and watch.
+                              items:
+                                type: string
+                              type: array
+                            readWrite:
+                              description: Prefixes of the keys that it may also write and delete.
+                              items:
+                                type: string
+                              type: array
+                          type: object
+                        type: array
                     type: object
                   clientAutoTLS:
                     description: >-

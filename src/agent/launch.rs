@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 
+use crate::agent::logins::LoginCheck;
 use crate::member::{MemberId, TlsFiles, WaitReason};
 
 use crate::agent::decide::Blocked;
@@ -79,6 +80,7 @@ impl Agent {
             has_fitting_list: false,
             is_without_quorum: false,
             handshakes: Handshakes::default(),
+            logins: LoginCheck::default(),
         };
         let next = Box::pin(self.supervise(facts, run, stop)).await;
         self.context.local.runs(None);

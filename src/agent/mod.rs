@@ -17,6 +17,7 @@
 pub mod decide;
 pub mod etcd;
 mod launch;
+mod logins;
 pub mod membership;
 pub mod process;
 pub mod report;

@@ -3,6 +3,7 @@
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::checked::Checked;
 use crate::agent::etcd::tls::Authorities;
+use crate::agent::logins::LoginCheck;
 use crate::agent::run::Agent;
 use crate::etcd::MemberUrl;
 use crate::etcd_client::{Endpoint, Kind};
@@ -51,13 +52,16 @@ impl Agent {
         }
     }
 
-    /// Finds out whether the cluster demands a user, by a voter with a quorum.
-    pub(super) async fn check_authentication(&mut self, endpoint: &Endpoint) {
+    /// Finds out whether the cluster demands a user and accepts the passwords, by a voter with a quorum.
+    pub(super) async fn check_authentication(&mut self, endpoint: &Endpoint, logins: &mut LoginCheck) {
         // Each question about the status is an entry in the WAL, and a read is none.
         let found = if self.context.mounted.token_key().is_some() {
-            let is_enabled = endpoint.has_authentication().await;
-            is_enabled.map(|is_enabled| {
-                Some(if is_enabled { Authentication::Enabled } else { Authentication::Disabled })
+            let revision = endpoint.auth_revision().await;
+            if let (Ok(revision), Some(reporter)) = (&revision, &mut self.reporter) {
+                reporter.security().logins = Some(logins.run(&self.context.api, endpoint, *revision).await);
+            }
+            revision.map(|revision| {
+                Some(if revision.is_some() { Authentication::Enabled } else { Authentication::Disabled })
             })
         } else {
             endpoint.read().await.map(|()| None)

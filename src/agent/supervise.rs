@@ -11,6 +11,7 @@ use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Authorities;
+use crate::agent::logins::LoginCheck;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::leave;
 use crate::agent::membership::promotion::{PromotionCheck, View, not_reached};
@@ -80,6 +81,7 @@ pub(super) struct Run {
     /// Whether it has waited in vain for an election.
     pub(super) is_without_quorum: bool,
     pub(super) handshakes: Handshakes,
+    pub(super) logins: LoginCheck,
 }
 
 /// How far a running etcd has applied the log. etcd may apply an entry a moment before it is on its own disk, so only
@@ -393,7 +395,7 @@ impl Agent {
         run.is_without_quorum = list.is_err();
         let mut awaits_handshake = false;
         if let Ok(list) = &list {
-            self.check_authentication(&endpoint).await;
+            self.check_authentication(&endpoint, &mut run.logins).await;
             match self.register_peer_scheme(facts, own, &endpoint, list).await {
                 Ok(false) => {}
                 Ok(true) => {

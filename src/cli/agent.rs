@@ -63,6 +63,9 @@ pub(super) struct Args {
     /// Key of the password in that Secret
     #[arg(long, help_heading = MEMBER, value_name = "KEY", default_value = PASSWORD)]
     password_key: String,
+    /// How long a login with a password lasts [default: 600]
+    #[arg(long, help_heading = MEMBER, value_name = "SECONDS")]
+    token_lifetime: Option<u64>,
     /// Gives etcd a further setting, as in spec.etcd.settings
     #[arg(long, help_heading = MEMBER, value_name = "NAME=VALUE", value_parser = setting)]
     setting: Vec<(String, String)>,
@@ -166,7 +169,8 @@ async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: onesh
     let search = std::env::var_os("PATH").unwrap_or_default();
     let mode =
         |port| Mode { is_plain: args.plain.contains(&port), is_automatic: args.auto_tls.contains(&port) };
-    let modes = Modes { peers: mode(Port::Peers), clients: mode(Port::Clients) };
+    let modes =
+        Modes { peers: mode(Port::Peers), clients: mode(Port::Clients), token_seconds: args.token_lifetime };
     let api = ApiServer::new(cluster.client, identity.clone());
     let user =
         args.password_secret.map(|secret| root(api.clone(), PasswordRef::new(secret, args.password_key)));

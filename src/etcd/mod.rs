@@ -31,6 +31,7 @@ pub(crate) mod shape;
 mod source_member;
 mod status;
 mod tuning;
+pub(crate) mod users;
 mod window;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};

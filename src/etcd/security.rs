@@ -83,6 +83,29 @@ resource! {
         /// Key of root's password in its Secret.
         #[effect(Restart, ClientAccess)]
         "passwordKey" => password_key: Text<'a> = "password",
+        /// How long a login with a password lasts, from 1m to 365d. Default: 10m.
+        #[effect(Restart)]
+        "tokenLifetime" => token_lifetime: Text<'a>?,
+        /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing an entry deletes its user.
+        #[effect(ClientAccess)]
+        "users" => users: [User<'a>],
+    }
+    unread {}
+}
+
+resource! {
+    impl 'a;
+    /// An entry of `spec.security.authentication.users`.
+    pub struct User<'a>, OwnedUser = "an object" {
+        /// Name of the user in etcd: an RFC 1123 label.
+        #[effect(OfParent)]
+        "name" => name: Text<'a>,
+        /// Prefixes of the keys that it may read and watch.
+        #[effect(OfParent)]
+        "read" => read: [Text<'a>],
+        /// Prefixes of the keys that it may also write and delete.
+        #[effect(OfParent)]
+        "readWrite" => read_write: [Text<'a>],
     }
     unread {}
 }

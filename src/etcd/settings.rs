@@ -102,6 +102,7 @@ const OWNED: &[(&str, Option<&str>)] = &[
     ("auto-compaction-", Some("spec.sharedConfig")),
     ("client-", Some("spec.security")),
     ("peer-", Some("spec.security")),
+    ("auth-token-ttl", Some(super::users::TOKEN_LIFETIME)),
     ("auth-token", Some("spec.security")),
     ("name", Some("spec.memberNamePrefix")),
     ("initial-cluster", None),

@@ -61,7 +61,7 @@ pub(super) use rpc;
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     url: String,
-    channel: Channel,
+    pub(super) channel: Channel,
     token_key: Option<TokenKey>,
     login: Option<Arc<Login>>,
     /// No timeout is shorter.

@@ -14,6 +14,7 @@ pub mod endpoint;
 pub mod fault;
 pub(crate) mod kv;
 mod login;
+mod metrics;
 pub mod tls;
 mod users;
 

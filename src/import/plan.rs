@@ -12,7 +12,7 @@ use crate::rules::{self, Request, Settings, View};
 use crate::text::size;
 
 const GIBIBYTE: u64 = 1 << 30;
-/// The quota of an etcd that sets none. Before 3.6, a status doesn't have the quota.
+/// The quota of an etcd that sets none.
 const DEFAULT_QUOTA: u64 = 2 * GIBIBYTE;
 /// The releases that the tests run.
 const TESTED: [Release; 3] = [Release::new(3, 5, 35), Release::new(3, 6, 16), Release::new(3, 7, 3)];
@@ -98,6 +98,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     }
     let mut import = Import { faults: faults(survey), notes: notes(survey, wish, &manifest), manifest };
     import.faults.extend(misfits(survey, &import.manifest));
+    import.faults.extend(other_scheme(survey, wish));
     let own = format!("://{0}-0.{0}-peer.{1}.svc", wish.name, wish.namespace.as_deref().unwrap_or("default"));
     if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
         import.faults = vec![format!(
@@ -134,15 +135,21 @@ fn has_peer_tls(survey: &Survey) -> bool {
     survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| is_https(url))
 }
 
+fn is_reachable(url: &str) -> bool {
+    Address::read(url).is_ok_and(|address| address.unreachable().is_none())
+}
+
+fn advertised_urls(survey: &Survey) -> impl Iterator<Item = &String> {
+    survey.members.iter().flat_map(|member| &member.client_urls).filter(|url| is_reachable(url))
+}
+
 /// Returns the endpoints for the new pods: the given ones, unless they are of a tunnel from this machine.
 fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
     const MOST: usize = 10;
-    let is_reachable =
-        |url: &&String| Address::read(url).is_ok_and(|address| address.unreachable().is_none());
+
     let has_tls = wish.endpoints.iter().any(|url| is_https(url));
-    let given: Vec<&String> = wish.endpoints.iter().filter(is_reachable).collect();
-    let advertised: Vec<&String> =
-        survey.members.iter().flat_map(|member| &member.client_urls).filter(is_reachable).collect();
+    let given: Vec<&String> = wish.endpoints.iter().filter(|url| is_reachable(url)).collect();
+    let advertised: Vec<&String> = advertised_urls(survey).collect();
     let mut urls: Vec<String> = Vec::new();
     for url in [given, advertised, wish.endpoints.iter().collect()]
         .into_iter()
@@ -153,6 +160,18 @@ fn client_endpoints(survey: &Survey, wish: &Wish) -> Vec<String> {
     }
     urls.truncate(MOST);
     urls
+}
+
+/// Names the scheme that the new pods need, if the cluster was reached through a local port with the other one.
+fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
+    let url = advertised_urls(survey).next().filter(|_| client_endpoints(survey, wish).is_empty())?;
+    Some(if is_https(url) {
+        format!(
+            "the members advertise only TLS, which the new pods have to use: give --endpoints {url} with --cacert, --cert and --key"
+        )
+    } else {
+        format!("the members advertise no TLS, so the new pods can't use it: give --endpoints {url}")
+    })
 }
 
 fn manifest(survey: &Survey, wish: &Wish) -> Value {
@@ -241,12 +260,17 @@ fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {
         secret("clientUrlTls.serverTLSSecretRef").zip(secret("clientUrlTls.clientTLSSecretRef"))
     {
         notes.push(format!(
-            "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for {pods} and {name}-client, \
+            "create the Secret {server} with the source's CA in ca.crt, and with tls.crt and tls.key for {pods}, {name}-client and \
+             {name}-client.{namespace}.svc, with serverAuth and clientAuth; \
              and the Secret {client} with a client's tls.crt and tls.key. The new members demand a certificate of each client"
         ));
     }
     if let Some(secret) = secret("authSecretRef") {
         notes.push(format!("create the Secret {secret} with the password of root in the key password"));
+    }
+    let is_chosen = wish.patch.as_ref().is_some_and(|patch| !at(patch, "spec.etcd.quota").is_null());
+    if !is_chosen && survey.statuses.values().all(|status| status.db_size_quota <= 0) {
+        notes.push("spec.etcd.quota is a guess, since the source shows none: compare it with its --quota-backend-bytes".to_owned());
     }
     let silent = survey
         .members
@@ -317,6 +341,27 @@ mod tests {
             json!([1, 2, 3].map(|id| format!("http://10.0.0.{id}:2379")))
         );
         assert_eq!([&etcd["quota"], &etcd["image"]], ["3Gi", "gcr.io/etcd-development/etcd:v3.5.35"]);
+    }
+
+    #[test]
+    fn unknown_quota_is_called_a_guess() {
+        assert!(plan(&survey(), &wish()).notes.iter().any(|note| note.contains("quota is a guess")));
+    }
+
+    #[test]
+    fn plain_loopback_port_of_a_cluster_with_tls_is_rejected() {
+        let mut survey = survey();
+        for member in &mut survey.members {
+            member.client_urls = vec![format!("https://10.0.0.{}:2379", member.id)];
+        }
+        let block = json!({"bootstrapWithExistingCluster": {"clientEndpoints": ["http://10.0.0.1:2379"]}});
+        for patch in [None, Some(json!({"spec": {"etcd": block}}))] {
+            let faults = plan(&survey, &Wish { patch, ..wish() }).faults;
+            assert!(
+                matches!(&faults[..], [only] if only.contains("https://10.0.0.1:2379 with --cacert")),
+                "{faults:?}"
+            );
+        }
     }
 
     #[test]

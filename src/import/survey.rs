@@ -39,7 +39,11 @@ impl Survey {
     /// Asks these endpoints. With `dial`, it also asks the members that none of them leads to.
     pub(crate) async fn take(endpoints: &[Endpoint], dial: Option<Dial<'_>>) -> Result<Self, String> {
         let answers = join_all(endpoints.iter().map(async |endpoint| {
-            let status = endpoint.status().await?;
+            let mut status = endpoint.status().await?;
+            // Before 3.6, a status doesn't have the quota.
+            if status.db_size_quota == 0 {
+                status.db_size_quota = endpoint.quota().await.unwrap_or_default();
+            }
             let list = endpoint.list(status.version.parse().ok()).await?;
             Ok::<_, Fault>((endpoint, status, list))
         }));

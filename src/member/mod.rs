@@ -11,6 +11,7 @@
 //! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
+//! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`] and [`Usage`]: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
@@ -27,6 +28,7 @@ pub(crate) mod security;
 mod starts;
 pub(crate) mod succession;
 mod usage;
+pub(crate) mod users;
 
 pub use backup_report::BackupReport;
 pub use cluster_record::ClusterRecord;

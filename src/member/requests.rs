@@ -181,6 +181,11 @@ pub enum Action {
         /// Where that for applications is.
         application: PasswordRef,
     },
+    /// Do the same with the users in the members' ConfigMap, and delete those that are no longer declared.
+    SyncUsers {
+        /// The revision that the ConfigMap must have.
+        revision: String,
+    },
     /// Disable authentication. The users stay.
     DisableAuthentication,
     /// Enable etcd's downgrade, and wait until the data of every member can be read by the earlier minor.
@@ -205,6 +210,7 @@ impl Action {
             Self::Inspect { .. } => "inspect",
             Self::Prepare(_) => "prepare",
             Self::Discard { .. } => "discard",
+            Self::SyncUsers { .. } => "syncUsers",
             Self::EnableAuthentication { .. } => "enableAuthentication",
             Self::DisableAuthentication => "disableAuthentication",
             Self::EnableDowngrade { .. } => "enableDowngrade",

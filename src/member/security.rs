@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::format::{decode, known};
+use super::users::Logins;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";
@@ -67,6 +68,9 @@ pub struct SecurityReport {
     /// With which voter a peer handshake has yet to succeed in both directions, since etcd has started with TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) handshake: Option<String>,
+    /// `None` without the key that signs tokens, and from a release without declared users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) logins: Option<Logins>,
 }
 
 /// Whether a cluster demands a user.

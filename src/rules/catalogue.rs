@@ -434,6 +434,15 @@ pub const RULES: &[Rule] = &[
     ),
     beyond_crd(
         rule!(
+            "users",
+            Rest,
+            &[Object(security::declared_users)],
+            "Each declared user needs a name of its own that isn't reserved, and usable prefixes.",
+        ),
+        "the controller makes the same checks before it changes a user",
+    ),
+    beyond_crd(
+        rule!(
             "etcd-settings",
             Rest,
             &[Object(tuning::etcd_settings)],

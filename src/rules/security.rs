@@ -2,12 +2,15 @@
 
 use std::net::IpAddr;
 
+use serde_json::Value;
+
 use super::references::{is_key, secrets};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{CLIENT_TLS, PEER_TLS, View, is_on, items};
 use crate::etcd::checks::Duration;
-use crate::etcd::{Field, IssuedTls, IssuerRef, Security, Text, is_rfc1123_subdomain};
+use crate::etcd::fields::Walk as _;
+use crate::etcd::{Field, IssuedTls, IssuerRef, Security, Text, is_rfc1123_subdomain, users};
 
 pub(super) const SECURITY: &str = "spec.security";
 
@@ -52,6 +55,11 @@ impl<'a> View<'a> {
     /// Whether clients may use either scheme.
     pub(super) fn has_both_schemes(&self) -> bool {
         self.client_tls().0 == Some(true) && self.security().is_some_and(|all| is_true(&all.plain_clients))
+    }
+
+    /// Returns the list of declared users.
+    pub(super) fn users(&self) -> Value {
+        self.security().and_then(|all| Some(all.authentication.get()?.users.json())).unwrap_or_default()
     }
 
     pub(super) fn has_authentication(&self) -> bool {
@@ -99,6 +107,11 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
             "this key has the name of the user; write another",
         );
     }
+    if let Some(life) =
+        authentication.token_lifetime.text().filter(|life| users::token_seconds(life).is_none())
+    {
+        report.invalid(users::TOKEN_LIFETIME, life, "write a duration from 1m to 365d, such as 1h");
+    }
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
         report.required(
             "spec.etcd.authSecretRef",
@@ -107,12 +120,25 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
 }
 
+/// Checks that the declared users can be created.
+pub(super) fn declared_users(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for fault in users::faults(&users::read(&view.users())) {
+        report.invalid(fault.field, &fault.value, fault.why);
+    }
+}
+
 /// Whether the controller writes other things to a Secret, or pods mount it.
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
     let purpose =
         secret.strip_prefix(view.name()).and_then(|rest| rest.strip_prefix('-')).unwrap_or_default();
     matches!(purpose, "binding" | "root" | "token-key")
-        || matches!(purpose.split_once('-'), Some(("peer" | "server" | "agent" | "app", "tls" | "cert")))
+        || matches!(
+            purpose.split_once('-'),
+            Some(("peer" | "server" | "agent" | "app" | "gateway", "tls" | "cert"))
+        )
+        || users::read(&view.users()).iter().any(|user| {
+            purpose == format!("binding-{}", user.name) || purpose == format!("app-{}-cert", user.name)
+        })
         || secrets(view).iter().any(|(_, reference)| reference.name.text() == Some(secret))
 }
 

@@ -30,6 +30,8 @@ mod history;
 #[cfg(test)]
 mod identity;
 #[cfg(test)]
+mod import;
+#[cfg(test)]
 mod independent;
 #[cfg(test)]
 mod members;

@@ -272,6 +272,14 @@ groups:
     - {cipher-suites: [TLS_AES_128_GCM_SHA256]}
     - {cipher-suites: [TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256], tls-min-version: TLS1.3}
 
+- with: {security.authentication: {}}
+  values:
+    security.authentication.tokenLifetime: [600s, 1d]
+    security.authentication.users:
+    - [{name: a, readWrite: [/a/]}]
+    - [{name: a, read: [/a/], readWrite: [/a/b/]}]
+    - [{name: b, read: [/b/]}, {name: a, readWrite: [/a/, /b/]}]
+
 - with: {volumes: [{name: v, emptyDir: {}}]}
   values:
     etcd.volumeMounts: &mounts [[{name: v, mountPath: /v}], [{name: v, mountPath: /bin}]]

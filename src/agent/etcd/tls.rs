@@ -52,6 +52,8 @@ pub struct Mounted {
 pub(crate) struct Modes {
     pub(crate) peers: Mode,
     pub(crate) clients: Mode,
+    /// The lifetime of tokens, unless it is the default.
+    pub(crate) token_seconds: Option<u64>,
 }
 
 /// How one endpoint of a pod uses TLS.

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Map, Value, json};
 
+use crate::etcd::users::TOKEN_SECONDS;
 use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
@@ -100,8 +101,6 @@ impl Settings<'_> {
 
     /// Returns the same, with what a pod has beyond its configuration.
     pub(in crate::agent) fn file_for(&self, mounted: &Mounted) -> Result<Value, Unknown> {
-        /// A token can't be revoked, except by a change of any user.
-        const TOKEN_LIFE: &str = "10m";
         let Value::Object(mut file) = self.file()? else { return self.file() };
         let (modes, automatic) = (mounted.modes, json!({"auto-tls": true}));
         if modes.clients.is_plain {
@@ -133,7 +132,8 @@ impl Settings<'_> {
             }
         }
         if let Some(key) = mounted.token_key() {
-            let token = format!("jwt,sign-method=HS256,priv-key={},ttl={TOKEN_LIFE}", key.display());
+            let seconds = modes.token_seconds.unwrap_or(TOKEN_SECONDS);
+            let token = format!("jwt,sign-method=HS256,priv-key={},ttl={seconds}s", key.display());
             file.insert("auth-token".to_owned(), token.into());
         }
         Ok(Value::Object(file))

@@ -8,6 +8,7 @@ use zeroize::Zeroizing;
 
 use crate::kubernetes::{CallError, Target};
 use crate::member::succession::read_former;
+use crate::member::users::Users;
 use crate::member::{
     ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
     EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
@@ -118,6 +119,19 @@ impl ApiServer {
         let name = ClusterRecord::name(&self.identity.etcd);
         let map = self.target("get", "configmaps", &name).call(self.maps.get_opt(&name)).await?;
         Ok(read_former(map.as_ref().and_then(|map| map.data.as_ref())))
+    }
+
+    /// Returns the name of the Etcd.
+    pub(crate) fn etcd(&self) -> &str {
+        &self.identity.etcd
+    }
+
+    /// Reads the wanted users, if the controller has listed them.
+    pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
+        let name = Config::name(&self.identity.etcd);
+        let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
+        let users = map.data.as_ref().and_then(|data| data.get(Users::KEY)).map(|text| format::decode(text));
+        users.transpose().map_err(|fault| content("configmap", &name, format!("{}: {fault}", Users::KEY)))
     }
 
     /// Reads a password.

@@ -3,40 +3,64 @@
 
 use std::error::Error;
 
+use super::Done;
+use super::users::{Present, Step};
 use crate::agent::report::api::ApiServer;
 use crate::etcd_client::Endpoint;
 use crate::member::PasswordRef;
-use crate::member::security::{APPLICATION, ROOT};
+use crate::member::security::ROOT;
+use crate::member::users::Users;
 
-use super::Done;
-
+/// Carries out the request of a controller that knows no declared users. Those stay as they are.
 pub(super) async fn enable(
     own: Endpoint,
     api: ApiServer,
     root: PasswordRef,
     application: PasswordRef,
 ) -> Done {
-    let work = async {
-        let (root, application) = (api.password(&root).await?, api.password(&application).await?);
-        own.add_role(ROOT).await?;
-        let has_new_password = own.put_user(ROOT, &root).await?;
-        own.add_role(APPLICATION).await?;
-        // Later, a person may have narrowed the role.
-        if !own.has_user(APPLICATION).await? {
-            own.grant_all_keys(APPLICATION).await?;
+    let wanted = Users { revision: String::new(), root, application, declared: Vec::new() };
+    apply(&own, &api, &wanted, false).await.map_err(|error| error.to_string())
+}
+
+pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> Done {
+    let wanted = api.users().await.map_err(|fault| fault.to_string())?;
+    let wanted =
+        wanted.filter(|wanted| wanted.revision == revision).ok_or("the wanted users have changed again")?;
+    apply(&own, &api, &wanted, true).await.map_err(|error| error.to_string())
+}
+
+async fn apply(
+    own: &Endpoint,
+    api: &ApiServer,
+    wanted: &Users,
+    removes: bool,
+) -> Result<String, Box<dyn Error + Send + Sync>> {
+    let present = Present { users: own.list_users().await?, roles: own.list_roles().await? };
+    let mut steps = if removes { present.removals(api.etcd(), wanted) } else { Vec::new() };
+    steps.extend(present.additions(api.etcd(), wanted));
+    let mut result = "the users have the passwords in their Secrets";
+    for step in steps {
+        match step {
+            Step::AddRole(role) => own.add_role(&role).await?,
+            Step::Permit { role, prefix, kind } => own.permit(&role, prefix, kind).await?,
+            Step::PutUser(user, password) => {
+                if own.put_user(user, &api.password(password).await?).await? && user == ROOT {
+                    result = "has changed the password of root";
+                }
+            }
+            Step::Grant { user, role } => own.grant_role(user, &role).await?,
+            Step::DeleteUser(user) => own.delete_user(user).await?,
+            Step::DeleteRole(role) => own.delete_role(&role).await?,
         }
-        own.put_user(APPLICATION, &application).await?;
-        let result = if !own.has_authentication().await? {
-            own.set_authentication(true).await?;
-            "has enabled authentication"
-        } else if has_new_password {
-            "has changed the password of root"
-        } else {
-            "the users have the passwords in their Secrets"
-        };
-        Ok::<_, Box<dyn Error + Send + Sync>>(result.to_owned())
-    };
-    work.await.map_err(|error| error.to_string())
+    }
+    if !own.has_authentication().await? {
+        own.set_authentication(true).await?;
+        result = "has enabled authentication";
+    }
+    match wanted.declared.iter().map(|user| &user.name).find(|name| present.is_foreign(name)) {
+        Some(name) => Err(format!("etcd has a user {name} without a role of etcd-warden, which stays as it is: declare another name, or run etcdctl user delete {name}").into()),
+        None => Ok(result.to_owned()),
+    }
 }
 
 pub(super) async fn disable(own: Endpoint) -> Done {

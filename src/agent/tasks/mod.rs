@@ -6,6 +6,7 @@ mod compact;
 mod compare;
 mod defragment;
 mod downgrade;
+mod users;
 mod volume;
 
 use std::future::{pending, ready};
@@ -87,6 +88,9 @@ impl Agent {
                 let (api, root, application) = (self.context.api.clone(), root.clone(), application.clone());
                 self.own_etcd().map(|own| authentication::enable(own, api, root, application).boxed())
             }
+            Action::SyncUsers { ref revision } => self
+                .own_etcd()
+                .map(|own| authentication::sync(own, self.context.api.clone(), revision.clone()).boxed()),
             Action::DisableAuthentication => self.own_etcd().map(|own| authentication::disable(own).boxed()),
             Action::EnableDowngrade { ref minor } => self.enable_downgrade(minor).await,
             Action::CancelDowngrade => self.own_etcd().map(|own| downgrade::cancel(own).boxed()),

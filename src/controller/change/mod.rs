@@ -38,7 +38,7 @@ use super::observe::Observed;
 use super::plan::{Mechanism, Plan, Progress};
 
 /// Each builds on the earlier ones. Those after `objects` hold back a part of what it has rendered.
-const SHAPES: [fn(&mut Observed); 10] = [
+const SHAPES: [fn(&mut Observed); 11] = [
     operation::shape,
     autoscaling::shape,
     snapshot_first::shape,
@@ -46,6 +46,7 @@ const SHAPES: [fn(&mut Observed); 10] = [
     image::shape,
     timing::shape,
     tls::shape,
+    operation::shape_users,
     objects::shape,
     upgrade::shape,
     template::shape,

@@ -139,7 +139,9 @@ impl Security {
             next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
             wanted,
             authentication: reported_authentication(observed),
-            is_shared: observed.target.others.all > 0 || !observed.related_etcds.is_empty(),
+            is_shared: observed.target.others.all > 0
+                || observed.related_etcds.len()
+                    > observed.neighbours.iter().filter(|other| other.is_out).count(),
             ..Self::default()
         };
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));

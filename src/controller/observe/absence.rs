@@ -4,7 +4,6 @@ use serde_json::Value;
 
 use super::pod::Pod;
 use crate::controller::etcd::Etcd;
-use crate::member::WaitReason;
 
 /// A member that the cluster can't count on.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,10 +46,7 @@ pub(super) fn of_other_etcd(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -
     });
     let votes = |name: &str| {
         let pod = pods.iter().find(|pod| etcd.member(pod.ordinal) == name);
-        pod.is_some_and(|pod| {
-            let is_out = pod.has_left() || pod.wait_reason() == Some(WaitReason::Removed);
-            is_out || pod.is_ready && pod.is_voter()
-        })
+        pod.is_some_and(|pod| pod.is_out() || pod.is_ready && pod.is_voter())
     };
     let missing = etcd.status.members.iter().filter(|member| !votes(&member.name)).map(|member| {
         Absence::new(member.name.clone(), Cause::Pod, format!("{} of {title}, is not ready", member.name))

@@ -8,7 +8,7 @@ use super::observed::Observed;
 use super::pod::Pod;
 use crate::controller::render::Others;
 use crate::etcd::OwnedMemberStatus;
-use crate::member::{Listed, MemberId, WaitReason, quorum};
+use crate::member::{Listed, MemberId, quorum};
 
 /// The role, in status, of a member that has no vote.
 pub(in crate::controller) const LEARNER: &str = "Learner";
@@ -67,8 +67,7 @@ pub(in crate::controller) fn dead(observed: &Observed) -> BTreeMap<MemberId, Str
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
 fn has_left_completely(observed: &Observed) -> bool {
-    let is_out = |pod: &Pod| pod.has_left() || pod.wait_reason() == Some(WaitReason::Removed);
-    !observed.pods.is_empty() && observed.pods.iter().all(is_out)
+    !observed.pods.is_empty() && observed.pods.iter().all(Pod::is_out)
 }
 
 /// Whether every voter of this Etcd that reports a member list sees only members of this Etcd, and there is one.

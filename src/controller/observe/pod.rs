@@ -250,6 +250,11 @@ impl Pod {
         matches!(self.role(), Some(Role::Voter | Role::Leader))
     }
 
+    /// Whether its member has left the cluster, or was removed.
+    pub(in crate::controller) fn is_out(&self) -> bool {
+        self.has_left() || self.wait_reason() == Some(WaitReason::Removed)
+    }
+
     /// Whether it answers linearizable reads, by its probe and by its own report.
     pub fn proves_quorum(&self) -> bool {
         self.is_ready && self.is_voter() && self.wait_reason() != Some(WaitReason::Unhealthy)

@@ -41,6 +41,8 @@ pub struct Neighbour {
     pub(in crate::controller) await_alarm: Vec<String>,
     /// Whether it holds evictions back. `None` if it can't, or if no eviction could take a voter.
     pub(in crate::controller) hold: Option<Hold>,
+    /// Whether it runs no member, and none is about to join: the state of the old Etcd after a move.
+    pub(in crate::controller) is_out: bool,
 }
 
 impl Neighbour {
@@ -52,6 +54,7 @@ impl Neighbour {
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             absences: of_other_etcd(etcd, pods, budget),
             await_alarm: awaiting.map(|pod| etcd.member(pod.ordinal)).collect(),
+            is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
             hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),
         }
     }

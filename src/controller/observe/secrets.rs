@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use aws_lc_rs::hmac;
+use serde_json::json;
 use zeroize::Zeroizing;
 
 use super::inputs::Inputs;
@@ -10,9 +11,11 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{
     Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, token_secret,
 };
+use crate::controller::render::users::{Binding, GATEWAY, wanted_users};
 use crate::controller::secret::Secret;
 use crate::etcd::MemberUrl;
-use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY, without_line_end};
+use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
+use crate::member::users::Users;
 use crate::member::{Config, PasswordRef};
 use crate::pki::check::{Flaw, Pair};
 use crate::pki::cluster::Authority;
@@ -29,16 +32,25 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
             names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
         }
         if let Some(credentials) = &protection.authentication {
-            names.extend([credentials.root.secret.clone(), token_secret(etcd), binding_secret(etcd)]);
+            names.extend([credentials.root.secret.clone(), token_secret(etcd)]);
+            names.extend(
+                Binding::all(etcd)
+                    .flat_map(|binding| binding.of_source(etcd).into_iter().chain([binding.secret(etcd)])),
+            );
         }
     }
     names.extend(Port::ALL.iter().any(|port| port.has_own_ca(etcd)).then(|| ca_secret(etcd)));
     names.extend(
         (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some()).then(|| binding_secret(etcd)),
     );
-    for (port, purpose) in [(Port::Peers, "peer"), (Port::Clients, "app")] {
+    let gateway = Port::Clients.issuer(etcd).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
+    names.extend(gateway.map(|(issuer, _)| issuer.secret(etcd, GATEWAY)));
+    for (port, purpose) in Binding::all(etcd)
+        .map(|binding| (Port::Clients, binding.part()))
+        .chain([(Port::Peers, "peer".to_owned())])
+    {
         if let Some((issuer @ Issuer::CertManager(_), _)) = port.issuer(etcd) {
-            names.insert(issuer.secret(etcd, purpose));
+            names.insert(issuer.secret(etcd, &purpose));
         }
     }
     names
@@ -158,7 +170,7 @@ impl<'a> Secrets<'a> {
         self.keyed(&[b"key"])
     }
 
-    /// Returns a text that changes with the passwords. Without the key that signs tokens, it reveals nothing about them.
+    /// Returns a text that changes with the users and their passwords. Without the key that signs tokens, it reveals nothing about them.
     pub(in crate::controller) fn revision_of_passwords(self, root: &PasswordRef) -> Result<String, String> {
         let user = without_line_end(self.existing(&root.secret)?.text("username"));
         if !user.is_empty() && user != ROOT {
@@ -167,8 +179,15 @@ impl<'a> Secrets<'a> {
                 root.secret
             ));
         }
-        let application = PasswordRef::new(binding_secret(&self.inputs.etcd), PASSWORD);
-        self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])
+        let Users { application, declared, .. } = wanted_users(&self.inputs.etcd, root)?;
+        let first =
+            self.keyed(&[self.password(root)?.as_bytes(), b"\n", self.password(&application)?.as_bytes()])?;
+        declared.iter().try_fold(first, |earlier, user| {
+            self.keyed(&[
+                json!([earlier, user]).to_string().as_bytes(),
+                self.password(&user.password)?.as_bytes(),
+            ])
+        })
     }
 
     fn password(self, place: &PasswordRef) -> Result<Zeroizing<String>, String> {

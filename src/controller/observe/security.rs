@@ -2,6 +2,7 @@
 
 use crate::controller::render::protection::{Certificates, Level, Port, Protection, Side};
 use crate::member::Authentication;
+use crate::member::users::Logins;
 
 /// What follows from the facts about TLS and authentication.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +27,8 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) passwords: Option<Result<String, String>>,
     /// What all voters report that know it.
     pub(in crate::controller) authentication: Option<Authentication>,
+    /// The latest result of logging in with the wanted passwords.
+    pub(in crate::controller) logins: Option<Logins>,
     /// Whether the cluster has members of others, or is about to.
     pub(in crate::controller) is_shared: bool,
 }

@@ -210,9 +210,9 @@ impl Write {
             Self::RequestTask(pod, ActionRequest { task, .. }) => {
                 let needs: &[Need] = match task {
                     Action::Prepare(_) | Action::Inspect { .. } => &[Template, Configuration, Requests],
-                    Action::EnableAuthentication { .. } | Action::EnableDowngrade { .. } => {
-                        &[Template, Configuration, Access, Requests]
-                    }
+                    Action::EnableAuthentication { .. }
+                    | Action::SyncUsers { .. }
+                    | Action::EnableDowngrade { .. } => &[Template, Configuration, Access, Requests],
                     _ => &[Requests],
                 };
                 (needs, format!("the task {} of {}", task.kind(), pod.name))

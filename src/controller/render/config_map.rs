@@ -12,6 +12,8 @@ use crate::etcd::checks::Quantity;
 use crate::etcd::{
     CLIENT_PORT, IntOrText, OwnedAdvertisedUrls, OwnedBootstrap, OwnedSpec, PEER_PORT, READINESS_PORT,
 };
+use crate::member::format::encode_pretty;
+use crate::member::users::Users;
 use crate::member::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts};
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
@@ -25,6 +27,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let starts = render.target.starts.text();
     let data =
         json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
+    let data = with(data, Users::KEY, render.target.users.as_ref().map(|users| encode_pretty(users).into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
     Ok(Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content))
 }

@@ -24,6 +24,7 @@ mod stateful_set;
 mod target;
 mod tls;
 mod tuning;
+pub(super) mod users;
 mod verification;
 mod volumes;
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::controller::render::protection::binding_secret;
+use crate::controller::render::users::Binding;
 use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
 use crate::member::{ClusterRecord, Config};
 
@@ -21,7 +21,8 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         }));
     }
     if let Some(credentials) = &render.target.protection.authentication {
-        let secrets = [credentials.root.secret.clone(), binding_secret(render.etcd)];
+        let bindings = Binding::all(render.etcd).map(|binding| binding.secret(render.etcd));
+        let secrets: Vec<String> = std::iter::once(credentials.root.secret.clone()).chain(bindings).collect();
         rules.push(
             json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),
         );

@@ -8,6 +8,7 @@ use serde_json::Value;
 use super::protection::Protection;
 use crate::controller::etcd::Etcd;
 use crate::etcd::IntOrText;
+use crate::member::users::Users;
 use crate::member::{Config, MemberId, Starts};
 
 /// What is rendered, next to the fields of the spec that take effect at once. Each mechanism shapes its part.
@@ -25,6 +26,8 @@ pub(crate) struct Target {
     /// The present image, while it stays although the spec names another.
     pub(crate) image: Option<String>,
     pub(crate) protection: Protection,
+    /// The wanted users, once their passwords are known and an agent can read the list.
+    pub(crate) users: Option<Users>,
     /// The heartbeat interval and the election timeout, on the way to those of the spec.
     pub(crate) times: Option<[u64; 2]>,
     /// Whether the pods can read the backup from which a new cluster is restored.
@@ -66,6 +69,7 @@ impl Target {
             resources: etcd.spec.etcd.resources.clone(),
             image: None,
             protection: Protection::wanted(etcd),
+            users: None,
             times: None,
             restores: false,
             spreads: false,

@@ -42,6 +42,7 @@ pub(super) fn flags(render: Render<'_>) -> Vec<String> {
     let check = &render.etcd.spec.health_check;
     let is_longer = check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds;
     all.chain(is_longer.then(|| format!("--health-timeout={}", check.timeout_seconds)))
+        .chain(super::users::token_flag(render.etcd))
         .chain(check.write_check.then(|| "--write-check".to_owned()))
         .collect()
 }

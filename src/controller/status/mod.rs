@@ -32,6 +32,7 @@ use super::render::protection::{Level, binding_secret};
 use super::render::selector;
 use super::safeguard::Safeguard;
 use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
+use crate::member::Authentication;
 pub(super) use recommendations::recommend;
 
 pub use conditions::conditions_written;
@@ -112,9 +113,14 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     let all = ["Ready", "AllMembersReady", "Writable"];
     // Members can have a quorum a moment before their cluster is recorded.
     let is_new = phase == Phase::Bootstrapping;
-    let is_secured = [TLS_READY, AUTHENTICATION_READY]
-        .iter()
-        .all(|kind| status.condition(kind).is_none() || status.is_true(kind));
+    let holds = |kind| status.condition(kind).is_none() || status.is_true(kind);
+    // The users can't change before the source has left, and a move waits for this field before that step.
+    let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
+        && observed.security.wanted.authentication.is_some()
+        && status
+            .condition(AUTHENTICATION_READY)
+            .is_some_and(|condition| condition.reason == "SharedCluster");
+    let is_secured = holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source);
     status.ready = Some(
         is_current
             && is_secured

@@ -140,6 +140,7 @@ fn each_kind_of_request_is_stored_and_read_whole() {
         Action::Prepare(_),
         Action::Discard { .. },
         Action::EnableAuthentication { .. },
+        Action::SyncUsers { .. },
         Action::DisableAuthentication,
         Action::EnableDowngrade { .. },
         Action::CancelDowngrade,
@@ -161,6 +162,13 @@ fn reports_keep_results_security_and_usage() {
         for result in report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed) {
             assert!(result.message.parse::<LastEntry>().is_ok(), "{result:?}");
         }
+    }
+}
+
+#[test]
+fn wanted_users_are_read_whole() {
+    for stored in read_stored("users.jsonl") {
+        decode_whole::<crate::member::users::Users>(&stored);
     }
 }
 

@@ -60,6 +60,11 @@ fn each_field_changes_the_objects_or_the_secrets() {
         (json!({"tls": {}}), json!({"tls": {"extraNames": ["a.example", "::1"]}})),
         (json!({"tls": {}}), json!({"tls": {"peerIssuerRef": {"name": "a"}}})),
         (json!({"tls": {}}), issuer(json!({"name": "a"}))),
+        (json!({"authentication": {}}), json!({"authentication": {"tokenLifetime": "1h"}})),
+        (
+            json!({"tls": {}, "authentication": {"users": [{"name": "a", "read": ["/"]}]}}),
+            json!({"tls": {}, "authentication": {"users": [{"name": "b", "read": ["/"]}]}}),
+        ),
         (json!({"authentication": {}}), json!({"authentication": {"passwordKey": "other"}})),
     ];
     for (before, after) in pairs {
@@ -92,6 +97,17 @@ fn a_reference_that_was_ignored_enables_nothing_by_an_upgrade() {
     }
     world.etcd.spec.security = serde_json::from_value(json!({"authentication": {}})).unwrap();
     assert_eq!(write_secrets(&mut world), ["main-token-key", "main-binding"]);
+}
+
+#[test]
+fn reserved_user_gets_no_certificate_without_admission() {
+    let users = json!([{"name": "root", "read": ["/a/"]}, {"name": "b", "read": ["/b/"]}]);
+    let mut world = secured(&json!({"tls": {}, "authentication": {"users": users}}));
+    let bindings: Vec<_> =
+        write_secrets(&mut world).into_iter().filter(|name| name.contains("binding")).collect();
+    assert_eq!(bindings, ["main-binding", "main-binding-b"]);
+    let status = world.decide().status;
+    assert!(status.condition("AuthenticationReady").unwrap().message.contains("are reserved"), "{status:?}");
 }
 
 #[test]

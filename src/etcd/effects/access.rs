@@ -8,6 +8,7 @@ use super::Effect::{ClientAccess, PeerTrust, ProtectionLowered};
 use super::{Cluster, Edit, Effects};
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::settings::{self, CIPHERS, TLS_MINIMUM};
+use crate::etcd::users::{self, TOKEN_LIFETIME, TOKEN_SECONDS, USERS};
 use crate::etcd::{CLIENT_PORT, Spec};
 use crate::text::quoted;
 
@@ -256,6 +257,9 @@ fn find_for_users(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
             spec.at("spec.etcd.authSecretRef.name").as_str().map(str::to_owned).or_else(generated)?;
         Some((secret, spec.at("spec.security.authentication.passwordKey")))
     });
+    if passwords.iter().all(Option::is_some) {
+        find_for_declared_users(edit, effects);
+    }
     let sentence = match passwords {
         [old, new] if old == new => return,
         [None, _] => "authentication is enabled: clients without a user are locked out",
@@ -267,4 +271,22 @@ fn find_for_users(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
     let field = if edit.change(PASSWORD, Value::clone).is_some() { PASSWORD } else { SECURITY };
     effects.add_restart(field);
     effects.add(ClientAccess, field, sentence);
+}
+
+fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
+    if edit
+        .change(TOKEN_LIFETIME, |life| life.as_str().and_then(users::token_seconds).unwrap_or(TOKEN_SECONDS))
+        .is_some()
+    {
+        effects.add_restart(TOKEN_LIFETIME);
+    }
+    let Some([Some(old), Some(new)]) = edit.change(USERS, users::read_valid) else { return };
+    for user in old {
+        let loss = match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next)) {
+            None => "is deleted: clients with its Secret are locked out".to_owned(),
+            Some(Some((verb, prefix))) => format!("may no longer {verb} all keys under {}", quoted(prefix)),
+            Some(None) => continue,
+        };
+        effects.add(ClientAccess, USERS, format!("the user {} {loss}", user.name));
+    }
 }

@@ -281,6 +281,12 @@ pub const WARNINGS: &[WarningRule] = &[
         "A setting of `spec.security` protects less than it seems to."
     ),
     warning!(
+        "users-overlap",
+        Rest,
+        Object(security::users_overlap),
+        "Two declared users reach the same keys."
+    ),
+    warning!(
         "client-access-changed",
         Rest,
         Changed(effects::client_access_changed),

@@ -3,7 +3,8 @@
 use super::super::report::WarningCollector;
 use super::super::security::{CERT_MANAGER, ISSUED, SECURITY};
 use super::super::view::View;
-use crate::etcd::IssuerRef;
+use crate::etcd::{IssuerRef, users};
+use crate::text::quoted;
 
 pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
     for field in
@@ -46,6 +47,21 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
             "spec.security.tls.peerIssuerRef",
             "peers and clients have one issuer, so each client's certificate can act as a member: name another issuer for peers, or remove peerIssuerRef",
         );
+    }
+}
+
+pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
+    let all = users::read_valid(&view.users()).unwrap_or_default();
+    for (index, user) in all.iter().enumerate() {
+        let mut earlier = all.iter().take(index);
+        if let Some((other, prefix)) =
+            earlier.find_map(|other| Some((other, user.overlap(other).or_else(|| other.overlap(user))?)))
+        {
+            warnings.at(
+                format_args!("{}[{index}]", users::USERS),
+                format_args!("the users {} and {} both reach the keys under {}: to keep them apart, give each a prefix of its own that ends with /", other.name, user.name, quoted(prefix)),
+            );
+        }
     }
 }
 

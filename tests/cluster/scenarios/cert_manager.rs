@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::operations::refused;
 use super::security::{refresh_writer, settle, value};
+use super::users::until_orders_can_write;
 use crate::harness::certificates::until_mounted;
 use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
 
@@ -34,6 +35,8 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     let shop = installed.namespace();
     let mut wanted = secure(3, IMAGE_3_6);
     wanted["security"]["tls"] = json!({"issuerRef": {"name": "clients"}, "peerIssuerRef": {"name": "peers"}});
+    wanted["security"]["authentication"]["users"] = json!([{"name": "orders", "readWrite": ["/orders/"]}]);
+    wanted["etcd"]["enableGRPCGateway"] = true.into();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("TLSReady", "False", "cert-manager");
 
@@ -51,6 +54,7 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     issuer(&shop, "peers");
     main.until_ready();
     assert_eq!(value(&shop, "main-binding", "ca.crt"), value(&shop, "clients", "tls.crt"));
+    until_orders_can_write(&shop);
     assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
     let (writer, pods) = (Writer::of(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 
@@ -68,9 +72,9 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
             (name, eventually(SOON, "it is renewed", renewed))
         })
         .collect();
-    assert_eq!(renewed.len(), 4, "{names}");
+    assert_eq!(renewed.len(), 6, "{names}");
     let of = |part: &str| &renewed.iter().find(|(name, _)| name.contains(part)).unwrap().1;
-    eventually(SOON, "applications have it", || value(&shop, "main-binding", "tls.crt") == *of("-app"));
+    eventually(SOON, "applications have it", || value(&shop, "main-binding", "tls.crt") == *of("-app-cert"));
     until_mounted(&shop, "main-0", "/var/etcd/ssl/server/tls.crt", of("-server"));
     let address = format!("{}:2379", main.pod(0)["status"]["podIP"].as_str().unwrap());
     eventually(SOON, "the member presents it", || {
@@ -98,7 +102,7 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     main.change(&json!({"security": {"tls": {"issuerRef": null}}}));
     eventually(2 * SOON, "applications have another CA", || {
         refresh_writer(&shop);
-        value(&shop, "main-binding", "tls.crt") != *of("-app")
+        value(&shop, "main-binding", "tls.crt") != *of("-app-cert")
     });
     settle(&main);
     writer.until_more_than(writer.count() + 5);

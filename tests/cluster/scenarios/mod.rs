@@ -62,6 +62,7 @@ mod under_load;
 mod undo;
 mod upgrade;
 mod upkeep;
+mod users;
 mod volumes;
 mod walls;
 mod walls_at_random;

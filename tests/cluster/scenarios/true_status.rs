@@ -46,6 +46,6 @@ fn a_full_database_and_a_pod_without_a_node_are_stalls() {
     shop.exec("main-0", &["sh", "-c", &format!("rm {database} && head -c 100000 /dev/urandom >{database}")])
         .ok();
     main.restart_pods(&[0]);
-    main.until("Ready", "False", "EtcdCrashLooping");
+    main.until("Ready", "False", "the database is damaged");
     assert_ne!(main.condition("DataVolumesReady").0, "True");
 }

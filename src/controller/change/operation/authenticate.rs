@@ -7,9 +7,11 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::binding_secret;
+use crate::controller::render::users::{declared, wanted_users};
 use crate::etcd::Operation;
 use crate::etcd::operation::{Stage, State};
 use crate::member::security::PASSWORD;
+use crate::member::users::{Logins, Users};
 use crate::member::{Action, Authentication, PasswordRef};
 
 pub(in crate::controller) const NAME: &str = "syncAuthentication";
@@ -17,6 +19,32 @@ const DISABLED: &str = "disabled";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct SyncAuthentication {}
+
+/// Lists the wanted users for the agents, and finds the latest result of their logins.
+pub(in crate::controller::change) fn shape_users(observed: &mut Observed) {
+    let security = &observed.security;
+    let (Some(wanted), Some(Ok(revision))) = (&security.wanted.authentication, &security.passwords) else {
+        return;
+    };
+    if observed.pods.iter().all(|pod| logins(observed, pod).is_none()) {
+        return;
+    }
+    let users = wanted_users(&observed.etcd, &wanted.root)
+        .ok()
+        .map(|users| Users { revision: revision.clone(), ..users });
+    let reported =
+        observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(|pod| logins(observed, pod));
+    let latest = reported
+        .filter(|it| it.revision == *revision)
+        .max_by_key(|it| (it.auth_revision, it.rejected.is_some()))
+        .cloned();
+    (observed.target.users, observed.security.logins) = (users, latest);
+}
+
+/// Returns `None` for an agent of a release without declared users.
+fn logins<'a>(observed: &'a Observed, pod: &Pod) -> Option<&'a Logins> {
+    observed.security_of(pod)?.logins.as_ref()
+}
 
 /// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
 pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
@@ -89,6 +117,11 @@ impl Kind for SyncAuthentication {
             (None, _) => (DISABLED, Action::DisableAuthentication),
             (Some(_), Some(Err(why))) => return failed(why),
             (Some(_), None) => return Next::Waits("there is no cluster yet".to_owned()),
+            (Some(_), Some(Ok(revision)))
+                if observed.target.users.is_some() || !declared(&observed.etcd).is_empty() =>
+            {
+                (revision.as_str(), Action::SyncUsers { revision: revision.clone() })
+            }
             (Some(wanted), Some(Ok(revision))) => {
                 let application = PasswordRef::new(binding_secret(&observed.etcd), PASSWORD);
                 (revision.as_str(), Action::EnableAuthentication { root: wanted.root.clone(), application })
@@ -109,8 +142,15 @@ impl Kind for SyncAuthentication {
         if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
             return Next::Waits("waits until all members have the key that signs tokens".to_owned());
         }
-        let Some(pod) = able(observed).find(|pod| has_key(observed, pod)) else {
-            return Next::Waits("no member has a quorum".to_owned());
+        let knows_action =
+            |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(observed, pod).is_some();
+        let pod = match able(observed)
+            .filter(|pod| has_key(observed, pod))
+            .min_by_key(|pod| !knows_action(pod))
+        {
+            None => return Next::Waits("no member has a quorum".to_owned()),
+            Some(pod) if knows_action(pod) => pod,
+            Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
         };
         let stage = Entry::new(
             Stage::Sync,

@@ -39,10 +39,10 @@ use crate::etcd::operation::{Stage, State};
 use crate::etcd::{Operation, OwnedStatus};
 use kind::Kind;
 
-pub(super) use authenticate::authentication;
 pub(in crate::controller) use authenticate::{
     NAME as SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
+pub(super) use authenticate::{authentication, shape_users};
 pub(in crate::controller) use defragment::NAME as DEFRAGMENTATION;
 pub(crate) use kind::{Fault, NO_MEMBER};
 pub(super) use records::advance;

@@ -1,6 +1,6 @@
 //! The certificates of members, agents and applications: issued by the controller's CAs, or requested from cert-manager.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use serde_json::{Value, json};
@@ -11,18 +11,17 @@ use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
-use crate::controller::render::protection::{CA_KEY, Issuer, Port, binding_secret};
+use crate::controller::render::protection::{CA_KEY, Issuer, Port};
+use crate::controller::render::users::{Binding, GATEWAY};
 use crate::controller::render::{BELONGS_TO, annotation, common_labels, members_service, owner, with};
 use crate::controller::secret::Data;
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
-use crate::member::security::{APPLICATION, ROOT};
+use crate::member::security::ROOT;
 use crate::pki::check::Pair;
 use crate::pki::cluster::{Authority, Subject};
 
-const APP: &str = "app";
-
 /// Lists the certificates of a port, each with the part of its Secret's name.
-fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(&'static str, Subject)> {
+fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(String, Subject)> {
     /// Most clusters can grow with the certificate that they have.
     const MEMBERS: u32 = 7;
     let (name, namespace) = (&etcd.name, &etcd.namespace);
@@ -33,7 +32,10 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(&'
             (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
         let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
         let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
-        return vec![("peer", subject("etcd-warden-peer", own.chain(further).map(canonical).collect()))];
+        return vec![(
+            "peer".to_owned(),
+            subject("etcd-warden-peer", own.chain(further).map(canonical).collect()),
+        )];
     }
     let services =
         [format!("{name}-client"), format!("*.{name}-peer"), format!("*.{}", members_service(name))];
@@ -47,12 +49,20 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(&'
     // A wildcard needs two labels after it.
     let hosts = hosts.filter(|host| !host.starts_with('*') || host.contains(".svc"));
     let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
-    vec![
+    let mut all = vec![
         // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
-        ("server", subject("", hosts.map(canonical).collect())),
-        ("agent", subject(ROOT, BTreeSet::new())),
-        (APP, subject(APPLICATION, BTreeSet::new())),
-    ]
+        ("server".to_owned(), subject("", hosts.map(canonical).collect())),
+        ("agent".to_owned(), subject(ROOT, BTreeSet::new())),
+    ];
+    all.extend(Binding::all(etcd).map(|binding| (binding.part(), subject(binding.user, BTreeSet::new()))));
+    // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
+    all.extend(
+        etcd.spec
+            .etcd
+            .enable_grpc_gateway
+            .then(|| (GATEWAY.to_owned(), subject("", ["gateway.invalid".to_owned()].into()))),
+    );
+    all
 }
 
 /// Returns a host as it is read back from a certificate.
@@ -66,36 +76,40 @@ pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
     let named = named.filter(|(_, (issuer, _))| *issuer != Issuer::Controller);
     named
         .flat_map(|(port, (issuer, tls))| {
-            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(etcd, part))
+            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(etcd, &part))
         })
         .collect()
 }
 
 impl Planner<'_> {
-    /// Plans the certificates of a port. Returns the one for applications, with its key and its CAs.
-    pub(super) fn certificates(&mut self, port: Port, authority: Option<&Authority>) -> Option<Data> {
-        let etcd = &self.observed.etcd;
-        let (issuer, tls) = port.issuer(etcd)?;
-        let mut application = None;
+    /// Plans the certificates of a port. Returns those that are issued, by their part, each with its key and its CAs.
+    pub(super) fn certificates(
+        &mut self,
+        port: Port,
+        authority: Option<&Authority>,
+    ) -> BTreeMap<String, Data> {
+        let (etcd, mut issued) = (&self.observed.etcd, BTreeMap::new());
+        let Some((issuer, tls)) = port.issuer(etcd) else { return issued };
+        let bindings: BTreeMap<_, _> =
+            Binding::all(etcd).map(|binding| (binding.part(), binding.secret(etcd))).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
-            let name = issuer.secret(etcd, part);
+            let (name, binding) = (issuer.secret(etcd, &part), bindings.get(&part));
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
-                Issuer::Controller => self.issue(
-                    &if part == APP { binding_secret(etcd) } else { name.clone() },
-                    &subject,
-                    authority?,
-                    tls,
-                ),
+                Issuer::Controller => authority
+                    .and_then(|authority| self.issue(binding.unwrap_or(&name), &subject, authority, tls)),
             };
-            match values {
-                values if part == APP => application = values,
-                Some(values) if issuer == Issuer::Controller => self.put(&name, "kubernetes.io/tls", values),
-                Some(_) if port == Port::Peers => self.bundle(&name),
+            let Some(values) = values else { continue };
+            match issuer {
+                Issuer::Controller if binding.is_none() => {
+                    self.put(&name, "kubernetes.io/tls", values.clone())
+                }
+                Issuer::CertManager(_) if port == Port::Peers => self.bundle(&name),
                 _ => {}
             }
+            issued.insert(part, values);
         }
-        application
+        issued
     }
 
     /// Returns what a Secret is to contain: its certificate, or a new one if that is due.

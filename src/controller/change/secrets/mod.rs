@@ -17,16 +17,19 @@ use zeroize::Zeroizing;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY, Secrets};
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::protection::{CA_KEY, Port, binding_secret, token_secret};
+use crate::controller::render::protection::{CA_KEY, Port, token_secret};
+use crate::controller::render::users::{Binding, GATEWAY};
 use crate::controller::secret::{Data, Secret};
 use crate::etcd::CLIENT_PORT;
 use crate::member::Scheme;
-use crate::member::security::{APPLICATION, PASSWORD, ROOT, TOKEN_KEY};
+use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY};
 use crate::text::hexadecimal;
 
 pub(in crate::controller) use certificates::certificate_names;
 
 const OPAQUE: &str = "Opaque";
+const GATEWAY_CERTIFICATE: &str = "gateway.crt";
+const GATEWAY_KEY: &str = "gateway.key";
 
 /// Makes the plan, with the Secrets as they are.
 struct Planner<'a> {
@@ -47,9 +50,11 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let mut planner = Planner { observed, secrets, writes: Vec::new(), faults: Vec::new() };
     let [peers, clients] = planner.authorities();
     planner.certificates(Port::Peers, peers.as_ref());
-    let application = planner.certificates(Port::Clients, clients.as_ref());
+    let issued = planner.certificates(Port::Clients, clients.as_ref());
     planner.credentials();
-    planner.binding(application);
+    for binding in Binding::all(&observed.etcd) {
+        planner.binding(&binding, &issued);
+    }
     let working =
         (!planner.writes.is_empty()).then(|| Progress::Working("Secrets are being written".to_owned()));
     plan.write(planner.writes);
@@ -120,10 +125,10 @@ impl Planner<'_> {
         }
     }
 
-    /// Plans the Secret for applications. `application` has their certificate, if one is issued.
-    fn binding(&mut self, application: Option<Data>) {
+    /// Plans the Secret for an application, given the issued certificates.
+    fn binding(&mut self, binding: &Binding<'_>, issued: &BTreeMap<String, Data>) {
         let (etcd, security) = (&self.observed.etcd, &self.observed.security);
-        let name = binding_secret(etcd);
+        let name = binding.secret(etcd);
         let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
         let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
         if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
@@ -143,16 +148,25 @@ impl Planner<'_> {
             ("endpoints", &url),
         ]);
         let (present, wanted) = (security.next.clients.secrets(), security.wanted.clients.secrets());
-        match (application, present) {
+        match (issued.get(&binding.part()), present) {
             // While other Secrets wait for their turn, applications need what works with the present ones.
-            (Some(application), _) if present.is_none() || present == wanted => values.extend(application),
+            (Some(application), _) if present.is_none() || present == wanted => {
+                values.extend(application.clone());
+                for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
+                    values.extend(
+                        issued
+                            .get(GATEWAY)
+                            .and_then(|gateway| Some((key.to_owned(), gateway.get(from)?.clone()))),
+                    );
+                }
+            }
             (_, Some(names)) => {
                 let ca = self.value(&names.ca, &names.ca_key);
                 let kept = before.filter(|before| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY)));
                 let kept: BTreeMap<_, _> = kept.into_iter().flat_map(|before| before.data.clone()).collect();
-                values.extend(
-                    kept.into_iter().filter(|(key, _)| [CA_KEY, CERTIFICATE, KEY].contains(&key.as_str())),
-                );
+                values.extend(kept.into_iter().filter(|(key, _)| {
+                    [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY].contains(&key.as_str())
+                }));
                 values.extend(ca.map(|ca| data([(CA_KEY, &ca)])).unwrap_or_default());
             }
             (_, None) => {}
@@ -160,8 +174,17 @@ impl Planner<'_> {
         for (known, key) in [("certificates", CA_KEY), ("private-key", KEY)] {
             values.extend(values.get(key).cloned().map(|value| (known.to_owned(), value)));
         }
-        if let Some(password) = self.value(&name, PASSWORD).or_else(random::<16>).filter(|_| has_user) {
-            values.extend(data([("username", APPLICATION), (PASSWORD, &password)]));
+        let of_source = || {
+            let source = self
+                .secrets
+                .find(&binding.of_source(etcd)?)
+                .filter(|source| source.etcd.is_some() && security.is_shared)?;
+            self.value(&source.name, PASSWORD)
+        };
+        if let Some(password) =
+            self.value(&name, PASSWORD).or_else(of_source).or_else(random::<16>).filter(|_| has_user)
+        {
+            values.extend(data([("username", binding.user), (PASSWORD, &password)]));
         }
         self.put(&name, "servicebinding.io/etcd", values);
     }

@@ -20,7 +20,7 @@ reasons! {
         WithinBounds;
     "False": AtUpperBound BackupFailed BackupVerifiedLongAgo BootstrapInProgress BootstrapMembersRemoval
         Changing DataLost EnabledByHand FieldsNotSupported GivingUp InvalidSecret LeaveInProgress
-        MembersDiffer NamespaceLimit NoClusterIDMismatchDetected NoSpace NotAllMembersReady
+        LoginFailed MembersDiffer NamespaceLimit NoClusterIDMismatchDetected NoSpace NotAllMembersReady
         NotAllMembersUpdated NotScheduled NotStalled NotSupported NothingInProgress OtherAutoscaler
         OtherBackupsFound QuorumLost RateLimited Restoring ScalingIn ScalingOut SharedCluster UpgradePending
         VerificationFailed VolumeNotGrown VolumeUnreadable;

@@ -10,6 +10,7 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::{Level, Port};
+use crate::controller::render::users::declared;
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
@@ -88,10 +89,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         _ if observed.pods.is_empty() => finding(Reason::NotReported, "no member runs"),
         _ if !has_quorum(observed) => finding(Reason::NotReported, "no quorum shows that it works"),
         _ if security.is_shared => match (security.authentication, &security.wanted.authentication) {
-            (Some(Authentication::Enabled), Some(_)) => finding(
-                Reason::AsWanted,
-                "enabled; the users stay as they are while the cluster has members of others",
-            ),
+            (Some(Authentication::Enabled), Some(_)) => by_logins(observed),
             _ => finding(
                 Reason::SharedCluster,
                 "authentication stays as it is while the cluster has members of others",
@@ -104,11 +102,43 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
             if security.authentication == Some(Authentication::Enabled)
                 && (is_applied || pending_authentication(observed).is_none()) =>
         {
-            finding(Reason::AsWanted, "enabled, with the passwords in the Secrets")
+            by_logins(observed)
         }
         (Some(Ok(_)), _) if pending_authentication(observed).is_none() => {
             finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
         }
         _ => finding(Reason::Changing, "authentication is being changed"),
     })
+}
+
+/// Says whether the passwords work, in a cluster that demands a user and isn't being changed.
+fn by_logins(observed: &Observed) -> Finding {
+    const FROZEN: &str = "the users stay as they are while the cluster has members of others";
+    let (etcd, security, users) = (&observed.etcd, &observed.security, observed.target.users.as_ref());
+    let rejected = security
+        .logins
+        .as_ref()
+        .and_then(|logins| users?.passwords().find(|(user, _)| logins.rejected.as_deref() == Some(user)));
+    let rejected = rejected.map(|(user, password)| {
+        format!("etcd rejects the user {user} with the password in the Secret {}", password.secret)
+    });
+    let is_outdated = match (&etcd.status.authentication_revision, &security.passwords) {
+        (Some(applied), Some(Ok(wanted))) => applied != wanted,
+        _ => !declared(etcd).is_empty(),
+    };
+    match (rejected, security.is_shared) {
+        (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),
+        (Some(rejected), false) => finding(
+            Reason::LoginFailed,
+            format!("{rejected}: to undo a change by etcdctl, request the operation {SYNC_AUTHENTICATION}"),
+        ),
+        _ if users.is_some() && security.logins.is_none() => {
+            finding(Reason::NotReported, "no member has logged in with the passwords yet")
+        }
+        (None, true) if is_outdated => {
+            finding(Reason::SharedCluster, format!("the users of the spec aren't applied yet: {FROZEN}"))
+        }
+        (None, true) => finding(Reason::AsWanted, format!("enabled; {FROZEN}")),
+        (None, false) => finding(Reason::AsWanted, "enabled, with the passwords in the Secrets"),
+    }
 }

@@ -7,6 +7,8 @@ use super::issuers;
 use crate::controller::observe::ClaimFacts;
 use crate::controller::render::image;
 use crate::etcd::operation::Stage;
+use crate::member::format::decode;
+use crate::member::users::{DeclaredUser, Logins, Users};
 use crate::member::{Action, ActionRequest, Authentication, BackupReport, PasswordRef, TaskResult};
 
 #[derive(Clone)]
@@ -15,6 +17,7 @@ pub(super) struct Cluster {
     pub(super) members: BTreeSet<String>,
     /// Where root's password came from, while authentication is enabled.
     pub(super) root: Option<PasswordRef>,
+    pub(super) users: Vec<DeclaredUser>,
     pub(super) is_downgraded: bool,
     pub(super) has_lost_volumes: bool,
 }
@@ -34,7 +37,14 @@ impl Cluster {
             .flat_map(|source| &source.members)
             .map(|member| member.name.clone())
             .collect();
-        let mut cluster = Self { world, members, root: None, is_downgraded: false, has_lost_volumes: false };
+        let mut cluster = Self {
+            world,
+            members,
+            root: None,
+            users: Vec::new(),
+            is_downgraded: false,
+            has_lost_volumes: false,
+        };
         cluster.run();
         cluster
     }
@@ -138,10 +148,14 @@ impl Cluster {
     fn answer(&mut self, pod: &str, ActionRequest { occasion, task }: ActionRequest) {
         let kind = task.kind().to_owned();
         match task {
-            Action::EnableAuthentication { root, .. } => self.root = Some(root),
+            Action::SyncUsers { .. } => {
+                let wanted: Users = decode(self.world.object_text("main-config", Users::KEY)).unwrap();
+                (self.root, self.users) = (Some(wanted.root), wanted.declared);
+            }
             Action::DisableAuthentication => self.root = None,
             Action::EnableDowngrade { .. } => self.is_downgraded = true,
             Action::CancelDowngrade
+            | Action::EnableAuthentication { .. }
             | Action::Compact { .. }
             | Action::Compare { .. }
             | Action::ClearCorruption
@@ -198,8 +212,9 @@ impl Cluster {
                 let class = template["storageClassName"].as_str().unwrap_or("standard").to_owned();
                 world.claims.insert(pod.name.clone(), ClaimFacts::new(new.clone(), Some(class)));
             }
-            world.details.entry(pod.name.clone()).or_default().security.authentication =
-                has_token_key.then_some(authentication);
+            let security = &mut world.details.entry(pod.name.clone()).or_default().security;
+            security.logins = has_token_key.then(Logins::default);
+            security.authentication = has_token_key.then_some(authentication);
             let report = of(pod);
             report.etcd_version = image(&set).unwrap().strip_prefix("etcd:v").map(str::to_owned);
             (report.members, report.holds_v2) = (listed.clone(), Some(false));

@@ -103,7 +103,7 @@ impl Trial {
         // These changes take effect later: when members are busy or trust both CAs, or when the source has left.
         let is_shared = before.members.iter().any(|name| name.starts_with("src"));
         let is_about_users =
-            |id| ["authentication is", "password"].iter().any(|word| said(id).contains(word));
+            |id| ["authentication is", "password", "the user "].iter().any(|word| said(id).contains(word));
         let is_due_later = |id| {
             id == "restart" && said(id).contains("may be")
                 || after.refuses_peer_ca()

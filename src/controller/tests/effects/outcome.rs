@@ -62,6 +62,7 @@ fn locks_clients_out(old: &Cluster, new: &Cluster) -> bool {
     before.endpoints.client_port != after.endpoints.client_port
         || before.etcd.enable_grpc_gateway && !after.etcd.enable_grpc_gateway
         || old.root != new.root
+        || !old.access().is_subset(&new.access())
         || had != has && has != Level::Both
         || had.min(has) > Level::Plain && fails_handshake()
 }
@@ -100,6 +101,22 @@ fn lowers_protection(old: &Cluster, new: &Cluster) -> bool {
 }
 
 impl Cluster {
+    /// Lists which of some keys each declared user may read or write.
+    fn access(&self) -> BTreeSet<[&str; 3]> {
+        let granted = self.users.iter().flat_map(|user| {
+            [("read", &user.read), ("read", &user.read_write), ("write", &user.read_write)]
+                .map(|(verb, prefixes)| (&user.name, verb, prefixes))
+        });
+        granted
+            .flat_map(|(user, verb, prefixes)| {
+                let keys = ["/a/1", "/a/b/1", "/b/1"]
+                    .into_iter()
+                    .filter(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)));
+                keys.map(move |key| [user.as_str(), verb, key])
+            })
+            .collect()
+    }
+
     fn template(&self) -> &Value {
         &self.stateful_set()["spec"]["template"]
     }

@@ -685,10 +685,18 @@ impl Agent {
             Action::Task(Task::Lead) | Action::Compact { .. } => true,
             Action::Compare { without } => self.world.borrow().voters_agree(log.cluster, Some(without)),
             Action::ClearCorruption => self.world.borrow_mut().clear_corruption(log.cluster),
-            Action::EnableAuthentication { .. } | Action::DisableAuthentication => {
-                let clusters = &mut self.world.borrow_mut().upkeep.authenticated;
-                clusters.remove(&log.cluster);
-                clusters.extend((task != Action::DisableAuthentication).then_some(log.cluster));
+            Action::EnableAuthentication { .. } => {
+                panic!("that is the request for an agent of an earlier release")
+            }
+            Action::SyncUsers { ref revision } => {
+                let world = &mut *self.world.borrow_mut();
+                let is_wanted =
+                    world.sites[self.site].wanted_users().is_some_and(|wanted| wanted.revision == *revision);
+                world.upkeep.authenticated.extend(is_wanted.then(|| (log.cluster, revision.clone())));
+                is_wanted
+            }
+            Action::DisableAuthentication => {
+                self.world.borrow_mut().upkeep.authenticated.remove(&log.cluster);
                 true
             }
             Action::EnableDowngrade { .. } | Action::CancelDowngrade => {

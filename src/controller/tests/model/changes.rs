@@ -22,6 +22,8 @@ pub(super) enum Change {
     Update,
     /// TLS and authentication are switched on, or off again.
     SwitchSecurity,
+    /// A user is declared, or no longer.
+    DeclareUser,
     Resize,
     ScaleIn,
     /// A hibernation, until the last pod is gone.
@@ -112,10 +114,11 @@ pub(super) const CHANGES: &[Change] = &[
     Change::RenewCa,
     Change::RenewIssuer,
     Change::Verify,
+    Change::DeclareUser,
 ];
 
 /// The obstacles that a cluster without a source can meet.
-pub(super) const OBSTACLES: [Obstacle; 11] = [
+pub(super) const OBSTACLES: [Obstacle; 12] = [
     Obstacle::ServiceLabels,
     Obstacle::WrongImage,
     Obstacle::OverLimit,
@@ -127,6 +130,7 @@ pub(super) const OBSTACLES: [Obstacle; 11] = [
     Obstacle::LostNode,
     Obstacle::UpgradeQueue,
     Obstacle::NoTaskDefinition,
+    Obstacle::PasswordByHand,
 ];
 
 impl Change {
@@ -136,7 +140,9 @@ impl Change {
         spec.backup.store =
             from(json!({"provider": "aws", "container": "backups", "prefix": site.etcd.name}));
         match self {
-            ROTATE | SYNC | Self::RenewCa if spec.security.tls.is_none() => {
+            ROTATE | SYNC | Self::RenewCa | Self::DeclareUser | Self::Lasting(Obstacle::PasswordByHand)
+                if spec.security.tls.is_none() =>
+            {
                 spec.security = from(json!({"tls": {}, "authentication": {}}));
             }
             Self::RenewIssuer => {
@@ -233,6 +239,13 @@ impl Change {
                     json!({})
                 };
                 etcd.spec.security = serde_json::from_value(wanted).unwrap();
+            }),
+            Self::DeclareUser => site.change(|etcd| {
+                if let Some(authentication) = &mut etcd.spec.security.authentication
+                    && authentication.users.pop().is_none()
+                {
+                    authentication.users.push(from(json!({"name": "orders", "readWrite": ["/orders/"]})));
+                }
             }),
             Self::Resize => site.change(|etcd| {
                 let resources = json!({"requests": {"cpu": format!("{number}m"), "memory": "128Mi"}});

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::changes::{Change, from};
+use super::changes::{Change, SYNC, from};
 use super::kubernetes::Kubernetes;
 use super::namespace::{OVER_LIMIT, memory};
 use super::pod::{ETCD, TYPO};
@@ -41,6 +41,8 @@ pub(super) enum Obstacle {
     /// etcd-warden is upgraded, and other Etcds come first.
     UpgradeQueue,
     NoTaskDefinition,
+    /// A password is changed with etcdctl.
+    PasswordByHand,
 }
 
 fn name_certificate(site: &mut Kubernetes, name: &str) {
@@ -98,6 +100,7 @@ impl Obstacle {
                     pod.placement = Placement::Lost;
                 }
             }
+            Self::PasswordByHand => world.upkeep.authenticated.values_mut().for_each(String::clear),
             Self::DeadSource => drop(world.stop("source-1")),
             Self::UpgradeQueue => Change::Upgrade.happen(world, 0),
         }
@@ -126,6 +129,7 @@ impl Obstacle {
             }
             Self::LostNode => Change::Task("replaceMember", r#"{"member": "main-2", "deleteVolume": true}"#)
                 .happen(world, 0),
+            Self::PasswordByHand => SYNC.happen(world, 0),
             Self::DeadSource => world.run("source-1", "source-1"),
         }
     }
@@ -142,6 +146,7 @@ impl Obstacle {
             Self::BrokenPeers => Some(("Ready", "no member answers")),
             Self::TooMuchData => Some(("Stalled", "rejects writes")),
             Self::LostNode => Some(("AllMembersReady", "node")),
+            Self::PasswordByHand => Some(("AuthenticationReady", "etcd rejects the user root")),
             Self::DeadSource => Some(("Ready", "source-1")),
             Self::UpgradeQueue => Some(("AllMembersUpdated", "other Etcds come first")),
             Self::Rejected(_) | Self::NoTaskDefinition => None,

@@ -238,7 +238,12 @@ fn run_all(pairs: &[Pair]) -> BTreeMap<String, Pair> {
 
 #[test]
 fn no_pair_of_changes_breaks_a_promise() {
-    try_pairs(BOOTSTRAP, CHANGES, CHANGES, by_depth(59, 1, 1));
+    // The later ones end as a rollout or an operation, which the earlier ones cover.
+    let (direct, later) =
+        CHANGES.split_at(CHANGES.iter().position(|change| *change == Change::Upgrade).unwrap());
+    try_pairs(BOOTSTRAP, direct, direct, by_depth(59, 1, 1));
+    try_pairs(BOOTSTRAP, later, CHANGES, by_depth(59, 13, 1));
+    try_pairs(BOOTSTRAP, direct, later, by_depth(59, 13, 1));
 }
 
 #[test]
@@ -290,6 +295,15 @@ fn operation_that_a_quota_hinders_is_shown_as_stalled() {
         seed: 0,
     };
     run_all(&[RESTART, RESTORE].map(pair));
+}
+
+#[test]
+fn restore_with_a_wrong_image_keeps_the_quorum() {
+    run_all(&[Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::Lasting(Obstacle::WrongImage), RESTORE],
+        seed: 42,
+    }]);
 }
 
 /// Returns what is covered while a cluster forms. A volume is lost as soon as a pod has the first permit.

@@ -10,7 +10,9 @@ use super::pod::Pod;
 use super::world::{BEGIN, World};
 use crate::controller::Secret;
 use crate::controller::tests::effects::issuers::signed;
-use crate::member::{Authentication, ClusterId, SecurityReport};
+use crate::member::format::decode;
+use crate::member::users::{Logins, Users};
+use crate::member::{Authentication, ClusterId, Config, SecurityReport};
 use crate::pki::check::{Flaw, Pair};
 
 /// The Secret with a certificate that looks right, and that etcd rejects from a peer.
@@ -43,6 +45,10 @@ impl Pod {
 }
 
 impl Kubernetes {
+    pub(super) fn wanted_users(&self) -> Option<Users> {
+        self.text(&Config::name(&self.etcd.name), Users::KEY).map(|text| decode(text).unwrap())
+    }
+
     fn peer_secret(&self, pod: &Pod) -> Option<&Secret> {
         pod.peer_secret().and_then(|name| self.secrets.iter().find(|secret| secret.name == name))
     }
@@ -89,7 +95,7 @@ impl Kubernetes {
 impl World {
     /// Returns what a voter reports about TLS and authentication.
     pub(super) fn security_report(&self, site: usize, pod: &Pod, cluster: ClusterId) -> SecurityReport {
-        let authentication = match (self.upkeep.authenticated.contains(&cluster), pod.has_token_key()) {
+        let authentication = match (self.upkeep.authenticated.contains_key(&cluster), pod.has_token_key()) {
             (true, true) => Some(Authentication::Enabled),
             (true, false) => Some(Authentication::Denied),
             (false, has_key) => has_key.then_some(Authentication::Disabled),
@@ -100,7 +106,14 @@ impl World {
                 self.rejects(&pod.claim, &other.claim) || self.rejects(&other.claim, &pod.claim)
             });
         let handshake = (fails && !self.has(Obstacle::BrokenPeers)).then(|| REJECTED.to_owned());
-        SecurityReport { authentication, handshake, ..SecurityReport::default() }
+        let checked = self.sites[site].wanted_users().zip(self.upkeep.authenticated.get(&cluster));
+        let checked = checked.map(|(wanted, present)| Logins {
+            rejected: (wanted.revision != *present).then(|| "root".to_owned()),
+            revision: wanted.revision,
+            auth_revision: 1,
+        });
+        let logins = pod.has_token_key().then(|| checked.unwrap_or_default());
+        SecurityReport { authentication, handshake, logins, ..SecurityReport::default() }
     }
 
     /// Whether the member on one volume rejects connections from that on another.
@@ -150,7 +163,7 @@ impl World {
                 pods().any(|pod| !pod.has(ca)) && pods().any(|pod| pod.has(ca) && !pod.has(both))
             });
         let is_locked_out =
-            self.upkeep.authenticated.contains(&cluster) && pods().any(|pod| !pod.has_token_key());
+            self.upkeep.authenticated.contains_key(&cluster) && pods().any(|pod| !pod.has_token_key());
         if is_split {
             self.violation("one pod has no certificates, and another only speaks TLS".to_owned());
         }

@@ -146,8 +146,12 @@ impl Truth<'_> {
             ("Writable", "False") => !self.is_writable(),
             ("DataVolumesReady", "True") => !self.lacks_data(),
             ("AuthenticationReady", "True") => {
+                let present = site.formed().and_then(|cluster| world.upkeep.authenticated.get(&cluster));
                 self.voters > 0
-                    && site.formed().is_some_and(|cluster| world.upkeep.authenticated.contains(&cluster))
+                    && present.is_some_and(|present| {
+                        site.etcd.is_terminating
+                            || site.wanted_users().is_some_and(|wanted| wanted.revision == *present)
+                    })
             }
             ("TLSReady", "True") => self.voters > 0 && self.all(Pod::demands_peer_tls),
             ("Autoscaling", "True") => {

@@ -35,8 +35,8 @@ pub(super) struct Upkeep {
     pub(super) successors: BTreeMap<ClusterId, Successor>,
     /// The tasks that a person creates once the loss of the quorum shows.
     pub(super) recoveries: Vec<Value>,
-    /// The clusters that demand a user.
-    pub(super) authenticated: BTreeSet<ClusterId>,
+    /// The clusters that demand a user, each with the revision of the users that it has.
+    pub(super) authenticated: BTreeMap<ClusterId, String>,
     /// The clusters whose downgrade is enabled, or complete.
     pub(super) downgraded: BTreeSet<ClusterId>,
     /// How often etcd-warden was upgraded.

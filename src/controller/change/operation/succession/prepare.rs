@@ -51,6 +51,9 @@ pub(super) fn prepare(
             return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
         }
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
+        failing_template(observed)
+            .filter(|_| observed.pods.iter().any(Pod::proves_quorum))
+            .map_or(Ok(()), Err)?;
         for pod in &observed.pods {
             observed.check_deletion(&pod.name).map_err(|why| Next::Stalled(format!("waits: {why}")))?;
         }
@@ -261,6 +264,9 @@ fn ask(
             Proposal::new(Write::task(pod, occasion, action), Cost::Nothing, Priority::Succession),
         );
     }
+    if let Some(stall) = failing_template(observed).filter(|_| pod.proves_quorum()) {
+        return stall;
+    }
     let restart = Write::restart(pod, "it helps to prepare a new cluster");
     let cost = if pod.proves_quorum() { Cost::Voter } else { Cost::Nothing };
     // A member that is down may never return, and the cluster is about to stop anyway.
@@ -268,6 +274,16 @@ fn ask(
     let excused = all.filter(|_| has_waited(observed, operation)).collect();
     let stage = Entry { message: format!("{} restarts first", pod.name), ..stage };
     Next::Propose(stage, Proposal { excused, ..Proposal::new(restart, cost, Priority::Succession) })
+}
+
+/// Keeps serving members from being given up for a template with which no pod has started, and one can't.
+fn failing_template(observed: &Observed) -> Option<Next> {
+    let current = || observed.pods.iter().filter(|pod| Some(pod.revision.as_str()) == observed.revision());
+    if current().any(|pod| pod.report().is_some()) {
+        return None;
+    }
+    let why = current().find(|pod| pod.trouble.is_some() && !observed.is_stranded(pod))?.waits_for()?;
+    Some(Next::Stalled(format!("waits: no serving member stops while a new pod can't start: {why}")))
 }
 
 /// Whether the members have had their time to answer.

@@ -1,0 +1,59 @@
+//! Logs in with the password in each Secret, as applications do.
+
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+use super::report::api::ApiServer;
+use crate::etcd_client::Endpoint;
+use crate::member::users::Logins;
+
+/// A rejected password is tried again after this time: its Secret may have been changed back before the controller noticed.
+const RETRY: Duration = Duration::from_mins(1);
+/// An API server that doesn't answer must not delay the agent's other checks for longer.
+const API_SERVER: Duration = Duration::from_secs(3);
+
+/// A login costs etcd a bcrypt hash and an entry in the WAL, so it is repeated only after a change on either side.
+#[derive(Debug, Default)]
+pub(super) struct LoginCheck {
+    last: Logins,
+    retry: Option<Instant>,
+}
+
+impl LoginCheck {
+    /// Returns the result for this state of etcd's users, or an empty one if there is none yet.
+    pub(super) async fn run(
+        &mut self,
+        api: &ApiServer,
+        own: &Endpoint,
+        auth_revision: Option<u64>,
+    ) -> Logins {
+        if Some(self.last.auth_revision) != auth_revision {
+            *self = Self::default();
+        }
+        if let Some(auth_revision) = auth_revision
+            && let Err(fault) = self.update(api, own, auth_revision).await
+        {
+            tracing::warn!(fault, "can't check the passwords");
+        }
+        self.last.clone()
+    }
+
+    async fn update(&mut self, api: &ApiServer, own: &Endpoint, auth_revision: u64) -> Result<(), String> {
+        let users = timeout(API_SERVER, api.users()).await.map_err(|_| "the API server doesn't answer")?;
+        let Some(users) = users.map_err(|fault| fault.to_string())? else { return Ok(()) };
+        if users.revision == self.last.revision && self.retry.is_none_or(|due| Instant::now() < due) {
+            return Ok(());
+        }
+        let mut rejected = None;
+        for (user, password) in users.passwords() {
+            if !own.accepts(user, &api.password(password).await?).await.map_err(|fault| fault.to_string())? {
+                rejected = Some(user.to_owned());
+                break;
+            }
+        }
+        self.retry = rejected.is_some().then(|| Instant::now() + RETRY);
+        self.last = Logins { revision: users.revision, auth_revision, rejected };
+        Ok(())
+    }
+}

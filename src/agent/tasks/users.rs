@@ -1,0 +1,253 @@
+//! Plans the requests that give a cluster the wanted users.
+//!
+//! A role is filled once, when it is created, so whatever a person takes from it stays away. The role of a declared user is
+//! `etcd-warden:USER:ETCD:HASH`, and other prefixes give another role. That name also shows who has declared the user, even in a
+//! restored cluster. etcd has no transactions for users: an empty role that ends with `filling` or `granting` marks unfinished work.
+
+use std::collections::BTreeMap;
+
+use serde_json::json;
+
+use crate::member::PasswordRef;
+use crate::member::security::{APPLICATION, ROOT};
+use crate::member::users::Users;
+use crate::pb::etcdserverpb::PermissionType;
+use crate::text::sha256;
+
+const OWN: &str = "etcd-warden:";
+
+/// The names that a cluster has.
+pub(super) struct Present {
+    pub(super) users: Vec<String>,
+    /// etcd lists them in order, so a half-filled role is deleted before its marker.
+    pub(super) roles: Vec<String>,
+}
+
+#[derive(Debug)]
+pub(super) enum Step<'a> {
+    AddRole(String),
+    Permit { role: String, prefix: &'a str, kind: PermissionType },
+    PutUser(&'a str, &'a PasswordRef),
+    Grant { user: &'a str, role: String },
+    DeleteUser(&'a str),
+    DeleteRole(String),
+}
+
+/// A wanted user, with its role.
+struct Account<'a> {
+    name: &'a str,
+    password: &'a PasswordRef,
+    role: String,
+    prefixes: BTreeMap<&'a str, PermissionType>,
+}
+
+/// Returns the user and the Etcd that a role was created for.
+fn owner(role: &str) -> Option<(&str, &str)> {
+    let mut parts = role.strip_prefix(OWN)?.split(':');
+    parts.next().zip(parts.next())
+}
+
+impl Present {
+    fn has_user(&self, name: &str) -> bool {
+        self.users.iter().any(|user| user == name)
+    }
+
+    fn roles_for(&self, user: &str) -> impl Iterator<Item = &String> {
+        self.roles.iter().filter(move |role| owner(role).is_some_and(|(owner, _)| owner == user))
+    }
+
+    /// Whether a person has created this user. It stays as it is, even if the spec declares its name.
+    pub(super) fn is_foreign(&self, user: &str) -> bool {
+        self.has_user(user) && self.roles_for(user).next().is_none()
+    }
+
+    /// Plans the deletion of the users that this Etcd has declared, and declares no longer.
+    pub(super) fn removals<'a>(&'a self, etcd: &str, wanted: &Users) -> Vec<Step<'a>> {
+        let is_dropped = |role: &&String| {
+            owner(role)
+                .is_some_and(|(user, of)| of == etcd && wanted.passwords().all(|(name, _)| name != user))
+        };
+        let users = self.users.iter().filter(|user| self.roles_for(user).any(|role| is_dropped(&role)));
+        let roles = self.roles.iter().filter(is_dropped).cloned();
+        users.map(|user| Step::DeleteUser(user)).chain(roles.map(Step::DeleteRole)).collect()
+    }
+
+    /// Plans the wanted users.
+    pub(super) fn additions<'a>(&self, etcd: &str, wanted: &'a Users) -> Vec<Step<'a>> {
+        let root = [
+            Step::AddRole(ROOT.to_owned()),
+            Step::PutUser(ROOT, &wanted.root),
+            Step::Grant { user: ROOT, role: ROOT.to_owned() },
+        ];
+        let application = Account {
+            name: APPLICATION,
+            password: &wanted.application,
+            role: APPLICATION.to_owned(),
+            prefixes: [("", PermissionType::Readwrite)].into(),
+        };
+        let declared = wanted.declared.iter().filter(|user| !self.is_foreign(&user.name)).map(|user| {
+            let read = user.read.iter().map(|prefix| (prefix.as_str(), PermissionType::Read));
+            let written = user.read_write.iter().map(|prefix| (prefix.as_str(), PermissionType::Readwrite));
+            let prefixes: BTreeMap<_, _> = read.chain(written).collect();
+            let listed: Vec<_> = prefixes.iter().map(|(prefix, kind)| (prefix, kind.as_str_name())).collect();
+            let role =
+                format!("{OWN}{}:{etcd}:{:.12}", user.name, sha256(json!(listed).to_string().as_bytes()));
+            Account { name: &user.name, password: &user.password, role, prefixes }
+        });
+        root.into_iter()
+            .chain([application].into_iter().chain(declared).flat_map(|account| self.steps(etcd, account)))
+            .collect()
+    }
+
+    fn steps<'a>(
+        &self,
+        etcd: &str,
+        Account { name, password, role, prefixes }: Account<'a>,
+    ) -> Vec<Step<'a>> {
+        let stem = if name == APPLICATION { format!("{OWN}{name}:{etcd}") } else { role.clone() };
+        let [filling, granting] = ["filling", "granting"].map(|stage| format!("{stem}:{stage}"));
+        // A person may have given that user another role, and deleted this one.
+        let is_withdrawn = name == APPLICATION && self.has_user(name);
+        let marker = if self.roles.contains(&filling) || !self.roles.contains(&role) && !is_withdrawn {
+            Some(&filling)
+        } else {
+            (self.roles.contains(&role) && (self.roles.contains(&granting) || !self.has_user(name)))
+                .then_some(&granting)
+        };
+        let mut steps = Vec::from_iter(marker.cloned().map(Step::AddRole));
+        if marker == Some(&filling) {
+            steps.push(Step::AddRole(role.clone()));
+            steps.extend(prefixes.into_iter().map(|(prefix, kind)| Step::Permit {
+                role: role.clone(),
+                prefix,
+                kind,
+            }));
+        }
+        steps.push(Step::PutUser(name, password));
+        steps.extend(marker.map(|_| Step::Grant { user: name, role: role.clone() }));
+        let former = self.roles_for(name).filter(|other| **other != role && Some(*other) != marker);
+        steps.extend(former.chain(marker).cloned().map(Step::DeleteRole));
+        steps
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::member::users::DeclaredUser;
+
+    /// etcd's users with their roles, and its roles with their prefixes.
+    #[derive(Clone, Debug, Default, PartialEq)]
+    struct Store {
+        users: BTreeMap<String, BTreeSet<String>>,
+        roles: BTreeMap<String, BTreeSet<String>>,
+    }
+
+    const ALL: usize = 40;
+
+    impl Store {
+        /// Takes the first steps towards users with these prefixes.
+        fn synced(mut self, etcd: &str, declared: &[(&str, &str)], steps: usize) -> Self {
+            let password = || PasswordRef::new("secret", "key");
+            let declared = declared.iter().map(|(name, prefixes)| DeclaredUser {
+                name: (*name).to_owned(),
+                password: password(),
+                read: Vec::new(),
+                read_write: prefixes.split(' ').map(str::to_owned).collect(),
+            });
+            let wanted = Users {
+                revision: String::new(),
+                root: password(),
+                application: password(),
+                declared: declared.collect(),
+            };
+            let present = Present {
+                users: self.users.keys().cloned().collect(),
+                roles: self.roles.keys().cloned().collect(),
+            };
+            for step in present
+                .removals(etcd, &wanted)
+                .into_iter()
+                .chain(present.additions(etcd, &wanted))
+                .take(steps)
+            {
+                match step {
+                    Step::AddRole(role) => _ = self.roles.entry(role).or_default(),
+                    Step::Permit { role, prefix, .. } => {
+                        _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned())
+                    }
+                    Step::PutUser(user, _) => _ = self.users.entry(user.to_owned()).or_default(),
+                    Step::Grant { user, role } => _ = self.users.get_mut(user).unwrap().insert(role),
+                    Step::DeleteUser(user) => _ = self.users.remove(user).unwrap(),
+                    Step::DeleteRole(role) => self.delete_role(&role),
+                }
+            }
+            self
+        }
+
+        fn delete_role(&mut self, role: &str) {
+            self.roles.remove(role).unwrap();
+            self.users.values_mut().for_each(|roles| _ = roles.remove(role));
+        }
+
+        fn access(&self, user: &str) -> Vec<&str> {
+            self.users[user].iter().flat_map(|role| &self.roles[role]).map(String::as_str).collect()
+        }
+    }
+
+    #[test]
+    fn two_interruptions_and_changes_of_mind_leave_no_trace() {
+        let specs: [&[_]; 3] = [&[], &[("a", "/a /b")], &[("a", "/a /c"), ("b", "/b")]];
+        let interrupted = |store: &Store| -> Vec<Store> {
+            let mut all: Vec<_> = specs
+                .iter()
+                .flat_map(|spec| (0..ALL).map(|steps| store.clone().synced("main", spec, steps)))
+                .collect();
+            all.dedup();
+            all
+        };
+        let clean = specs.map(|spec| Store::default().synced("main", spec, ALL));
+        assert_eq!([clean[2].access("a"), clean[2].access(APPLICATION)], [vec!["/a", "/c"], vec![""]]);
+        for store in interrupted(&Store::default()).iter().flat_map(interrupted) {
+            assert_eq!(specs.map(|spec| store.clone().synced("main", spec, ALL)), clean, "{store:?}");
+        }
+    }
+
+    #[test]
+    fn user_keeps_a_prefix_while_its_others_change() {
+        let store = Store::default().synced("main", &[("a", "/a /b")], ALL);
+        for steps in 0..ALL {
+            assert!(store.clone().synced("main", &[("a", "/a /c")], steps).access("a").contains(&"/a"));
+        }
+    }
+
+    #[test]
+    fn what_a_person_has_taken_away_stays_away() {
+        let edits: [fn(&mut Store, &str, &str); 4] = [
+            |store, _, role| store.roles.get_mut(role).unwrap().clear(),
+            |store, user, _| store.users.get_mut(user).unwrap().clear(),
+            |store, _, role| store.delete_role(role),
+            |store, user, role| {
+                store.roles.get_mut(role).unwrap().clear();
+                store.users.remove(user);
+            },
+        ];
+        for (edit, user) in edits.iter().flat_map(|edit| [(edit, APPLICATION), (edit, "a")]) {
+            let mut store = Store::default().synced("main", &[("a", "/a")], ALL);
+            let role = store.users[user].first().unwrap().clone();
+            edit(&mut store, user, &role);
+            assert_eq!(store.synced("main", &[("a", "/a")], ALL).access(user), [""; 0]);
+        }
+    }
+
+    #[test]
+    fn users_of_people_and_of_another_etcd_stay() {
+        let mut store = Store::default().synced("former", &[("a", "/a")], ALL);
+        store.users.insert("b".to_owned(), BTreeSet::new());
+        assert_eq!(store.clone().synced("main", &[("b", "/b")], ALL).synced("main", &[], ALL), store);
+        let adopted = store.synced("main", &[("a", "/a")], ALL);
+        assert!(!adopted.synced("main", &[], ALL).users.contains_key("a"));
+    }
+}

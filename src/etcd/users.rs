@@ -1,0 +1,131 @@
+//! What admission and the controller both need to know about declared users and their tokens.
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::checks::Duration;
+use super::is_rfc1123_label;
+use super::raw::items_of;
+pub(crate) use super::security::OwnedUser;
+
+pub(crate) const USERS: &str = "spec.security.authentication.users";
+pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
+/// The default lifetime of a token. It is short, since only a change of a user revokes one.
+pub(crate) const TOKEN_SECONDS: u64 = 600;
+/// The controller reads each user's Secret in every reconciliation.
+pub(crate) const USERS_MAX: usize = 32;
+/// With these two limits, all users fit into the members' ConfigMap.
+const PREFIXES_MAX: usize = 32;
+const PREFIX_BYTES_MAX: usize = 256;
+
+/// Parses the lifetime of tokens. Returns `None` if it is unusable.
+pub(crate) fn token_seconds(text: &str) -> Option<u64> {
+    Duration::read_with_days(text)?.seconds().filter(|seconds| (60..=365 * 86_400).contains(seconds))
+}
+
+/// Reads a list of users. An entry of the wrong type has no name.
+pub(crate) fn read(list: &Value) -> Vec<OwnedUser> {
+    items_of(list).iter().map(|user| OwnedUser::deserialize(user).unwrap_or_default()).collect()
+}
+
+/// Reads it for comparisons, whose cost grows with the square of its size. A list with a fault counts as absent.
+pub(crate) fn read_valid(list: &Value) -> Option<Vec<OwnedUser>> {
+    Some(read(list)).filter(|users| faults(users).is_empty())
+}
+
+/// A value that keeps the users from being created.
+pub(crate) struct Fault {
+    /// The index of its user.
+    pub(crate) entry: usize,
+    pub(crate) field: String,
+    pub(crate) value: String,
+    /// The reason, and the fix.
+    pub(crate) why: String,
+}
+
+pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
+        let mut add = |field: &str, value: &str, why: &str| {
+            faults.push(Fault {
+                entry: index,
+                field: format!("{USERS}[{index}]{field}"),
+                value: value.to_owned(),
+                why: why.to_owned(),
+            });
+        };
+        let name = user.name.as_str();
+        if index == USERS_MAX {
+            add(
+                "",
+                name,
+                &format!("an Etcd can declare {USERS_MAX} users; create further ones with etcdctl"),
+            );
+        } else if !is_rfc1123_label(name) {
+            add(
+                ".name",
+                name,
+                "is a part of a Secret's name; write 1 to 63 of a-z, 0-9 and -, without - at either end",
+            );
+        } else if name == "root" || name.starts_with("etcd-warden") {
+            add(".name", name, "root and names that begin with etcd-warden are reserved; write another");
+        } else if users.iter().take(index).any(|earlier| earlier.name == name) {
+            add(".name", name, "an earlier entry has this name; merge the two");
+        }
+        if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
+            add(
+                "",
+                name,
+                &format!("list 1 to {PREFIXES_MAX} prefixes in read and readWrite, such as [/orders/]"),
+            );
+        }
+        for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
+            for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
+                if let Some(why) = prefix_fault(prefix) {
+                    add(&format!(".{list}[{at}]"), prefix, &why);
+                }
+            }
+        }
+    }
+    faults
+}
+
+fn prefix_fault(prefix: &str) -> Option<String> {
+    Some(if prefix.is_empty() {
+        "would grant all keys; write a prefix such as /orders/, or use the Secret <name>-binding".to_owned()
+    } else if prefix.ends_with('*') {
+        "etcd has no wildcards, and a prefix covers all keys that begin with it; remove the *".to_owned()
+    } else if prefix.len() > PREFIX_BYTES_MAX || prefix.contains(char::is_control) {
+        format!("write at most {PREFIX_BYTES_MAX} bytes, without line breaks and other control characters")
+    } else {
+        return None;
+    })
+}
+
+impl OwnedUser {
+    pub(crate) fn prefixes(&self) -> impl Iterator<Item = &String> {
+        self.read.iter().chain(&self.read_write)
+    }
+
+    /// Names what it may do, and its next version may not: a verb and a prefix.
+    pub(crate) fn lost_access(&self, next: &Self) -> Option<(&'static str, &str)> {
+        let unread = self.prefixes().find(|prefix| !next.prefixes().any(|kept| prefix.starts_with(kept)));
+        let unwritten = || {
+            self.read_write.iter().find(|prefix| !next.read_write.iter().any(|kept| prefix.starts_with(kept)))
+        };
+        unread.map(|prefix| ("read", prefix.as_str())).or_else(|| Some(("write", unwritten()?.as_str())))
+    }
+
+    /// Returns a prefix of the keys that it writes and another user reaches. Reading is how applications share keys, so it
+    /// counts only if it looks unintended, as `/app` for `/app2/`.
+    pub(crate) fn overlap<'a>(&'a self, other: &'a Self) -> Option<&'a str> {
+        self.read_write.iter().find_map(|own| {
+            let writes = other.read_write.iter().any(|wider| own.starts_with(wider));
+            let reads = other
+                .read
+                .iter()
+                .any(|wider| own.starts_with(wider) && own != wider && !wider.ends_with('/'));
+            (writes || reads).then_some(own.as_str())
+        })
+    }
+}
