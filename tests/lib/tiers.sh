@@ -58,7 +58,7 @@ tier_basic() {
 }
 
 tier_model() {
-  ETCD_WARDEN_DEEP=1 cargo test --locked --color never --lib -- model::searches 2>&1 | tee "$results/model"
+  ETCD_WARDEN_DEEP=1 cargo test --locked --color never --lib -- model::searches without_a_guard 2>&1 | tee "$results/model"
   (($(count_passed "$results/model") > 0))
 }
 

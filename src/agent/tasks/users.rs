@@ -176,7 +176,7 @@ mod tests {
                 match step {
                     Step::AddRole(role) => _ = self.roles.entry(role).or_default(),
                     Step::Permit { role, prefix, .. } => {
-                        _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned())
+                        _ = self.roles.get_mut(&role).unwrap().insert(prefix.to_owned());
                     }
                     Step::PutUser(user, _) => _ = self.users.entry(user.to_owned()).or_default(),
                     Step::Grant { user, role } => _ = self.users.get_mut(user).unwrap().insert(role),

@@ -88,8 +88,8 @@ impl Planner<'_> {
         port: Port,
         authority: Option<&Authority>,
     ) -> BTreeMap<String, Data> {
-        let (etcd, mut issued) = (&self.observed.etcd, BTreeMap::new());
-        let Some((issuer, tls)) = port.issuer(etcd) else { return issued };
+        let (etcd, mut by_part) = (&self.observed.etcd, BTreeMap::new());
+        let Some((issuer, tls)) = port.issuer(etcd) else { return by_part };
         let bindings: BTreeMap<_, _> =
             Binding::all(etcd).map(|binding| (binding.part(), binding.secret(etcd))).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
@@ -102,14 +102,14 @@ impl Planner<'_> {
             let Some(values) = values else { continue };
             match issuer {
                 Issuer::Controller if binding.is_none() => {
-                    self.put(&name, "kubernetes.io/tls", values.clone())
+                    self.put(&name, "kubernetes.io/tls", values.clone());
                 }
                 Issuer::CertManager(_) if port == Port::Peers => self.bundle(&name),
                 _ => {}
             }
-            issued.insert(part, values);
+            by_part.insert(part, values);
         }
-        issued
+        by_part
     }
 
     /// Returns what a Secret is to contain: its certificate, or a new one if that is due.

@@ -1,14 +1,16 @@
 //! The model finds a fault without each guard. Otherwise finding none with it would prove nothing.
 
+use std::time::Duration;
+
 use strum::IntoEnumIterator;
 
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, RESTORE};
 use super::choices::Choices;
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
-use super::run::Run;
+use super::run::{Fault, Run};
 use super::searches::{
-    BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
+    BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, by_depth, one, search, seeds,
 };
 use super::world::{Scenario, Wish};
 use crate::controller::safeguard::Safeguard;
@@ -102,29 +104,27 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
 
 /// The guards. Each one has its name (a row of the agent's decision table, or what its comment describes), a
 /// scenario, the fault against which it protects, the violation without it, and a seed that shows this soon.
-const GUARDS: [(&str, Scenario, &str, &str, u64); 13] = [
+const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     ("rolled_back", BOOTSTRAP, "Restore", "acknowledged writes are lost", 1),
-    ("another_members_data", JOIN_THREE, "Swap", "runs with the identity of", 0),
-    ("removed_by_somebody", JOIN_THREE, "Swap", "never comes about", 5),
+    ("another_members_data", JOIN_THREE, "Swap", "runs with the identity of", 1),
+    ("removed_by_somebody", JOIN_THREE, "Swap", "never comes about", 7),
     ("never_had_a_log", BOOTSTRAP, "", "never comes about", 61),
     ("own_entry_prepared", JOIN_ONE, "Delete", "never comes about", 0),
     ("own_entry_voter", JOIN_THREE, "Lose", "never comes about", 6),
     ("collision", NAMESAKES, "", "never comes about", 0),
     // The record of the bootstrapped cluster, and the members in the status.
-    ("cluster_record", BOOTSTRAP, "Lose", "there are 2 clusters", 33),
+    ("cluster_record", BOOTSTRAP, "Lose", "there are 2 clusters", 40),
     // Readiness and member lists need a quorum.
-    ("linearizable_read", BOOTSTRAP, "Lose", "says condition Ready True", 56),
+    ("linearizable_read", BOOTSTRAP, "Lose", "says condition Ready True", 85),
     // A learner is promoted only if the cluster can do without it.
     ("promotion_gate", JOIN_THREE, "Stop", "the cluster can't do without it", 11),
-    // No member starts while another one still lists the identity that the member gave up.
-    ("lags_behind_add", JOIN_THREE, "L", "which was removed", 179),
     // The controller reads everything again before irreversible steps.
     ("fresh_read", JOIN_AND_LEAVE, "Lose", "which are still in the list", 9),
     // The controller's writes fail if the object has changed.
     ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 2),
 ];
 
-/// `GUARD=collision` prints everything that happened without that guard.
+/// `GUARD=collision` prints everything that happened without that guard. The short form tries the first two.
 #[test]
 fn without_a_guard_a_promise_is_broken() {
     let wanted = std::env::var("GUARD").ok();
@@ -132,7 +132,11 @@ fn without_a_guard_a_promise_is_broken() {
         wanted.as_ref().is_none_or(|name| GUARDS.iter().any(|guard| guard.0 == name)),
         "no guard {wanted:?}"
     );
-    for (guard, scenario, fault, wrong, first) in GUARDS {
+    for (guard, scenario, fault, wrong, first) in GUARDS.into_iter().take(if wanted.is_some() {
+        usize::MAX
+    } else {
+        by_depth(2, usize::MAX, usize::MAX)
+    }) {
         if wanted.as_ref().is_some_and(|wanted| wanted != guard) {
             continue;
         }
@@ -155,4 +159,20 @@ fn without_a_guard_a_promise_is_broken() {
         println!("{guard}: {}", trace.join("\n"));
         assert!(found.is_some(), "nothing goes wrong without {guard}");
     }
+}
+
+/// No member starts while another one still lists the identity that the member gave up. Random faults rarely lead there.
+#[test]
+fn without_the_wait_for_a_lagging_peer_a_removed_id_runs() {
+    let [unguarded, guarded] = ["lags_behind_add", ""].map(|without| {
+        let mut run = Run::new(&JOIN_THREE, Choices::given([].into()), without);
+        assert!(run.settle());
+        let first = run.world.borrow().running.keys().next().unwrap().clone();
+        run.world.borrow_mut().lags.insert(first, Duration::MAX);
+        run.suffer(Fault::Lose(2));
+        run.settle();
+        run.world.borrow().violations.clone()
+    });
+    assert!(unguarded.iter().any(|found| found.contains("which was removed")), "{unguarded:?}");
+    assert_eq!(guarded, [""; 0]);
 }

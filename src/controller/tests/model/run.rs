@@ -37,7 +37,7 @@ const PERSONS: usize = 6;
 
 /// A fault between two steps.
 #[derive(Clone, Copy, Debug)]
-enum Fault {
+pub(super) enum Fault {
     /// The container is killed, and starts again.
     Kill(u32),
     /// The pod is deleted, and created again with its volume.
@@ -221,7 +221,7 @@ impl Run {
     }
 
     /// Takes steps until everything is complete or a violation is found. Returns `false` if neither happens.
-    fn settle(&mut self) -> bool {
+    pub(super) fn settle(&mut self) -> bool {
         (0..SETTLED).any(|_| {
             self.step();
             let mut world = self.world.borrow_mut();
@@ -401,7 +401,7 @@ impl Run {
         self.suffer(Fault::Lose(2));
     }
 
-    fn suffer(&mut self, fault: Fault) {
+    pub(super) fn suffer(&mut self, fault: Fault) {
         let mut world = self.world.borrow_mut();
         let until = world.now + DELAY;
         let (Fault::Kill(ordinal)

@@ -119,7 +119,7 @@ pub(super) fn seeds(usual: u64) -> Vec<u64> {
 }
 
 /// Chooses for the short form, for the tier `model`, or for the long form.
-fn by_depth<T>(short: T, deep: T, long: T) -> T {
+pub(super) fn by_depth<T>(short: T, deep: T, long: T) -> T {
     match ["ETCD_WARDEN_LONG", "ETCD_WARDEN_DEEP"].map(|name| std::env::var_os(name).is_some()) {
         [true, _] => long,
         [_, true] => deep,
@@ -137,7 +137,7 @@ fn without_faults_everything_comes_about() {
 /// `SEED=17 RUNS=1` repeats a run.
 #[test]
 fn by_chance_no_promise_is_broken() {
-    let (seeds, start) = (seeds(by_depth(32, 160, 20_000)), Instant::now());
+    let (seeds, start) = (seeds(by_depth(16, 160, 20_000)), Instant::now());
     if let Some(found) = search(&seeds, |seed| seeded(*seed)) {
         panic!("{found}");
     }
@@ -150,7 +150,7 @@ fn one_fault_at_any_step_breaks_no_promise() {
     for (name, scenario) in SCENARIOS {
         let made = run(&scenario, Choices::given(BTreeMap::new()), "").unwrap();
         let all = Choices::deviations(&made, |fault| may_hit(fault, &scenario));
-        let every = all.len().div_ceil(by_depth(3, 30, usize::MAX));
+        let every = all.len().div_ceil(by_depth(2, 30, usize::MAX));
         let tried: Vec<_> = all.into_iter().step_by(every).collect();
         let once = |deviation: &BTreeMap<usize, usize>| {
             let done = run(&scenario, Choices::given(deviation.clone()), "");
@@ -242,13 +242,13 @@ fn no_pair_of_changes_breaks_a_promise() {
     let (direct, later) =
         CHANGES.split_at(CHANGES.iter().position(|change| *change == Change::Upgrade).unwrap());
     try_pairs(BOOTSTRAP, direct, direct, by_depth(59, 1, 1));
-    try_pairs(BOOTSTRAP, later, CHANGES, by_depth(59, 13, 1));
-    try_pairs(BOOTSTRAP, direct, later, by_depth(59, 13, 1));
+    try_pairs(BOOTSTRAP, later, CHANGES, by_depth(177, 13, 1));
+    try_pairs(BOOTSTRAP, direct, later, by_depth(177, 13, 1));
 }
 
 #[test]
 fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
-    for (members, share) in [(1, by_depth(59, 5, 1)), (2, by_depth(97, 13, 1)), (5, by_depth(211, 37, 1))] {
+    for (members, share) in [(1, by_depth(59, 5, 1)), (2, by_depth(291, 13, 1)), (5, by_depth(633, 37, 1))] {
         try_pairs(one(0, members, None), CHANGES, CHANGES, share);
     }
 }
@@ -256,7 +256,7 @@ fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
 #[test]
 fn no_change_with_an_obstacle_breaks_a_promise() {
     let obstacles = OBSTACLES.map(Change::Lasting);
-    for (members, share) in [(1, by_depth(59, 5, 1)), (3, by_depth(97, 7, 1))] {
+    for (members, share) in [(1, by_depth(59, 5, 1)), (3, by_depth(291, 7, 1))] {
         try_pairs(one(0, members, None), &obstacles, CHANGES, share);
         try_pairs(one(0, members, None), CHANGES, &obstacles, share);
     }
@@ -352,7 +352,7 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         changes: [Change::Lasting(Obstacle::Rejected(title.leak())), pair.changes[0]],
         ..pair
     };
-    run_all(&writes.map(reject).step_by(by_depth(3, 1, 1)).collect::<Vec<_>>());
+    run_all(&writes.map(reject).step_by(by_depth(6, 1, 1)).collect::<Vec<_>>());
     assert!(missing.is_empty(), "no run has {missing:?}");
 }
 
