@@ -10,7 +10,10 @@ use crate::controller::render::agent_of_pod;
 /// Lists the absent members of an Etcd's cluster, as far as its own objects show them.
 pub(in crate::controller) fn absences(observed: &Observed) -> Vec<Absence> {
     let etcd = &observed.etcd;
-    let is_gone = |pod: &Pod| observed.is_to_leave(pod) && observed.is_outside(pod);
+    // A member on a lost node never answers the request to leave, so another one has to remove it.
+    let is_gone = |pod: &Pod| {
+        observed.is_to_leave(pod) && (observed.is_outside(pod) || observed.lost_node(pod).is_some())
+    };
     let mut all = requested(etcd, &observed.pods, observed.target.members, &is_gone);
 
     let of_pod = |pod: &Pod, why: String| Absence::new(etcd.member(pod.ordinal), Cause::Pod, why);

@@ -241,7 +241,7 @@ fn no_pair_of_changes_breaks_a_promise() {
     // The later ones end as a rollout or an operation, which the earlier ones cover.
     let (direct, later) =
         CHANGES.split_at(CHANGES.iter().position(|change| *change == Change::Upgrade).unwrap());
-    try_pairs(BOOTSTRAP, direct, direct, by_depth(59, 1, 1));
+    try_pairs(BOOTSTRAP, direct, direct, by_depth(177, 1, 1));
     try_pairs(BOOTSTRAP, later, CHANGES, by_depth(177, 13, 1));
     try_pairs(BOOTSTRAP, direct, later, by_depth(177, 13, 1));
 }
@@ -303,6 +303,15 @@ fn restore_with_a_wrong_image_keeps_the_quorum() {
         scenario: BOOTSTRAP,
         changes: [Change::Lasting(Obstacle::WrongImage), RESTORE],
         seed: 42,
+    }]);
+}
+
+#[test]
+fn scale_in_ends_if_a_leaving_member_loses_its_node() {
+    run_all(&[Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::ScaleIn, Change::Lasting(Obstacle::LostNode)],
+        seed: 224,
     }]);
 }
 
