@@ -114,6 +114,18 @@ struct TxnResponse {
     succeeded: bool,
 }
 
+/// Returns etcd's `key` and `range_end` for the keys with a prefix, from a key on.
+pub(super) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
+    let mut range_end = prefix.to_vec();
+    while range_end.pop_if(|last| *last == u8::MAX).is_some() {}
+    match range_end.last_mut() {
+        Some(last) => *last += 1,
+        None => range_end.push(0),
+    }
+    let key = if from.is_empty() { vec![0] } else { from.to_vec() };
+    (key, range_end)
+}
+
 impl Endpoint {
     /// Returns the id of the member's cluster, if that has a quorum. It needs no permission for a key.
     pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
@@ -128,13 +140,7 @@ impl Endpoint {
 
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
-        let mut range_end = prefix.to_vec();
-        while range_end.pop_if(|last| *last == u8::MAX).is_some() {}
-        match range_end.last_mut() {
-            Some(last) => *last += 1,
-            None => range_end.push(0),
-        }
-        let key = if from.is_empty() { vec![0] } else { from.to_vec() };
+        let (key, range_end) = prefix_range(from, prefix);
         self.range(RangeRequest { key, range_end, limit: PAGE }).await
     }
 

@@ -7,6 +7,7 @@ use tonic_prost::ProstCodec;
 
 use super::endpoint::{CHANGE, READ, bounded, rpc};
 use super::fault::NO_USER;
+use super::kv::prefix_range;
 use super::{Endpoint, Fault};
 use crate::pb::etcdserverpb::auth_client::AuthClient;
 use crate::pb::etcdserverpb::{
@@ -75,11 +76,7 @@ impl Endpoint {
 
     /// Lets a role use the keys with a prefix. The empty one means all keys.
     pub(crate) async fn permit(&self, role: &str, prefix: &str, kind: PermissionType) -> Result<(), Fault> {
-        let (key, range_end) = match prefix.as_bytes() {
-            [] => (vec![0], vec![0]),
-            // UTF-8 has no byte 0xff.
-            key @ [start @ .., last] => (key.to_vec(), [start, &[last + 1]].concat()),
-        };
+        let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
         rpc!(self, AuthClient.role_grant_permission, CHANGE, request.clone()).map(drop)

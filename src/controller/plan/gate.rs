@@ -57,6 +57,7 @@ pub(super) struct Verdict {
     /// The write that changes whether evictions are held back.
     pub(super) budget: Option<Write>,
     pub(super) holds_evictions: bool,
+    pub(super) may_delete_pod: bool,
 }
 
 impl<'g> Gate<'g> {
@@ -83,6 +84,7 @@ impl<'g> Gate<'g> {
             proposal.write.code().into_iter().chain(budget).any(|code| observed.failure(code).is_some())
         };
         let bearable = proposals.iter().enumerate().filter(|(at, _)| answers.get(*at) == Some(&Ok(())));
+        let may_delete_pod = bearable.clone().any(|(_, proposal)| proposal.replaces.is_some());
         let first = bearable.min_by_key(|(_, proposal)| (fails(proposal), proposal.priority));
 
         let present = present_hold(observed);
@@ -104,7 +106,12 @@ impl<'g> Gate<'g> {
                 *answer = other.or_else(|| wait.clone()).map_or(Ok(()), Err);
             }
         }
-        Verdict { answers, budget, holds_evictions: hold.is_some_and(|hold| hold != Hold::None) }
+        Verdict {
+            answers,
+            budget,
+            holds_evictions: hold.is_some_and(|hold| hold != Hold::None),
+            may_delete_pod,
+        }
     }
 
     fn unmet(&self, proposal: &Proposal) -> Option<Progress> {

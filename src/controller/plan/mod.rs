@@ -143,10 +143,8 @@ impl Plan {
     pub(super) fn grant(&mut self, observed: &Observed) {
         let (proposers, proposals): (Vec<_>, Vec<_>) =
             std::mem::take(&mut self.proposals).into_iter().unzip();
-        let gate = Gate::new(observed, &self.unmet);
-        self.may_delete_pod =
-            proposals.iter().any(|proposal| proposal.replaces.is_some() && gate.check(proposal).is_ok());
-        let verdict = gate.decide(&proposals);
+        let verdict = Gate::new(observed, &self.unmet).decide(&proposals);
+        self.may_delete_pod = verdict.may_delete_pod;
         self.holds_evictions = verdict.holds_evictions;
         // The gate's version of the budget has every other change, too.
         if let Some(budget) = verdict.budget {
