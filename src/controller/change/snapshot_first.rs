@@ -88,7 +88,10 @@ impl SnapshotFirst {
 /// Names the task for a snapshot on an occasion.
 pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> String {
     // The generation counts changes of the spec, so that a later hibernation has a snapshot of its own. So does a later Etcd.
-    format!("{}-{occasion}-{}-{}", etcd.name, etcd.generation, etcd.uid.split('-').next().unwrap_or_default())
+    let uid = etcd.uid.split('-').next().unwrap_or_default();
+    // A restore ends the tasks of the former cluster, and the new one has other keys.
+    let former = etcd.status.former_clusters.last().map(|former| format!("-{:.4}", former.id));
+    format!("{}-{occasion}-{}-{uid}{}", etcd.name, etcd.generation, former.unwrap_or_default())
 }
 
 /// Whether a snapshot has taken longer than it may, perhaps since others are taken first.

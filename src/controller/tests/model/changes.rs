@@ -196,7 +196,9 @@ impl Change {
         };
         match self {
             MOVE => {
-                world.upkeep.replaced.extend((0..=replicas).map(|ordinal| site.etcd.member(ordinal)));
+                // A hibernated Etcd has claims, and no replicas.
+                let moved = (0..=replicas).chain(site.claims.keys().copied());
+                world.upkeep.replaced.extend(moved.map(|ordinal| site.etcd.member(ordinal)));
                 site.change(|etcd| {
                     (etcd.spec.replace_volumes, etcd.spec.storage_class) =
                         (true, Some(format!("class-{number}")));

@@ -8,7 +8,7 @@ use std::time::Instant;
 use strum::{IntoEnumIterator, VariantNames};
 
 use super::changes::NEW_VOLUME;
-use super::changes::{CHANGES, Change, DEFRAGMENT, OBSTACLES, RESTART, RESTORE};
+use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE};
 use super::choices::Choices;
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
@@ -304,6 +304,11 @@ fn restore_with_a_wrong_image_keeps_the_quorum() {
         changes: [Change::Lasting(Obstacle::WrongImage), RESTORE],
         seed: 42,
     }]);
+}
+
+#[test]
+fn downgrade_takes_another_snapshot_after_a_recovery() {
+    run_all(&[Pair { scenario: BOOTSTRAP, changes: [DOWNGRADE, RECOVER], seed: 358 }]);
 }
 
 #[test]
