@@ -159,6 +159,13 @@ impl Inputs {
         time.parse().is_ok_and(|time| self.now.duration_since(time) >= span)
     }
 
+    /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a finished move has none.
+    pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
+        self.related_etcds
+            .iter()
+            .find(|related| !self.neighbours.iter().any(|other| other.etcd == related.etcd && other.is_out))
+    }
+
     /// Whether a member reports this alarm.
     pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
         self.pods

@@ -89,7 +89,7 @@ pub(super) fn check_pods(observed: &Observed) -> Result<(), String> {
 /// Returns the present cluster, if it has no other members than this Etcd's.
 fn present(observed: &Observed) -> Result<ClusterId, Fault> {
     let etcd = &observed.etcd;
-    if let Some(related) = observed.related_etcds.first() {
+    if let Some(related) = observed.sharing_etcd() {
         return Err(shared(etcd, &format!("the Etcd {}", related.etcd)));
     }
     if observed.target.others.all > 0 {
