@@ -6,6 +6,7 @@
 //! | `run` | observes, decides, takes one step, and begins again |
 //! | `decide` | from what is observed to one step: a table, pure |
 //! | `launch`, `supervise` | starts etcd, and looks after it while it runs |
+//! | `handover`, `withdrawal` | gives leadership and clients to other members |
 //! | `security` | checks certificates, and whether the cluster demands a user |
 //! | `tasks` | what the controller asks a member to do once |
 //! | `membership` | how a member is added, promoted and removed |
@@ -16,6 +17,7 @@
 
 pub mod decide;
 pub mod etcd;
+mod handover;
 mod launch;
 mod logins;
 pub mod membership;
@@ -26,6 +28,7 @@ mod security;
 pub mod supervise;
 mod tasks;
 pub mod volume;
+pub(crate) mod withdrawal;
 
 #[cfg(test)]
 pub(crate) mod testing;

@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use crate::agent::withdrawal::Withdrawal;
 use crate::kubernetes::Backoff;
 use crate::member::{Config, Scheme, WaitReason};
 
@@ -22,7 +23,7 @@ use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::reach;
 use crate::agent::process::child::Binary;
 use crate::agent::process::settings::StartMode;
-use crate::agent::report::api::ApiServer;
+use crate::agent::report::api::{ApiServer, OwnPod};
 use crate::agent::report::reporter::Reporter;
 use crate::agent::tasks::VolumeTask;
 use crate::agent::volume::Volume;
@@ -89,6 +90,7 @@ pub struct Agent {
     pub(super) peer_scheme: Scheme,
     /// The further settings of etcd. They come with the pod, so that a wrong one reaches one member only.
     pub(super) settings: Settings,
+    pub(super) withdrawal: Option<Withdrawal>,
 }
 
 /// What the agent observed before a decision, with the endpoints for its next step.
@@ -135,6 +137,7 @@ impl Agent {
             volume_task: VolumeTask::default(),
             peer_scheme: Scheme::Http,
             settings: Settings::new(),
+            withdrawal: None,
         }
     }
 
@@ -151,6 +154,7 @@ impl Agent {
                 Next::Now => (None, Duration::ZERO),
                 Next::End => break,
                 Next::Wait(blocked) => {
+                    self.set_withdrawal(None);
                     let waited = self.log_wait(&blocked);
                     let longest = match blocked.why {
                         WaitReason::AwaitingBootstrap if waited < PERMIT_EXPECTED => SOONEST,
@@ -160,6 +164,7 @@ impl Agent {
                     (Some(blocked), pace(waited, longest))
                 }
                 Next::Pause(blocked, wait) => {
+                    self.set_withdrawal(None);
                     self.log_wait(&blocked);
                     (Some(blocked), wait)
                 }
@@ -195,7 +200,15 @@ impl Agent {
             Ok(observation) => observation,
             Err(blocked) => return Ok(blocked.into()),
         };
-        if let Some(next) = self.follow_succession(&observation.facts).await? {
+        let facts = &observation.facts;
+        let recorded = facts.controller_view().and_then(|view| view.formed);
+        let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
+        // A member that was asked to remove itself does so also if its etcd has failed since.
+        let request = pod.as_ref().and_then(OwnPod::eviction_request);
+        if !self.is_closed() && request.is_some_and(|request| request.name == facts.name()) {
+            self.evict_on_request(facts, pod.as_ref()).await;
+        }
+        if let Some(next) = self.follow_succession(facts, pod.as_ref()).await? {
             return Ok(next);
         }
         if let Some(next) = self.start_once_more(&observation, shutdown).await? {
@@ -216,7 +229,7 @@ impl Agent {
 
     /// Moves data if a new cluster has succeeded the member's, or helps to prepare one. Returns `None` if nothing is in the way
     /// of the member's own next step.
-    async fn follow_succession(&mut self, facts: &Facts) -> io::Result<Option<Next>> {
+    async fn follow_succession(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> io::Result<Option<Next>> {
         let recorded = facts.controller_view().and_then(|view| view.formed);
         if let Some(recorded) = recorded {
             let former = match held(facts).filter(|held| *held != recorded) {
@@ -235,9 +248,8 @@ impl Agent {
                 return self.context.volume.make(next).map(|()| Some(Next::Now));
             }
         }
-        let pod = if recorded.is_some() { self.context.api.own_pod().await.ok() } else { None };
         let message = "etcd is stopped, since a new cluster begins with its data";
-        let stays_down = self.work_on_volume(facts, pod.as_ref(), false).await;
+        let stays_down = self.work_on_volume(facts, pod, false).await;
         Ok(stays_down.then(|| Next::Pause(Blocked::new(WaitReason::Restoring, message), 2 * SOONEST)))
     }
 
@@ -404,7 +416,15 @@ impl Agent {
         shutdown: &CancellationToken,
     ) -> io::Result<Next> {
         let Observation { facts, seen } = observation;
+        let is_listed =
+            |id| facts.live().is_some_and(|live| live.members.iter().any(|member| member.id == id));
         match step {
+            // It votes until it is removed, since the cluster may reject that.
+            Step::Leave(id)
+                if self.is_closed() && is_listed(id) && matches!(facts.data, Data::Log { .. }) =>
+            {
+                self.start(&facts, seen, shutdown).await
+            }
             Step::Wait(blocked) => Ok(blocked.into()),
             Step::SetAside => self.context.volume.set_aside().map(|()| Next::Now),
             Step::Forget => self.forget(&facts),

@@ -29,16 +29,14 @@ use crate::member::{Authentication, Config, Eviction, EvictionRequest, MemberId,
 use crate::pb::etcdserverpb::StatusResponse;
 
 /// Longest time between two checks of an etcd that is not a settled voter.
-const BUSY: Duration = Duration::from_secs(1);
+pub(super) const BUSY: Duration = Duration::from_secs(1);
 /// Time between two checks of a settled voter.
 const SETTLED: Duration = Duration::from_secs(10);
 /// A new cluster is open to all clients until its authentication is enabled, which normally happens this soon after its start.
 const ENABLED_WITHIN: Duration = Duration::from_secs(15);
 /// An etcd that has run for this long has started successfully.
 const STARTED_WELL: Duration = Duration::from_mins(1);
-/// Time limit for handing over leadership before a stop.
-const HANDOVER: Duration = Duration::from_secs(8);
-/// Time limit for etcd's own shutdown, within the 30 s that a pod has by default.
+/// Time limit for etcd's own shutdown, within the pod's 60 s together with the handover and the drain time.
 const GRACE: Duration = Duration::from_secs(18);
 /// Number of exits in a row after which the agent explains how to replace data that etcd reports as damaged.
 const ENDS_MAX: u32 = 2;
@@ -106,7 +104,7 @@ impl Applied {
 }
 
 /// Result of checking a running etcd.
-enum Outcome {
+pub(super) enum Outcome {
     /// Check again after this time.
     Again(Duration),
     /// etcd must stop: the member has left the cluster, a new cluster succeeds that, or etcd needs other settings.
@@ -248,7 +246,13 @@ impl Agent {
             report.committed = committed;
             report.quota_used = quota_used(status.db_size.unsigned_abs(), facts.config.etcd.quota_bytes);
         }
+        if let Some(pod) = pod.as_ref().filter(|_| run.task.is_none() && !status.is_learner)
+            && let Some(outcome) = self.withdraw(facts, pod, &status).await
+        {
+            return Ok(outcome);
+        }
         if self.leave_on_request(facts, &mut run.record, &status, pod.as_ref()).await? {
+            self.set_withdrawal(None);
             return Ok(Outcome::Stop);
         }
         if status.is_learner {
@@ -264,7 +268,8 @@ impl Agent {
             }
         }
         let outcome = self.supervise_voter(facts, run, &status).await?;
-        let is_busy = evicts || run.task.is_some() || self.volume_task.is_running();
+        let is_busy =
+            evicts || self.withdrawal.is_some() || run.task.is_some() || self.volume_task.is_running();
         Ok(match outcome {
             Outcome::Again(_) if self.awaits_authentication() && run.started.elapsed() < ENABLED_WITHIN => {
                 Outcome::Again(BUSY / 4)
@@ -555,9 +560,7 @@ impl Agent {
             }
         };
         if status.leader == own.0 {
-            let config =
-                self.context.api.config().await.map_or_else(|_| facts.config.clone(), |(config, _)| config);
-            self.hand_over(own, &config).await;
+            self.hand_over(own, &facts.config).await;
         }
         match leave::out(&seen, own).await {
             Ok(()) => {
@@ -575,7 +578,7 @@ impl Agent {
 
     /// Removes another member if the controller has requested it, and reports how far that is. Returns whether it is still
     /// to be removed.
-    async fn evict_on_request(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> bool {
+    pub(super) async fn evict_on_request(&mut self, facts: &Facts, pod: Option<&OwnPod>) -> bool {
         let Some(pod) = pod else { return false };
         let eviction = match pod.eviction_request() {
             None => None,
@@ -604,25 +607,6 @@ impl Agent {
         leave::out(&seen, member.id).await.map_err(|blocked| format!("{} {}", member.name, blocked.message))
     }
 
-    /// Hands over leadership to a healthy voter, if there is one. Otherwise, the cluster would have no leader until the
-    /// other voters notice the loss and elect one.
-    pub(super) async fn hand_over(&mut self, own: MemberId, config: &Config) {
-        let moved = timeout(HANDOVER, async {
-            let seen = self.observer.observe().await.ok()?;
-            let transferee = leave::transferee(&seen.live, own, config)?;
-            let local = self.context.local.endpoint()?.ok()?;
-            local
-                .move_leader(transferee)
-                .await
-                .map(|()| transferee)
-                .map_err(|fault| tracing::warn!(%fault, "keeps leading"))
-                .ok()
-        });
-        if let Ok(Some(transferee)) = moved.await {
-            tracing::info!(to = %transferee, "handed leadership over");
-        }
-    }
-
     async fn stop(&mut self, facts: &Facts, mut run: Run) -> io::Result<()> {
         let status = self.context.local.status().await;
         if let Some(Ok(status)) = status {
@@ -630,6 +614,7 @@ impl Agent {
             if own != 0 && status.leader == own {
                 self.hand_over(MemberId(own), &facts.config).await;
             }
+            self.drain(&status).await;
         }
         tracing::info!(member = %facts.name(), "stops etcd");
         run.child.stop(GRACE).await?;

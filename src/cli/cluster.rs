@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
 use super::readiness::{Authority, Cache, LeaseAccess, Watching};
-use super::values::duration;
+use super::values::{duration, duration_up_to};
 use crate::admission::Stored;
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
@@ -95,6 +95,12 @@ pub(super) struct ControllerArgs {
     /// Number of Etcds whose members restart at the same time after an upgrade of etcd-warden
     #[arg(long, env = "ETCD_WARDEN_CONCURRENT_UPGRADES", hide_env = true, value_name = "NUMBER", help_heading = CONTROLLER, default_value = "5")]
     concurrent_upgrades: std::num::NonZeroUsize,
+    /// Time for which a member keeps serving after it has left the Service, up to 30s. With 0s, it stops, leaves and defragments at once
+    #[arg(long, env = "ETCD_WARDEN_MEMBER_DRAIN_TIME", hide_env = true, value_name = "DURATION", help_heading = CONTROLLER, default_value = "5s", value_parser = duration_up_to::<30>)]
+    member_drain_time: Duration,
+    /// Time between a member's return and the next planned disruption, up to 2m. Make it as long as DNS caches an address
+    #[arg(long, env = "ETCD_WARDEN_CLIENT_RECONNECT_TIME", hide_env = true, value_name = "DURATION", help_heading = CONTROLLER, default_value = "30s", value_parser = duration_up_to::<120>)]
+    client_reconnect_time: Duration,
 }
 
 /// The flags about what the controller allows pods. The admission server and `lint` take them too, to warn of the rest.
@@ -314,6 +320,9 @@ impl BackgroundTasks {
                     pull_secrets: args.image_pull_secrets.clone(),
                     assigns_users: args.member_user == "assigned",
                     init_resources: args.init_resources.iter().cloned().collect(),
+                    drain_seconds: Some(args.member_drain_time.as_secs())
+                        .filter(|seconds| *seconds != crate::member::DRAIN_SECONDS),
+                    reconnect_time: args.client_reconnect_time,
                 },
                 concurrent_upgrades: Some(args.concurrent_upgrades),
                 ..render::Installation::default()

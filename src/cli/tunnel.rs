@@ -10,7 +10,7 @@ use tokio::time::timeout;
 use super::Failure;
 use super::which::Named;
 use crate::controller::Etcd;
-use crate::controller::render::client_secrets;
+use crate::controller::render::{client_secrets, overlapping_cas};
 use crate::etcd::CLIENT_PORT;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust};
@@ -59,9 +59,15 @@ impl Tunnel {
         // It writes a line for each connection, and would end at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
+        // While CAs overlap, the members still have certificates of the former one.
+        let both = if etcd.status.condition("TLSReady").is_some_and(|tls| tls.reason == "Changing") {
+            named.secret(&overlapping_cas(etcd)).await.unwrap_or_default()
+        } else {
+            Vec::new()
+        };
         let files = match client_secrets(etcd) {
             Some([ca, certificate, key]) => Some(Files {
-                ca: named.secret(&ca).await?,
+                ca: [both, named.secret(&ca).await?].concat(),
                 certificate: named.secret(&certificate).await?,
                 key: named.secret(&key).await?.into(),
             }),

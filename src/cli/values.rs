@@ -34,6 +34,12 @@ pub(super) fn duration(text: &str) -> Result<Duration, String> {
     go_duration(text).ok_or_else(|| "write a duration with its unit, such as 500ms, 10s or 1m30s".to_owned())
 }
 
+/// Parses whole seconds, up to a limit.
+pub(super) fn duration_up_to<const SECONDS: u64>(text: &str) -> Result<Duration, String> {
+    let fits = |time: &Duration| time.subsec_nanos() == 0 && time.as_secs() <= SECONDS;
+    go_duration(text).filter(fits).ok_or_else(|| format!("write whole seconds from 0s to {SECONDS}s"))
+}
+
 /// Parses a number of bytes, such as `1048576`, `512Ki`, `100Mi` or `2Gi`.
 pub(super) fn bytes(text: &str) -> Result<u64, String> {
     let units = [("Ki", 1024), ("Mi", 1024 * 1024), ("Gi", 1024 * 1024 * 1024)];

@@ -167,5 +167,10 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
     ];
     let others = others.into_iter().filter_map(|(applies, time)| applies.then_some(time));
     let secured = secured.map(|condition| if condition.is_bad() { SOON } else { SECRETS });
-    of_mechanisms.chain(others).chain(secured).fold(IDLE, Duration::min)
+    let reconnected = observed
+        .pods
+        .iter()
+        .filter(|_| plan.holds_evictions)
+        .filter_map(|pod| observed.time_to_reconnect(pod));
+    of_mechanisms.chain(others).chain(secured).chain(reconnected).fold(IDLE, Duration::min)
 }

@@ -18,6 +18,15 @@ pub(crate) const HAND_BACK: &str = "etcd-warden.dev/hand-back";
 /// Annotation with the `spec.etcd.image` from before a takeover.
 pub(crate) const FORMER_IMAGE: &str = "etcd-warden.dev/former-image";
 
+/// Annotation with the time that clients have to change over to certificates of another source.
+pub(crate) const CLIENT_CA_OVERLAP: &str = "etcd-warden.dev/client-ca-overlap";
+
+/// Parses the value of that annotation, into seconds.
+pub(crate) fn overlap_seconds(value: &str) -> Option<u64> {
+    let time = super::checks::Duration::read_with_days(value)?;
+    if time.is_zero() { Some(0) } else { time.seconds().filter(|seconds| *seconds <= 30 * 86_400) }
+}
+
 /// Annotation in which kubectl stores a second copy of the manifest.
 pub(crate) const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
@@ -117,6 +126,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
         effect: "Makes this member the leader, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: |value| value.split_once(' ').is_some_and(|(_, time)| is_time(time)),
+    },
+    Annotation {
+        name: CLIENT_CA_OVERLAP,
+        values: "a duration of up to 30d, such as \"10m\"",
+        effect: "How long clients have to [change over to another source of certificates](clients.md#change-the-source-of-client-certificates). \
+                 Default: 1h.",
+        needs_controller: true,
+        accepts: |value| overlap_seconds(value).is_some(),
     },
     Annotation {
         name: TAKEOVER,

@@ -7,11 +7,12 @@
 //! | controller | agent | ConfigMap `<name>-cluster`, immutable | [`ClusterRecord`]: which cluster was formed or joined, and [`FORMER_CLUSTERS`] |
 //! | controller | agent | annotation [`BOOTSTRAP_PERMIT`] on the member's pod | [`BootstrapPermit`]: how to bootstrap a cluster |
 //! | controller | agent | annotation [`REMOVAL_REQUEST`] on the member's pod | [`RemovalRequest`]: which member to remove |
-//! | controller | agent | annotation [`EVICTION_REQUEST`] on another member's pod | [`EvictionRequest`]: which other member to remove |
+//! | controller | agent | annotation [`EVICTION_REQUEST`] on a member's pod | [`EvictionRequest`]: which member to remove, without letting it join again |
 //! | controller | agent | annotation [`TASK_REQUEST`] on the member's pod | [`ActionRequest`]: what to do once |
 //! | controller | backup | annotation [`SNAPSHOT_REQUEST`] on the member's pod | [`SnapshotRequest`]: back up at once |
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
 //! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
+//! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`] and [`Usage`]: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
@@ -67,3 +68,8 @@ pub const SNAPSHOT_REQUEST: &str = "etcd-warden.dev/snapshot-request";
 pub const MEMBER_REPORT: &str = "etcd-warden.dev/member-report";
 /// Annotation with the report of a member's backup. Only the pod's own token writes it.
 pub const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
+
+/// Key in the members' ConfigMap: how long a member keeps serving after it has left the Service.
+pub(crate) const DRAIN_KEY: &str = "drain-seconds";
+/// The default of that. kube-proxy takes about a second to follow.
+pub(crate) const DRAIN_SECONDS: u64 = 5;

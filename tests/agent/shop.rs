@@ -102,7 +102,11 @@ impl Shop {
 
     /// Writes the configuration, as the controller does.
     pub fn render(&self) {
-        let data = [(Config::KEY, self.config.text()), (Starts::KEY, self.starts.text())];
+        let data = [
+            (Config::KEY, self.config.text()),
+            (Starts::KEY, self.starts.text()),
+            ("drain-seconds", "0".to_owned()),
+        ];
         let data = data.map(|(key, text)| (key.to_owned(), text)).into();
         self.api.put_map(&Config::name(&self.config.owner.name), &data);
     }

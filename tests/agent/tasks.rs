@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::encode;
 use etcd_warden::member::{
-    REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST, Task, TaskResult, WaitReason,
+    EVICTION_REQUEST, EvictionRequest, REMOVAL_REQUEST, RemovalRequest, Report, Role, TASK_REQUEST, Task,
+    TaskResult, WaitReason,
 };
 use etcd_warden::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use etcd_warden::pb::etcdserverpb::{AlarmRequest, AlarmType};
@@ -233,4 +234,21 @@ async fn a_prepared_cluster_has_entries_that_are_not_known_to_be_committed() {
             fs::read_dir(shop.volume(last)).unwrap().map(|file| file.unwrap().file_name()).collect();
         assert!(names.iter().all(|name| !name.to_string_lossy().starts_with("recovery")), "{names:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn member_removes_itself_although_its_etcd_can_not_start() {
+    let mut shop = Shop::open(3, &etcd("3.6")).await;
+    shop.form().await;
+    let member = shop.report(2).unwrap().id.unwrap();
+    shop.etcd = shop.directory().join("no-etcd");
+    fs::create_dir(&shop.etcd).unwrap();
+    fs::copy("/bin/false", shop.etcd.join("etcd")).unwrap();
+    shop.restart_container(2);
+    shop.until_waiting(2, WaitReason::Configuration, &[]).await;
+    let request = EvictionRequest { member, name: "main-2".to_owned(), peer_urls: shop.config.peer_urls(2) };
+    shop.api.annotate("main-2", EVICTION_REQUEST, &encode(&request));
+    shop.until_waiting(2, WaitReason::Removed, &[]).await;
+    assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0", "main-1"]);
 }

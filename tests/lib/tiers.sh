@@ -15,6 +15,7 @@ smoke      | clusters | Linux root go         | cluster_api cluster | each capab
 scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
 druid      |          | Linux root go data    | druid cluster backup | etcd-druid's own CRD and examples
 rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
+apps       | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
 kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
 rustdoc    | extras   |                       |                     | documentation of the source
 alerts     | extras   |                       |                     | Prometheus alerts
@@ -82,6 +83,7 @@ tier_scripts() {
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/lib/* tests/{alerts,browser}/run \
     tests/json-schema tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
   tests/json-schema
+  go -C tests/cluster/client vet .
   actionlint .github/workflows/*.yml
   tests/browser/packages
   tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/cli/ui tests/browser/{eslint.config,joining,ui,ui.test}.mjs
@@ -94,16 +96,29 @@ prepare_beds() { # prepare_beds PART…
   if is_selected artifacts || { is_selected rollouts && [[ ${#words[@]} = 0 || $tier = rollouts ]]; }; then
     [ -e "$results/.image" ] || manifests/image/build
     touch "$results/.image"
+    # This tier keeps the default waits between members, and so runs the released image itself.
+    [ "$tier" != apps ] || return 0
+    tests/cluster/quick-image target/image/etcd-warden
   else
     tests/cluster/quick-image
-    export ETCD_WARDEN_IMAGE=$PWD/target/image/quick.tar
   fi
+  export ETCD_WARDEN_IMAGE=$PWD/target/image/quick.tar
 }
 
 prepare_rollouts() {
   prepare_beds "$@"
   tests/cluster/later-image
   tests/cluster/earlier-images
+}
+
+prepare_apps() {
+  prepare_beds
+  install_packages postgresql python3-venv
+  [ -x target/patroni/bin/patroni ] || {
+    echo 'installing Patroni from PyPI in target/patroni' >&2
+    /usr/bin/python3 -m venv target/patroni
+    target/patroni/bin/pip install --quiet 'patroni[etcd3,psycopg3]==4.1.5'
+  }
 }
 
 tier_artifacts() {
@@ -121,6 +136,7 @@ tier_scenarios() { run_tests 2 prepare_beds cert-manager prometheus; }
 tier_druid() { run_tests 2 prepare_beds; }
 # Every single write must be answered in time, so each scenario has the machine to itself.
 tier_rollouts() { run_tests 1 prepare_rollouts; }
+tier_apps() { run_tests 1 prepare_apps; }
 tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
 tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
 tier_alerts() { tests/alerts/run; }

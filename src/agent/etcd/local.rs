@@ -23,6 +23,8 @@ pub struct Local {
     running: Mutex<Option<Running>>,
     /// Whether etcd is about to restart with another peer scheme.
     is_switching: AtomicBool,
+    /// Whether clients are to use other members.
+    is_withdrawn: AtomicBool,
     /// The time limit of the health check, if it is longer than usual.
     patience: Duration,
     checks_writes: bool,
@@ -39,8 +41,8 @@ struct Running {
 impl Local {
     /// Creates it for an etcd that doesn't run yet. `address` is the one that etcd will listen on, as written in a URL.
     pub fn new(mounted: Mounted, address: String) -> Self {
-        let (running, is_switching, patience, checks_writes) = Default::default();
-        Self { mounted, address, running, is_switching, patience, checks_writes }
+        let (running, is_switching, is_withdrawn, patience, checks_writes) = Default::default();
+        Self { mounted, address, running, is_switching, is_withdrawn, patience, checks_writes }
     }
 
     /// Sets how long etcd may take to answer, and whether a health check includes a write.
@@ -62,6 +64,15 @@ impl Local {
     /// Sets whether etcd has yet to restart with another peer scheme. The member isn't ready before, so no other one restarts.
     pub(in crate::agent) fn set_switching(&self, is_switching: bool) {
         self.is_switching.store(is_switching, Ordering::Relaxed);
+    }
+
+    pub(in crate::agent) fn set_withdrawn(&self, is_withdrawn: bool) {
+        self.is_withdrawn.store(is_withdrawn, Ordering::Relaxed);
+    }
+
+    /// Returns the address at which the agent calls etcd.
+    pub(in crate::agent) fn address(&self) -> &str {
+        &self.address
     }
 
     fn running(&self) -> Option<Running> {
@@ -107,6 +118,9 @@ impl Local {
 
     /// Checks that it serves, and commits a write if that is wanted.
     pub(in crate::agent) async fn is_healthy(&self) -> Result<(), String> {
+        if self.is_withdrawn.load(Ordering::Relaxed) {
+            return Err("it sends its clients to the other members, to defragment or to leave".to_owned());
+        }
         self.serves().await?;
         let Some(Ok(endpoint)) = self.checks_writes.then(|| self.endpoint()).flatten() else { return Ok(()) };
         match linearizable(endpoint.write_nothing().await).map_err(|fault| fault.to_string()) {

@@ -10,9 +10,9 @@ use crate::kubernetes::{CallError, Target};
 use crate::member::succession::read_former;
 use crate::member::users::Users;
 use crate::member::{
-    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, EVICTION_REQUEST,
-    EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report, SeenStarts, Starts,
-    TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
+    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, DRAIN_KEY,
+    EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report,
+    SeenStarts, Starts, TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -95,8 +95,7 @@ impl ApiServer {
 
     /// Reads the member's configuration, and how often the controller has seen each member start.
     pub async fn config(&self) -> Result<(Config, Starts), ApiFault> {
-        let name = Config::name(&self.identity.etcd);
-        let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
+        let (name, map) = self.config_map().await?;
         let text = map.data.as_ref().and_then(|data| data.get(Config::KEY));
         let unusable = |fault: String| content("configmap", &name, fault);
         let text = text.ok_or_else(|| unusable(format!("it has no {}", Config::KEY)))?;
@@ -128,10 +127,35 @@ impl ApiServer {
 
     /// Reads the wanted users, if the controller has listed them.
     pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
-        let name = Config::name(&self.identity.etcd);
-        let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
+        let (name, map) = self.config_map().await?;
         let users = map.data.as_ref().and_then(|data| data.get(Users::KEY)).map(|text| format::decode(text));
         users.transpose().map_err(|fault| content("configmap", &name, format!("{}: {fault}", Users::KEY)))
+    }
+
+    /// Reads the drain time, if the controller has set one and the API server answers.
+    pub(crate) async fn drain_seconds(&self) -> Option<u64> {
+        self.config_map().await.ok()?.1.data?.get(DRAIN_KEY)?.parse().ok()
+    }
+
+    /// Reads the members' ConfigMap, and returns it with its name.
+    async fn config_map(&self) -> Result<(String, ConfigMap), ApiFault> {
+        let name = Config::name(&self.identity.etcd);
+        let map = self.target("get", "configmaps", &name).call(self.maps.get(&name)).await?;
+        Ok((name, map))
+    }
+
+    /// Reads whether Kubernetes considers this pod ready.
+    pub(crate) async fn is_ready(&self) -> Result<bool, ApiFault> {
+        let name = &self.identity.pod;
+        let status = self.target("get", "pods", name).call(self.pods.get(name)).await?.status;
+        let conditions = status.and_then(|status| status.conditions).unwrap_or_default();
+        Ok(conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True"))
+    }
+
+    /// Reads when a pod was created. Returns `None` if it is being deleted, or can't be read.
+    pub(crate) async fn created(&self, pod: &str) -> Option<jiff::Timestamp> {
+        let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await.ok()?.metadata;
+        metadata.creation_timestamp.filter(|_| metadata.deletion_timestamp.is_none()).map(|time| time.0)
     }
 
     /// Reads a password.

@@ -18,8 +18,18 @@ const WORTHWHILE: i64 = 100 << 20;
 const NEGLIGIBLE: i64 = 1 << 20;
 /// The alarm about a full database ends when all databases are below this percentage of the quota.
 const ROOM_FROM: u64 = 90;
+/// Rewriting so many bytes takes about a tenth of a second.
+const NOTICEABLE: i64 = 16 << 20;
 
 impl Agent {
+    /// Whether a defragmentation would take place, and keep the member's clients waiting.
+    pub(in crate::agent) fn would_pause_clients(&self, status: &StatusResponse) -> bool {
+        let used = status.db_size_in_use;
+        used >= NOTICEABLE
+            && is_worthwhile(status.db_size, used, false)
+            && self.context.volume.free().is_ok_and(|free| free >= used.unsigned_abs())
+    }
+
     pub(super) async fn defragment(
         &mut self,
         facts: &Facts,

@@ -10,6 +10,7 @@
 
 pub(super) mod autoscaling;
 pub(super) mod bootstrap;
+mod client_ca;
 pub(super) mod deletion;
 mod departure;
 pub(super) mod growth;

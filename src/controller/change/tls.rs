@@ -3,6 +3,7 @@
 
 use std::cmp::Ordering;
 
+use super::client_ca;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
@@ -28,6 +29,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
     match (Port::ALL.into_iter().find(|port| security.is_switching(*port)), security.faults.first()) {
         (Some(_), _) if observed.pods.is_empty() => Progress::Done,
         (Some(_), Some(fault)) => Progress::Stalled(fault.clone()),
+        _ if let Some(changeover) = &security.changeover => Progress::Waits(changeover.describe()),
         (Some(port), None) => Progress::Waits(format!("TLS for {} is being changed", port.name())),
         (None, _) => Progress::Done,
     }
@@ -139,9 +141,7 @@ impl Security {
             next: Protection { is_dormant, ..stored.unwrap_or(&wanted).clone() },
             wanted,
             authentication: reported_authentication(observed),
-            is_shared: observed.target.others.all > 0
-                || observed.related_etcds.len()
-                    > observed.neighbours.iter().filter(|other| other.is_out).count(),
+            is_shared: observed.target.others.all > 0 || observed.sharing_etcd().is_some(),
             ..Self::default()
         };
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));
@@ -191,10 +191,20 @@ impl Security {
         }
         side.advance(target);
 
+        if let (Port::Clients, Ok(()), Some((secrets, names))) =
+            (port, &usable, switch.secrets.zip(wanted.secrets()))
+        {
+            self.changeover =
+                client_ca::advance(switch.observed, secrets, &mut side, names, switch.was_rolled_out);
+            if self.changeover.is_some() {
+                return side;
+            }
+        }
         if usable.is_ok() && wanted.certificates.is_some() || side.certificates.is_none() {
             side.certificates.clone_from(&wanted.certificates);
         }
         let has_wanted = side.certificates == wanted.certificates;
+        side.overlap.take_if(|_| has_wanted || side.level == Level::Plain);
         match side.secrets().zip(switch.secrets) {
             _ if side.level == Level::Plain => (side.certificates, side.revision) = (None, String::new()),
             _ if has_wanted && !port.has_own_bundle(etcd) => side.revision.clear(),

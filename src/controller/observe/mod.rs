@@ -24,6 +24,7 @@ pub(super) mod node;
 mod observed;
 mod pod;
 pub(super) mod quota;
+mod reconnect;
 mod related_etcd;
 pub(super) mod replacement;
 pub(super) mod resize;

@@ -74,6 +74,8 @@ pub struct PodFacts {
     pub(in crate::controller) security: SecurityReport,
     pub(in crate::controller) node: Option<String>,
     pub(in crate::controller) placement: Placement,
+    /// When it last became ready, by the clock of its node.
+    pub(in crate::controller) ready_since: Option<Timestamp>,
     /// The whole pod, with what admission has added to its template.
     pub(in crate::controller) whole: Arc<Value>,
     /// Whether a `VerticalPodAutoscaler` decides its requests.
@@ -88,6 +90,7 @@ impl PodFacts {
             usage: report.map(|report| Usage::read(report)).unwrap_or_default(),
             security: report.map(|report| SecurityReport::read(report)).unwrap_or_default(),
             placement: Placement::of(pod),
+            ready_since: ready_since(pod),
             whole: whole.into(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             // Its webhook writes this on each pod that it may change.
@@ -436,6 +439,13 @@ fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
         None => noted.checked_sub(SignedDuration::from_secs(if status.restart_count == 0 { 10 } else { 0 })),
     };
     Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
+}
+
+fn ready_since(pod: &KubernetesPod) -> Option<Timestamp> {
+    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
+    let ready =
+        conditions.iter().find(|condition| condition.type_ == "Ready" && condition.status == "True")?;
+    ready.last_transition_time.as_ref().map(|time| time.0)
 }
 
 fn condition<'p>(pod: &'p KubernetesPod, kind: &str) -> Option<(&'p str, &'p str)> {

@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{
-    Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, token_secret,
+    Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, overlapping_cas, token_secret,
 };
 use crate::controller::render::users::{Binding, GATEWAY, wanted_users};
 use crate::controller::secret::Secret;
@@ -43,6 +43,10 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
     names.extend(
         (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some()).then(|| binding_secret(etcd)),
     );
+    let may_overlap = present
+        .is_some_and(|present| present.clients.certificates != wanted.clients.certificates)
+        || matches!(Port::Clients.issuer(etcd), Some((Issuer::CertManager(_), _)));
+    names.extend(may_overlap.then(|| overlapping_cas(etcd).secret));
     let gateway = Port::Clients.issuer(etcd).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
     names.extend(gateway.map(|(issuer, _)| issuer.secret(etcd, GATEWAY)));
     for (port, purpose) in Binding::all(etcd)

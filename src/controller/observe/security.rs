@@ -1,6 +1,7 @@
 //! How far the members are with TLS and authentication, and what their pods get next.
 
 use crate::controller::render::protection::{Certificates, Level, Port, Protection, Side};
+use crate::etcd::annotations::CLIENT_CA_OVERLAP;
 use crate::member::Authentication;
 use crate::member::users::Logins;
 
@@ -31,6 +32,40 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) logins: Option<Logins>,
     /// Whether the cluster has members of others, or is about to.
     pub(in crate::controller) is_shared: bool,
+    pub(in crate::controller) changeover: Option<Changeover>,
+}
+
+/// A change of the client port to another CA.
+#[derive(Clone, Debug)]
+pub(in crate::controller) struct Changeover {
+    pub(in crate::controller) stage: ChangeoverStage,
+    /// The CAs that members and clients trust meanwhile.
+    pub(in crate::controller) trusted: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::controller) enum ChangeoverStage {
+    /// The members restart to trust both CAs.
+    Trust,
+    /// Clients get their new certificates, and have until this time to use them.
+    Clients(jiff::Timestamp),
+    /// The members restart with their new certificates.
+    Members,
+}
+
+impl Changeover {
+    pub(in crate::controller) fn describe(&self) -> String {
+        match self.stage {
+            ChangeoverStage::Trust => "the members restart to trust the new CA of clients, too".to_owned(),
+            ChangeoverStage::Clients(until) => format!(
+                "clients have until {until} to load their new certificate and both CAs: to change that time, set the annotation {CLIENT_CA_OVERLAP}"
+            ),
+            ChangeoverStage::Members => {
+                "the members get certificates of the new CA of clients, and then drop the former CA"
+                    .to_owned()
+            }
+        }
+    }
 }
 
 impl Security {
@@ -39,6 +74,7 @@ impl Security {
         let (next, wanted) = (self.next.side(port), self.wanted.side(port));
         let is_kept = port == Port::Peers && self.keeps_peer_scheme;
         next.level != next.before
+            || port == Port::Clients && self.changeover.is_some()
             || !is_kept && (next.level, &next.certificates) != (wanted.level, &wanted.certificates)
     }
 

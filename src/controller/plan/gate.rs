@@ -14,7 +14,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
 use crate::controller::observe::membership::{count_voters, dead};
-use crate::controller::observe::{Inputs, Observed};
+use crate::controller::observe::{CORRUPT, Inputs, Observed};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Hold;
 use crate::controller::safeguard::Safeguard;
@@ -99,7 +99,9 @@ impl<'g> Gate<'g> {
         });
 
         if let Some((first, proposal)) = first {
-            let wait = unmet.or_else(|| self.open_budget(proposal, hold != present));
+            let wait = unmet
+                .or_else(|| self.open_budget(proposal, hold != present))
+                .or_else(|| self.await_clients(proposal));
             let title = proposal.write.at_gate().unwrap_or_default().1;
             for (at, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
                 let other = (at != first).then(|| Progress::Waits(format!("{title} comes first")));
@@ -119,6 +121,18 @@ impl<'g> Gate<'g> {
         // A member that doesn't serve, or is about to stop, loses no clients.
         needs.retain(|need| *need != Need::Addresses || proposal.priority > Priority::Remedy);
         unmet(self.unmet, if Safeguard::NeededWritesOnly.is_on() { &needs } else { &Need::ALL })
+    }
+
+    /// Names a member that clients must find again before a planned change takes the next one away.
+    fn await_clients(&self, proposal: &Proposal) -> Option<Progress> {
+        let observed = self.observed;
+        // What may proceed although a member is absent removes or replaces that member.
+        let is_repair =
+            proposal.priority <= Priority::Remedy || !self.absences.is_empty() || observed.has_alarm(CORRUPT);
+        let pod = observed.pods.iter().find(|pod| observed.time_to_reconnect(pod).is_some())?;
+        let seconds = observed.installation.platform.reconnect_time.as_secs();
+        (proposal.cost == Cost::Voter && !is_repair)
+            .then(|| Progress::Waits(format!("clients get {seconds} s to connect to {}", pod.name)))
     }
 
     /// Names a budget that has yet to hold evictions back for a proposal.
@@ -194,6 +208,7 @@ impl<'g> Gate<'g> {
             Hold::None
         } else if takes_voter
             || self.has_request
+            || self.observed.has_unfound_pod(RETURNS_WITHIN)
             || present == Hold::Own && (is_revoking || self.expects_return())
         {
             Hold::Own

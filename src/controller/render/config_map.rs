@@ -14,7 +14,7 @@ use crate::etcd::{
 };
 use crate::member::format::encode_pretty;
 use crate::member::users::Users;
-use crate::member::{Config, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts};
+use crate::member::{Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts};
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
 const INITIAL_CLUSTER: &str = "initial-cluster";
@@ -28,6 +28,8 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let data =
         json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
     let data = with(data, Users::KEY, render.target.users.as_ref().map(|users| encode_pretty(users).into()));
+    let drain = render.installation.platform.drain_seconds;
+    let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
     Ok(Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content))
 }

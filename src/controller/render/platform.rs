@@ -23,6 +23,10 @@ pub(crate) struct Platform {
     pub(crate) assigns_users: bool,
     /// Request and limit of the init container, by resource.
     pub(crate) init_resources: BTreeMap<String, String>,
+    /// How long a member keeps serving after it has left the Service, if that isn't the agent's default.
+    pub(crate) drain_seconds: Option<u64>,
+    /// How long clients need to find a member that has returned.
+    pub(crate) reconnect_time: std::time::Duration,
 }
 
 fn named_account(etcd: &Etcd) -> Option<&str> {

@@ -38,6 +38,18 @@ pub(in crate::controller) struct Side {
     pub(in crate::controller) certificates: Option<Certificates>,
     /// Changes with the issued CAs, which etcd reads only when it starts.
     pub(in crate::controller) revision: String,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(in crate::controller) overlap: Option<Overlap>,
+}
+
+/// The record of a change to another CA, during which the client port trusts both.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(in crate::controller) struct Overlap {
+    /// A hash of the new CA.
+    pub(in crate::controller) target: String,
+    /// Since when all members trust it, in seconds since 1970.
+    pub(in crate::controller) since: Option<i64>,
 }
 
 /// How far a port uses TLS. Members whose levels are next to each other can work together.
@@ -213,6 +225,11 @@ pub(in crate::controller) fn bundle_secret(etcd: &Etcd) -> String {
     format!("{}-peer-bundle", etcd.name)
 }
 
+/// Returns where the former and the new CA of the client port are while they overlap.
+pub(crate) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
+    PasswordRef::new(format!("{}-client-bundle", etcd.name), CA_KEY)
+}
+
 /// Returns the name of the Secret with the key that signs tokens.
 pub(in crate::controller) fn token_secret(etcd: &Etcd) -> String {
     format!("{}-token-key", etcd.name)
@@ -224,9 +241,9 @@ pub(in crate::controller) fn binding_secret(etcd: &Etcd) -> String {
 }
 
 impl Side {
-    const fn at(level: Level, certificates: Option<Certificates>) -> Self {
+    fn at(level: Level, certificates: Option<Certificates>) -> Self {
         let level = if certificates.is_some() { level } else { Level::Plain };
-        Self { level, before: level, certificates, revision: String::new() }
+        Self { level, before: level, certificates, ..Self::default() }
     }
 
     pub(in crate::controller) const fn secrets(&self) -> Option<&SecretNames> {
@@ -272,7 +289,7 @@ impl Side {
         });
         let level = if scheme == Scheme::Https { Level::Tls } else { Level::Plain };
         let certificates = names.filter(|_| level == Level::Tls).map(Certificates::Secrets);
-        Self { level, before: level, certificates, revision: String::new() }
+        Self { level, before: level, certificates, ..Self::default() }
     }
 }
 

@@ -135,3 +135,38 @@ fn restart_waits_only_for_a_rejected_write_that_it_needs() {
         assert_eq!(status.last_errors.len(), 1);
     }
 }
+
+/// Returns a cluster whose last pod has been ready for 10 s.
+fn with_new_pod() -> World {
+    let mut world = at_rest(&three());
+    world.installation.platform.reconnect_time = std::time::Duration::from_secs(30);
+    for (ordinal, seconds) in [(0, 1), (1, 999), (2, 10)] {
+        world.pods[ordinal].created = Some(world.now);
+        world.details.entry(format!("main-{ordinal}")).or_default().ready_since = Some(world.now);
+        world.pass(seconds);
+    }
+    world
+}
+
+#[test]
+fn evictions_wait_until_clients_can_have_found_a_new_pod() {
+    let mut world = with_new_pod();
+    for (seconds, least) in [(0, 3), (19, 3), (1, 2)] {
+        world.pass(seconds);
+        assert_eq!(world.settle(), []);
+        assert_eq!(world.budget()["spec"]["minAvailable"], least);
+    }
+}
+
+#[test]
+fn rollout_waits_for_clients_and_a_repair_does_not() {
+    let mut world = with_new_pod();
+    world.pods[1].revision = "main-old".to_owned();
+    assert_eq!(world.settle(), []);
+    assert_eq!(world.condition("AllMembersUpdated").2, "waits: clients get 30 s to connect to main-2");
+    let mut broken = world.clone();
+    broken.pods[1].is_ready = false;
+    assert!(is_restart(&broken.settle()));
+    world.pass(20);
+    assert!(is_restart(&world.settle()));
+}

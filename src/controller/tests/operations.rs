@@ -126,7 +126,7 @@ fn operation_is_stored_before_any_member_is_asked() {
     let stored = &world.etcd.status.operations[0];
     assert_eq!(
         (stored.member.as_deref(), stored.deadline.as_deref()),
-        (Some("main-1"), Some("2026-11-29T20:27:00Z"))
+        (Some("main-1"), Some("2026-11-29T20:30:00Z"))
     );
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Maintaining"));
 }
@@ -213,6 +213,8 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
 fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
+    assert!(matches!(&world.clone().settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1"));
+    world.pods[1].is_ready = false;
     let [Write::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
     assert_eq!((pod.name.as_str(), request.member), ("main-0", MemberId(1)));
     world.pods[0].eviction_requested = Some(MemberId(1));

@@ -64,12 +64,12 @@ control_plane_files() (
   ready 127.0.0.1:8181
   kubernetes cluster.local in-addr.arpa {
     kubeconfig $run/kubeconfig/coredns bed
-    ttl 5
+    ttl ${dns_cache:-5}
     pods insecure
   }
   cache {
-    success 100 5
-    denial 100 1
+    success 100 ${dns_cache:-5}
+    denial 100 ${dns_cache:-1}
     servfail 0
   }
   # Nothing outside the cluster exists; without this the answer is a slow SERVFAIL.

@@ -103,9 +103,9 @@ bridge_filter() {
     die 'the kernel has no br_netfilter, without which pods reach no Service: load the module'
 }
 
-# Into number, nodes, minor, flags and tied.
+# Into number, nodes, minor, flags, tied and dns_cache.
 read_options() {
-  number='' nodes=1 minor=$node_minor flags=() tied=''
+  number='' nodes=1 minor=$node_minor flags=() tied='' dns_cache=''
   while (($#)); do
     case $1 in
     --nodes)
@@ -121,6 +121,7 @@ read_options() {
       [[ ${2:-} = --* ]] || die "--apiserver-flag takes a flag of kube-apiserver, such as --v=4, not '${2:-}'"
       flags+=("$2") && shift
       ;;
+    --slow-dns) dns_cache=30 ;;
     --tied) tied=tied ;;
     *)
       [[ $1 =~ ^[1-9][0-9]*$ ]] && (($1 <= 250)) || die "up takes a number up to 250 and options, not '$1': see bed --help"
@@ -138,7 +139,7 @@ up() { # up [N] [OPTION…]
   bridge_filter
   claim "$number"
   ln -s "$(part_dir "$(tools_part "$minor")")/kubectl" "$run/kubectl"
-  printf 'nodes=%s\nminor=%s\n' "$nodes" "$minor" >"$run/options"
+  printf 'nodes=%s\nminor=%s\ndns_cache=%s\n' "$nodes" "$minor" "$dns_cache" >"$run/options"
   touch "$run/apiserver-flags" "$run/log/bed.log"
   ((${#flags[@]} == 0)) || printf '%s\n' "${flags[@]}" >"$run/apiserver-flags"
   # Open here, so that it can be read once the supervisor has removed it.

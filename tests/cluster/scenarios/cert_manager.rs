@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::operations::refused;
 use super::security::{refresh_writer, settle, value};
-use super::users::until_orders_can_write;
+use super::users::{Application, CERTIFICATE, until_orders_can_write};
 use crate::harness::certificates::until_mounted;
 use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
 
@@ -26,6 +26,31 @@ fn issuer(shop: &Namespace<'_>, name: &str) {
         object("Issuer", name, json!({"ca": {"secretName": name}})),
     ];
     shop.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+}
+
+/// Checks that the former and the new binding both work during the overlap, and only the new one after it.
+fn change_source(main: &Etcd<'_>, issuer: &Value) {
+    let shop = main.shop;
+    let overlap = |end: &str| {
+        shop.kubectl(&["annotate", "etcd/main", &format!("etcd-warden.dev/client-ca-overlap{end}")]).ok()
+    };
+    let (former, certificate) =
+        (Application::with(shop, "main-binding"), value(shop, "main-binding", "tls.crt"));
+    main.change(&json!({"security": {"tls": {"issuerRef": issuer}}}));
+    main.until_within(2 * SOON, "TLSReady", "False", "clients have until");
+    eventually(SOON, "applications have another certificate", || {
+        value(shop, "main-binding", "tls.crt") != certificate
+    });
+    refresh_writer(shop);
+    let new = Application::with(shop, "main-binding");
+    for application in [&former, &new] {
+        application.etcdctl(CERTIFICATE, "put during overlap").ok();
+    }
+    overlap("=0s");
+    settle(main);
+    overlap("-");
+    new.etcdctl(CERTIFICATE, "put after overlap").ok();
+    former.etcdctl(&format!("{CERTIFICATE} --insecure-skip-tls-verify"), "put after overlap").rejected();
 }
 
 #[test]
@@ -98,13 +123,11 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     });
     settle(&main);
 
-    // Applications move to the controller's CA.
-    main.change(&json!({"security": {"tls": {"issuerRef": null}}}));
-    eventually(2 * SOON, "applications have another CA", || {
-        refresh_writer(&shop);
-        value(&shop, "main-binding", "tls.crt") != *of("-app-cert")
-    });
-    settle(&main);
+    // Applications move to another issuer, and then to the controller's CA.
+    issuer(&shop, "others");
+    for issuer in [json!({"name": "others"}), Value::Null] {
+        change_source(&main, &issuer);
+    }
     writer.until_more_than(writer.count() + 5);
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 0);

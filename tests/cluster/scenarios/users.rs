@@ -13,25 +13,35 @@ use crate::harness::{
 
 const SOON: Duration = Duration::from_mins(2);
 const PAGE: &str = include_str!("../../../docs/clients.md");
-const CERTIFICATE: &str = "--cert tls.crt --key tls.key";
+pub(super) const CERTIFICATE: &str = "--cert tls.crt --key tls.key";
 const NAMELESS: &str = "--cert gateway.crt --key gateway.key";
 const PASSWORD: &str = "--user $(<username):$(<password)";
 
 /// A client outside of the members' pods, with a copy of one Secret.
-struct Application<'a>(Shell<'a>, tempfile::TempDir);
+pub(super) struct Application<'a>(pub(super) Shell<'a>, pub(super) tempfile::TempDir);
 
 impl<'a> Application<'a> {
-    fn with(shop: &'a Namespace<'a>, secret: &str) -> Self {
+    pub(super) fn with(shop: &'a Namespace<'a>, secret: &str) -> Self {
         let files = tempfile::tempdir().unwrap();
-        for key in
-            ["uri", "ca.crt", "tls.crt", "tls.key", "gateway.crt", "gateway.key", "username", "password"]
-        {
+        for key in [
+            "uri",
+            "endpoints",
+            "host",
+            "port",
+            "ca.crt",
+            "tls.crt",
+            "tls.key",
+            "gateway.crt",
+            "gateway.key",
+            "username",
+            "password",
+        ] {
             std::fs::write(files.path().join(key), value(shop, secret, key)).unwrap();
         }
         Self(Shell::new(shop, IMAGE_3_6), files)
     }
 
-    fn run(&self, commands: &str) -> Output {
+    pub(super) fn run(&self, commands: &str) -> Output {
         self.0.run(&format!(
             "cd {}\nPATH=$PATH:{}\n{commands}",
             self.1.path().display(),
@@ -39,7 +49,7 @@ impl<'a> Application<'a> {
         ))
     }
 
-    fn etcdctl(&self, credentials: &str, command: &str) -> Output {
+    pub(super) fn etcdctl(&self, credentials: &str, command: &str) -> Output {
         self.run(&format!("timeout 20 etcdctl --endpoints $(<uri) --cacert ca.crt {credentials} {command}"))
     }
 
@@ -52,7 +62,7 @@ impl<'a> Application<'a> {
 }
 
 /// Returns the first block of this language below a heading of the manual.
-fn block(heading: &str, language: &str) -> &'static str {
+pub(super) fn block(heading: &str, language: &str) -> &'static str {
     let section = PAGE.split_once(&format!("# {heading}\n")).unwrap().1;
     section.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0
 }

@@ -14,15 +14,15 @@ pub(in crate::controller) const NAME: &str = "defragment";
 
 /// Time limit in seconds for one member, if the spec has none.
 const TIME: u64 = 900;
-/// Seconds that an agent gets on top, to find the request, hand over leadership and report.
-const MARGIN: u64 = 120;
+/// Seconds that an agent gets on top, to find the request, send its clients to the others, and report.
+const MARGIN: u64 = 300;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Defragment {}
 
 impl Kind for Defragment {
     fn describe(&self) -> String {
-        "one member after the other rewrites its database, the leader last, and doesn't answer meanwhile"
+        "one member after the other rewrites its database, the leader last, and serves no clients meanwhile"
             .to_owned()
     }
 
@@ -63,12 +63,19 @@ impl Kind for Defragment {
 }
 
 fn end(observed: &Observed, operation: &Operation) -> Next {
+    let last = operation.results.last().and_then(|result| observed.pod_of(&result.member));
+    let returning = last.filter(|pod| {
+        pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)
+    });
     match operation.results.iter().find(|result| result.failed) {
         Some(result) => {
             Next::Failed(Fault::new(MEMBER_FAILED, format!("{}: {}", result.member, result.message)))
         }
         None if observed.target.pods == 0 || operation.results.is_empty() => {
             Next::Waits("no member runs".to_owned())
+        }
+        None if let Some(pod) = returning => {
+            Next::Waits(pod.waits_for().unwrap_or_else(|| format!("{} returns to its clients", pod.name)))
         }
         None => Next::Succeeded("the defragmentation is complete".to_owned()),
     }

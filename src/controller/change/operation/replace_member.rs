@@ -3,7 +3,7 @@
 //! | stage | what happens |
 //! |---|---|
 //! | `Compare` | after the alarm `CORRUPT`: the other voters must have the same keys, or the wrong member was named |
-//! | `Remove` | it leaves, and sets its data aside. For a new volume, another member removes it |
+//! | `Remove` | it leaves, and sets its data aside. For a new volume, it keeps the data, and another member removes it if it is down |
 //! | `ClearAlarm` | `CORRUPT` is cleared, since no member joins while it is raised |
 //! | `Join` | its agent joins again. For a new volume, its claim is deleted first: by a person, or with `deleteVolume` |
 
@@ -176,7 +176,12 @@ impl ReplaceMember {
         }
         let (own, gets_volume) = (observed.pod(ordinal), self.new_volume || self.delete_volume);
         let is_stranded = own.is_some_and(|pod| observed.is_stranded(pod));
-        let write = match (own, self.helper(observed).zip(observed.config())) {
+        // Only the member itself can send its clients to the others first.
+        let itself = able(observed).find(|pod| pod.ordinal == ordinal && pod.open_task().is_none());
+        let remover = self
+            .helper(observed)
+            .map(|helper| itself.filter(|_| !observed.has_alarm(CORRUPT)).unwrap_or(helper));
+        let write = match (own, remover.zip(observed.config())) {
             (_, Some((pod, config))) if gets_volume => {
                 let peer_urls = config.peer_urls(ordinal);
                 Write::RequestEviction(

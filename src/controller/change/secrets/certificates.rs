@@ -7,9 +7,11 @@ use serde_json::{Value, json};
 
 use super::authorities::lifetime;
 use super::{Planner, data};
+use crate::controller::change::client_ca::is_of;
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
+use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::plan::Write;
 use crate::controller::render::protection::{CA_KEY, Issuer, Port};
 use crate::controller::render::users::{Binding, GATEWAY};
@@ -144,6 +146,17 @@ impl Planner<'_> {
         Some(data([(CA_KEY, &bundle), (CERTIFICATE, &certificate), (KEY, &key)]))
     }
 
+    /// Whether members use this Secret, and clients may not trust another CA yet.
+    fn keeps_issuer(&self, secret: &str) -> bool {
+        let security = &self.observed.security;
+        security.changeover.as_ref().is_some_and(|it| it.stage != ChangeoverStage::Members)
+            && security
+                .next
+                .clients
+                .secrets()
+                .is_some_and(|names| names.server == secret || names.client.as_deref() == Some(secret))
+    }
+
     /// Plans a Certificate of cert-manager. Returns what that has issued.
     fn request(
         &mut self,
@@ -176,6 +189,7 @@ impl Planner<'_> {
             Some(live) if annotation(live, BELONGS_TO) != Some(&etcd.uid) => {
                 self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
             }
+            Some(live) if self.keeps_issuer(name) && !is_of(live, issuer) => {}
             Some(live) if self.observed.adjustments.is_applied(&wanted, live) => {
                 self.faults.extend(unready(name, live));
             }

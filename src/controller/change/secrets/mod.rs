@@ -16,13 +16,15 @@ use zeroize::Zeroizing;
 
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY, Secrets};
+use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::protection::{CA_KEY, Port, token_secret};
+use crate::controller::render::protection::{CA_KEY, Port, overlapping_cas, token_secret};
 use crate::controller::render::users::{Binding, GATEWAY};
 use crate::controller::secret::{Data, Secret};
 use crate::etcd::CLIENT_PORT;
 use crate::member::Scheme;
 use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY};
+use crate::pki::check::Pair;
 use crate::text::hexadecimal;
 
 pub(in crate::controller) use certificates::certificate_names;
@@ -51,6 +53,10 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let [peers, clients] = planner.authorities();
     planner.certificates(Port::Peers, peers.as_ref());
     let issued = planner.certificates(Port::Clients, clients.as_ref());
+    if let Some(changeover) = &observed.security.changeover {
+        let place = overlapping_cas(&observed.etcd);
+        planner.put(&place.secret, OPAQUE, data([(&place.key, &changeover.trusted)]));
+    }
     planner.credentials();
     for binding in Binding::all(&observed.etcd) {
         planner.binding(&binding, &issued);
@@ -125,6 +131,28 @@ impl Planner<'_> {
         }
     }
 
+    /// Whether the members reject what cert-manager has issued for an application, and accept what its binding has.
+    fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
+        let names = self
+            .observed
+            .security
+            .next
+            .clients
+            .secrets()
+            .filter(|_| !Port::Clients.has_own_ca(&self.observed.etcd));
+        let Some(trusted) = names.and_then(|names| self.value(&names.ca, &names.ca_key)) else {
+            return false;
+        };
+        let works = |data: &Data| {
+            data.get(CERTIFICATE).zip(data.get(KEY)).is_some_and(|(certificate, key)| {
+                Pair { certificate, key, authorities: trusted.as_bytes() }
+                    .check_client(self.observed.now)
+                    .is_ok()
+            })
+        };
+        !works(issued) && binding.is_some_and(|binding| works(&binding.data))
+    }
+
     /// Plans the Secret for an application, given the issued certificates.
     fn binding(&mut self, binding: &Binding<'_>, issued: &BTreeMap<String, Data>) {
         let (etcd, security) = (&self.observed.etcd, &self.observed.security);
@@ -148,10 +176,14 @@ impl Planner<'_> {
             ("endpoints", &url),
         ]);
         let (present, wanted) = (security.next.clients.secrets(), security.wanted.clients.secrets());
+        let changeover = security.changeover.as_ref();
+        let is_trusted = changeover
+            .map_or_else(|| present.is_none() || present == wanted, |it| it.stage != ChangeoverStage::Trust);
         match (issued.get(&binding.part()), present) {
             // While other Secrets wait for their turn, applications need what works with the present ones.
-            (Some(application), _) if present.is_none() || present == wanted => {
+            (Some(application), _) if is_trusted && !self.is_premature(application, before) => {
                 values.extend(application.clone());
+                values.extend(changeover.map(|it| data([(CA_KEY, &it.trusted)])).unwrap_or_default());
                 for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
                     values.extend(
                         issued
@@ -162,7 +194,9 @@ impl Planner<'_> {
             }
             (_, Some(names)) => {
                 let ca = self.value(&names.ca, &names.ca_key);
-                let kept = before.filter(|before| ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY)));
+                let kept = before.filter(|before| {
+                    changeover.is_some() || ca.as_ref().is_none_or(|ca| **ca == before.text(CA_KEY))
+                });
                 let kept: BTreeMap<_, _> = kept.into_iter().flat_map(|before| before.data.clone()).collect();
                 values.extend(kept.into_iter().filter(|(key, _)| {
                     [CA_KEY, CERTIFICATE, KEY, GATEWAY_CERTIFICATE, GATEWAY_KEY].contains(&key.as_str())

@@ -65,17 +65,24 @@ impl Cluster {
     /// Reconciles until nothing changes.
     pub(super) fn run(&mut self) {
         self.world.installation.platform.allowances.service_accounts = vec!["other".to_owned()];
+        self.world.etcd.annotations.insert("etcd-warden.dev/client-ca-overlap".to_owned(), "0s".to_owned());
         let mut last = None;
         for _ in 0..60 {
-            self.run_pods();
-            let decided = self.world.reconcile_once();
+            let decided = self.step();
             if last.as_ref() == Some(&decided) {
                 return assert_eq!(decided.writes, []);
             }
-            last = Some(decided.clone());
-            self.write(decided);
+            last = Some(decided);
         }
         panic!("the controller never comes to rest: {last:?}");
+    }
+
+    /// Reconciles once.
+    pub(super) fn step(&mut self) -> Outcome {
+        self.run_pods();
+        let decided = self.world.reconcile_once();
+        self.write(decided.clone());
+        decided
     }
 
     fn write(&mut self, Outcome { status, writes, .. }: Outcome) {

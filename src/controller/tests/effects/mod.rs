@@ -1,5 +1,6 @@
 //! Holds what admission announces about a change against what the controller then does, for every field of the CRD.
 
+mod client_ca;
 mod cluster;
 mod declarations;
 pub(super) mod issuers;

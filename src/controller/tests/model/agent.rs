@@ -12,6 +12,7 @@ use crate::agent::membership::promotion::{PromotionCheck, View};
 use crate::agent::report::reporter::describe_volume;
 use crate::agent::supervise::PROMOTION;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
+use crate::agent::withdrawal::can_withdraw;
 use crate::member::{
     Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId,
     RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason, Waiting,
@@ -574,7 +575,46 @@ impl Agent {
             self.event(&format!("etcd ends at once: {fault}"));
             return Some(Blocked::new(WaitReason::EtcdCrashLooping, fault));
         }
-        self.supervise(facts, record).await
+        let ended = self.supervise(facts, record).await;
+        self.set_withdrawn(false);
+        ended
+    }
+
+    fn set_withdrawn(&self, is_withdrawn: bool) {
+        if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
+            pod.withdrawn = is_withdrawn.then_some(pod.container);
+        }
+    }
+
+    /// Restarts etcd without clients before it leaves or defragments, and for them afterwards. Returns whether it has.
+    async fn withdraw(&mut self, facts: &Facts, log: Log) -> bool {
+        if !self.world.borrow().upkeep.has_clients {
+            return false;
+        }
+        let Some(pod) = self.world.borrow().sites[self.site].pods.get(&self.ordinal).cloned() else {
+            return false;
+        };
+        let defragments = pod.task_request.is_some_and(|request| {
+            matches!(request.task, Action::Task(Task::Defragment { .. }))
+                && self.report.as_ref().unwrap().result_of(&request.occasion).is_none()
+        });
+        let leaving = [pod.removal_request.map(|it| it.member), pod.eviction_request.map(|it| it.member)];
+        let is_needed = defragments || leaving.contains(&Some(log.member));
+        if is_needed == (pod.withdrawn == Some(pod.container))
+            || is_needed
+                && !self.observe_cluster().is_ok_and(|live| can_withdraw(&live, &facts.config, log.member))
+        {
+            return false;
+        }
+        self.event(if is_needed { "restarts etcd without clients" } else { "restarts etcd for clients" });
+        self.set_withdrawn(is_needed);
+        self.world.borrow_mut().stop(&self.volume);
+        self.world.borrow_mut().probe();
+        pause().await;
+        let urls = facts.config.peer_urls(self.ordinal);
+        // The next check finds an etcd that hasn't started.
+        let _ = self.world.borrow_mut().start(&self.volume, &facts.name(), &urls, &StartMode::Again);
+        true
     }
 
     /// Watches etcd until it ends.
@@ -610,6 +650,9 @@ impl Agent {
                 continue;
             }
             let leave = self.own_pod().await.ok().and_then(|pod| pod.removal_request);
+            if self.withdraw(facts, log).await {
+                continue;
+            }
             if leave.is_some_and(|leave| leave.member == log.member) {
                 match self.observe_cluster() {
                     Ok(live) => match self.leave(&live, log.member) {

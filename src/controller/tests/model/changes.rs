@@ -51,6 +51,8 @@ pub(super) enum Change {
     RenewCa,
     /// cert-manager replaces its CA and the peers' certificate.
     RenewIssuer,
+    /// cert-manager issues the certificates of clients, or no longer.
+    ClientIssuer,
     /// The verification of backups is scheduled, or no longer.
     Verify,
     /// The cluster goes back to etcd-druid, and is taken over again.
@@ -140,7 +142,12 @@ impl Change {
         spec.backup.store =
             from(json!({"provider": "aws", "container": "backups", "prefix": site.etcd.name}));
         match self {
-            ROTATE | SYNC | Self::RenewCa | Self::DeclareUser | Self::Lasting(Obstacle::PasswordByHand)
+            ROTATE
+            | SYNC
+            | Self::ClientIssuer
+            | Self::RenewCa
+            | Self::DeclareUser
+            | Self::Lasting(Obstacle::PasswordByHand)
                 if spec.security.tls.is_none() =>
             {
                 spec.security = from(json!({"tls": {}, "authentication": {}}));
@@ -300,6 +307,12 @@ impl Change {
                 }
                 world.check_trust(at);
             }
+            Self::ClientIssuer => site.change(|etcd| {
+                etcd.annotations.insert("etcd-warden.dev/client-ca-overlap".to_owned(), "10s".to_owned());
+                if let Some(tls) = &mut etcd.spec.security.tls {
+                    tls.issuer_ref = tls.issuer_ref.is_none().then(|| from(json!({"name": "clients"})));
+                }
+            }),
             Self::Verify => site.change(|etcd| {
                 let schedule = &mut etcd.spec.backup.verification_schedule;
                 *schedule = schedule.is_none().then(|| "0 3 * * *".to_owned());

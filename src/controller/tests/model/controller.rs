@@ -18,7 +18,7 @@ use crate::controller::observe::Inputs;
 use crate::controller::observe::quota::{Demand, Trial};
 use crate::controller::plan::Write;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
-use crate::controller::render::{Installation, Settings};
+use crate::controller::render::{Installation, Platform, Settings};
 use crate::controller::{Etcd, EtcdEvent, Kind, Neighbour, OpsTask, Problem, RelatedEtcd, ReportState};
 use crate::etcd::OwnedStatus;
 use crate::member::{Config, WaitReason};
@@ -101,9 +101,14 @@ impl Controller {
     fn inputs(&self, world: &World) -> Inputs {
         let (own, (related_etcds, neighbours)) = (self.own(), self.related_etcds());
         let settings = Settings { etcd_image: Some(ETCD.to_owned()), agent_image: world.agent_image() };
+        let reconnect_time = Duration::from_secs(if world.upkeep.has_clients { 6 } else { 0 });
         let mut inputs = Inputs {
             etcd: own.etcd.clone(),
-            installation: Installation { settings, ..Installation::default() },
+            installation: Installation {
+                settings,
+                platform: Platform { reconnect_time, ..Platform::default() },
+                ..Installation::default()
+            },
             objects: own.objects.to_vec(),
             pods: own.read_pods(),
             details: own

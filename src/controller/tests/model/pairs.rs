@@ -65,6 +65,7 @@ impl Pair {
             RESTORE.happen(&mut run.world.borrow_mut(), 0);
             assert!(settle(&mut run), "no cluster is restored");
         }
+        run.world.borrow_mut().upkeep.has_clients = self.seed % 3 == 2;
         run.world.borrow_mut().history.clear();
         run.world.borrow_mut().seen.clear();
 

@@ -28,6 +28,9 @@ pub(super) struct Pod {
     /// The number of its container. A report of an earlier container doesn't count.
     pub(super) container: u64,
     pub(super) ready: bool,
+    pub(super) ready_since: Timestamp,
+    /// The container that has sent its clients to the others.
+    pub(super) withdrawn: Option<u64>,
     pub(super) permit: Option<BootstrapPermit>,
     pub(super) removal_request: Option<RemovalRequest>,
     pub(super) eviction_request: Option<EvictionRequest>,
@@ -94,6 +97,7 @@ impl Pod {
             security: self.security.clone(),
             node: Some(format!("node-of-{}", self.claim)),
             placement: self.placement,
+            ready_since: self.ready.then_some(self.ready_since),
             whole: Arc::clone(&self.template),
             has_vertical_autoscaler: false,
         }

@@ -7,8 +7,7 @@ use std::time::Instant;
 
 use strum::{IntoEnumIterator, VariantNames};
 
-use super::changes::NEW_VOLUME;
-use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE};
+use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
@@ -263,6 +262,20 @@ fn no_change_with_an_obstacle_breaks_a_promise() {
 }
 
 #[test]
+fn no_change_while_client_cas_overlap_breaks_a_promise() {
+    let changes = [
+        Change::Drain,
+        Change::ClientIssuer,
+        Change::SwitchSecurity,
+        Change::Hibernate,
+        Change::LoseDisk,
+        ROTATE,
+        RESTORE,
+    ];
+    try_pairs(BOOTSTRAP, &[Change::ClientIssuer], &changes, by_depth(7, 1, 1));
+}
+
+#[test]
 fn no_change_in_a_takeover_breaks_a_promise() {
     let [image, limit] = [Obstacle::WrongImage, Obstacle::OverLimit].map(Change::Lasting);
     let changes = [
@@ -346,7 +359,11 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     let mut pairs: Vec<Pair> =
         changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();
     // A member has a task and another request at once only at some moments.
-    let both = |seed: u64| Pair { scenario: BOOTSTRAP, changes: [NEW_VOLUME, Change::Fill], seed: 2 * seed };
+    let both = |seed: u64| Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::Lasting(Obstacle::LostNode), Change::Fill],
+        seed: 2 * seed,
+    };
     pairs.extend((0..30).map(both).find(|pair| pair.run("").unwrap().contains("write RevokeTask")));
     let covered = run_all(&pairs);
     let mut seen: BTreeSet<String> = covered.keys().cloned().collect();

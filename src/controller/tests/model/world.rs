@@ -311,11 +311,13 @@ impl World {
         for site in 0..self.sites.len() {
             for ordinal in self.sites[site].pods.keys().copied().collect::<Vec<_>>() {
                 let claim = self.sites[site].pods[&ordinal].claim.clone();
-                let ready = self.votes(&claim);
+                let (pod, now) = (&self.sites[site].pods[&ordinal], self.time());
+                let is_withdrawn = pod.withdrawn == Some(pod.container);
+                let ready = self.votes(&claim) && !is_withdrawn;
                 if self.sites[site].pods[&ordinal].ready != ready {
                     let version = self.sites[site].next();
                     let pod = self.sites[site].pods.get_mut(&ordinal).unwrap();
-                    (pod.ready, pod.version) = (ready, version);
+                    (pod.ready, pod.version, pod.ready_since) = (ready, version, now);
                 }
             }
         }

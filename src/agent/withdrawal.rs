@@ -1,0 +1,120 @@
+//! Sends a member's clients to the other members before it stops, leaves the cluster or defragments.
+//!
+//! Leaving the Service only redirects new connections, and etcd asks its clients to reconnect only when it stops. So a member
+//! that has to keep voting restarts, and then accepts clients on loopback alone.
+
+use std::time::{Duration, Instant};
+
+use tokio::time::{sleep, timeout};
+
+use crate::agent::decide::entry::is_sibling;
+use crate::agent::decide::facts::{Facts, Live};
+use crate::agent::report::api::OwnPod;
+use crate::agent::run::Agent;
+use crate::agent::supervise::{BUSY, Outcome};
+use crate::member::{Action, ActionRequest, Config, DRAIN_SECONDS, MemberId, Task};
+use crate::pb::etcdserverpb::StatusResponse;
+
+/// How long a member waits for the kubelet to notice that it isn't ready.
+const NOTICED_WITHIN: Duration = Duration::from_mins(1);
+
+/// How far a member has withdrawn from its clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Withdrawal {
+    /// Its readiness probe has failed since this time.
+    Unready(Instant),
+    /// It is out of the Service, and all nodes know that at this time.
+    Draining(Instant),
+    /// etcd accepts clients on loopback alone.
+    Closed,
+}
+
+impl Agent {
+    /// Takes the next step away from the clients, or back to them. Returns `None` if the pod's requests can be carried out now.
+    pub(super) async fn withdraw(
+        &mut self,
+        facts: &Facts,
+        pod: &OwnPod,
+        status: &StatusResponse,
+    ) -> Option<Outcome> {
+        let own = MemberId(status.header.as_ref()?.member_id);
+        let leaving = [pod.removal_request().map(|it| it.member), pod.eviction_request().map(|it| it.member)];
+        let (leaves, defragments) = (leaving.contains(&Some(own)), self.is_to_defragment(pod));
+        let is_needed = leaves || defragments && self.would_pause_clients(status);
+        let next = match self.withdrawal {
+            Some(Withdrawal::Closed) if leaves || defragments => return None,
+            Some(Withdrawal::Closed) => None,
+            _ if !is_needed => None,
+            None if self.drain_time().await.is_zero() => None,
+            None => self.has_substitutes(facts, own).await.then(|| Withdrawal::Unready(Instant::now())),
+            Some(Withdrawal::Unready(since))
+                if since.elapsed() > NOTICED_WITHIN
+                    || self.context.api.is_ready().await.is_ok_and(|is| !is) =>
+            {
+                Some(Withdrawal::Draining(Instant::now() + self.drain_time().await))
+            }
+            Some(Withdrawal::Draining(until)) if Instant::now() >= until => {
+                self.has_substitutes(facts, own).await.then_some(Withdrawal::Closed)
+            }
+            waiting => waiting,
+        };
+        let restarts = [self.withdrawal, next].contains(&Some(Withdrawal::Closed));
+        if restarts {
+            if status.leader == own.0 {
+                self.hand_over(own, &facts.config).await;
+            }
+            // Otherwise the probe could succeed while etcd stops.
+            self.context.local.runs(None);
+            tracing::info!("restarts etcd {} clients", if next.is_some() { "without" } else { "for" });
+        }
+        self.set_withdrawal(next);
+        if restarts { Some(Outcome::Stop) } else { next.map(|_| Outcome::Again(BUSY)) }
+    }
+
+    pub(super) fn set_withdrawal(&mut self, withdrawal: Option<Withdrawal>) {
+        self.withdrawal = withdrawal;
+        self.context.local.set_withdrawn(withdrawal.is_some());
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.withdrawal == Some(Withdrawal::Closed)
+    }
+
+    /// Keeps serving until all nodes have taken a deleted pod out of the Service.
+    pub(super) async fn drain(&mut self, status: &StatusResponse) {
+        let serves = status.leader != 0 && !status.is_learner && !self.is_closed();
+        let has_others = self.reporter.as_mut().is_some_and(|reporter| reporter.report().members.len() > 1);
+        if serves && has_others {
+            sleep(self.drain_time().await).await;
+        }
+    }
+
+    async fn drain_time(&self) -> Duration {
+        let seconds = timeout(BUSY, self.context.api.drain_seconds()).await;
+        Duration::from_secs(seconds.ok().flatten().unwrap_or(DRAIN_SECONDS))
+    }
+
+    fn is_to_defragment(&mut self, pod: &OwnPod) -> bool {
+        let Some(ActionRequest { task: Action::Task(Task::Defragment { .. }), occasion, .. }) =
+            pod.action_request()
+        else {
+            return false;
+        };
+        self.reporter.as_mut().is_some_and(|reporter| reporter.report().result_of(occasion).is_none())
+    }
+
+    async fn has_substitutes(&mut self, facts: &Facts, own: MemberId) -> bool {
+        self.observer.observe().await.is_ok_and(|seen| can_withdraw(&seen.live, &facts.config, own))
+    }
+}
+
+/// Whether a voter's restart keeps the quorum, and its Service has another member. The repair of an alarm doesn't wait.
+pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool {
+    let voters = || live.members.iter().filter(|member| !member.learner);
+    let others = || voters().filter(|voter| voter.id != own);
+    live.alarms.is_empty()
+        && voters().any(|voter| voter.id == own)
+        && others().count() >= 2
+        && others().all(|voter| voter.healthy_for.is_some())
+        && others().any(|voter| is_sibling(config, voter))
+}

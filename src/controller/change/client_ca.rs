@@ -1,0 +1,124 @@
+//! Another source of certificates gives the client port another CA. The members first trust both CAs, and keep their own
+//! certificates until the clients have had time to do the same.
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::Observed;
+use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::security::{Changeover, ChangeoverStage};
+use crate::controller::render::protection::{
+    Certificates, Issuer, Overlap, Port, SecretNames, Side, overlapping_cas,
+};
+use crate::controller::render::users::Binding;
+use crate::etcd::OwnedIssuerRef;
+use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
+use crate::etcd::raw::at;
+use crate::member::Config;
+use crate::text::sha256;
+
+/// The default overlap. Many clients read their CAs only when they start.
+const OVERLAP_SECONDS: u64 = 3600;
+
+/// Moves the client port one step towards valid Secrets. Returns `None` if it can have them at once.
+pub(super) fn advance(
+    observed: &Observed,
+    (secrets, config): (Secrets<'_>, &Config),
+    side: &mut Side,
+    wanted: &SecretNames,
+    was_rolled_out: bool,
+) -> Option<Changeover> {
+    let etcd = &observed.etcd;
+    let present = side.secrets().filter(|_| observed.record.is_some() && etcd.spec.replicas > 0)?.clone();
+    let works = |pairs: &SecretNames, cas: &SecretNames| {
+        secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
+    };
+    let issuer = match Port::Clients.issuer(etcd) {
+        Some((Issuer::CertManager(issuer), _)) => Some(issuer),
+        _ => None,
+    };
+    let has_former_issuer = issuer
+        .zip(observed.certificates.get(&present.server))
+        .is_some_and(|(issuer, live)| !is_of(live, issuer));
+    let differs =
+        has_former_issuer || present != *wanted && !(works(&present, wanted) && works(wanted, &present));
+    if side.overlap.is_none() && !(differs && works(&present, &present)) {
+        return None;
+    }
+
+    let cas =
+        |names: &SecretNames| secrets.find(&names.ca).map_or("", |secret| secret.text(&names.ca_key)).trim();
+    // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. That of applications shows the new CA.
+    let mut target = wanted.clone();
+    if let Some(issuer) = issuer {
+        target.ca = Issuer::CertManager(issuer).secret(etcd, &Binding::all(etcd).next()?.part());
+        if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
+            return Some(Changeover {
+                stage: ChangeoverStage::Trust,
+                trusted: format!("{}\n", cas(&present)),
+            });
+        }
+    }
+    let (former, new, place) = (cas(&present), cas(&target), overlapping_cas(etcd));
+    let trusted = if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
+    let both = SecretNames { ca: place.secret, ca_key: place.key, ..present.clone() };
+    if cas(&both) != trusted.trim() {
+        return Some(Changeover { stage: ChangeoverStage::Trust, trusted });
+    }
+
+    let hash = format!("{:.16}", sha256(new.as_bytes()));
+    let is_settled =
+        was_rolled_out && secrets.revision_of_authorities(&both).as_ref() == Some(&side.revision);
+    let recorded = side.overlap.as_ref().filter(|overlap| overlap.target == hash);
+    let since =
+        recorded.and_then(|overlap| overlap.since.or_else(|| is_settled.then(|| observed.now.as_second())));
+    let stage = match since.map(|since| end(etcd, since)) {
+        // The former certificates have expired, or were deleted.
+        _ if !works(&both, &both) => ChangeoverStage::Members,
+        None => ChangeoverStage::Trust,
+        Some(end) if observed.now < end => ChangeoverStage::Clients(end),
+        Some(_)
+            if is_settled
+                && present == trusting(wanted, &both)
+                && !has_former_issuer
+                && works(wanted, &target) =>
+        {
+            return None;
+        }
+        Some(_) => ChangeoverStage::Members,
+    };
+    let next = if stage == ChangeoverStage::Members { trusting(wanted, &both) } else { both };
+    side.revision = secrets.revision_of_authorities(&next).unwrap_or_default();
+    side.certificates = Some(Certificates::Secrets(next));
+    side.overlap = Some(Overlap { target: hash, since });
+    Some(Changeover { stage, trusted })
+}
+
+/// Combines the certificates of the one Secrets with the CAs of the others.
+fn trusting(pairs: &SecretNames, cas: &SecretNames) -> SecretNames {
+    SecretNames { ca: cas.ca.clone(), ca_key: cas.ca_key.clone(), ..pairs.clone() }
+}
+
+fn end(etcd: &Etcd, since: i64) -> Timestamp {
+    let seconds = etcd.annotations.get(CLIENT_CA_OVERLAP).and_then(|value| overlap_seconds(value));
+    Timestamp::from_second(since.saturating_add_unsigned(seconds.unwrap_or(OVERLAP_SECONDS)))
+        .unwrap_or_default()
+}
+
+/// Whether a Certificate names this issuer.
+pub(super) fn is_of(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
+    serde_json::from_value(at(at(certificate, "spec"), "issuerRef").clone())
+        .is_ok_and(|named: OwnedIssuerRef| named == *issuer)
+}
+
+/// Whether cert-manager has followed the present spec of a Certificate.
+fn is_issued(certificate: &Value) -> bool {
+    let mut conditions =
+        certificate.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
+    conditions.any(|it| {
+        it["type"] == "Ready"
+            && it["status"] == "True"
+            && it.get("observedGeneration") == certificate.pointer("/metadata/generation")
+    })
+}
