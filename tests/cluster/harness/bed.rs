@@ -22,6 +22,8 @@ pub struct Options<'a> {
     pub two_nodes: bool,
     /// Whether to start only the API server and etcd.
     pub control_plane: bool,
+    /// Whether DNS caches answers for 30 s.
+    pub slow_dns: bool,
     /// Additional flags of the API server.
     pub apiserver_flags: Vec<String>,
 }
@@ -64,6 +66,7 @@ impl Bed {
         if options.two_nodes {
             command.args(["--nodes", "2"]);
         }
+        command.args(options.slow_dns.then_some("--slow-dns"));
         if options.control_plane {
             command.arg("--control-plane");
         }

@@ -56,6 +56,18 @@ impl Installed {
         Self::with(&Options::default(), VALIDATING)
     }
 
+    /// Starts an installation whose DNS and waits between members take as long as in production.
+    pub fn start_unhurried(server: &str) -> Self {
+        let installed = Self::with(&Options { slow_dns: true, ..Options::default() }, server);
+        let (controller, waits) = (
+            "deployment/etcd-warden-controller",
+            ["ETCD_WARDEN_MEMBER_DRAIN_TIME=5s", "ETCD_WARDEN_CLIENT_RECONNECT_TIME=30s"],
+        );
+        installed.kubectl(&[&["set", "env", controller], &waits[..]].concat()).ok();
+        installed.kubectl(&["rollout", "status", controller, "--timeout=2m"]).ok();
+        installed
+    }
+
     fn with(options: &Options<'_>, server: &str) -> Self {
         let installed = Self::on(with_image(options), server);
         installed.apply("crd");

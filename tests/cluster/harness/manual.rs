@@ -40,7 +40,12 @@ impl<'a> Shell<'a> {
     }
 
     pub fn run(&self, commands: &str) -> Output {
-        let (bed, folder) = (self.shop.bed, tempfile::tempdir().unwrap());
+        Output::of(&mut self.command(&tempfile::tempdir().unwrap(), commands), "")
+    }
+
+    /// Returns a command that runs a script in this directory.
+    pub fn command(&self, folder: &tempfile::TempDir, commands: &str) -> Command {
+        let bed = self.shop.bed;
         let resolver = format!("nameserver 10.200.{}.1\nsearch cluster.local\noptions ndots:5\n", bed.number);
         fs::write(folder.path().join("resolv.conf"), resolver).unwrap();
         let mut script = String::from(
@@ -67,9 +72,7 @@ impl<'a> Shell<'a> {
             .env("HOME", folder.path())
             .env("PROGRAM", env!("CARGO_BIN_EXE_etcd-warden"))
             .env("IMAGE", self.image);
-        Output::of(
-            command.env("PATCH", json!({"spec": self.spec}).to_string()).envs(self.variables.clone()),
-            "",
-        )
+        command.env("PATCH", json!({"spec": self.spec}).to_string()).envs(self.variables.clone());
+        command
     }
 }

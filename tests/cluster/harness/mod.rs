@@ -6,6 +6,7 @@ mod bed;
 pub mod cases;
 pub mod certificates;
 pub mod chart;
+pub mod clients;
 mod dice;
 #[path = "../../support/druid.rs"]
 pub mod druid;

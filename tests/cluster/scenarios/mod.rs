@@ -2,6 +2,7 @@
 
 mod accepted;
 mod admission;
+mod applications;
 mod argo_cd;
 mod authorities;
 mod autoscaling;
