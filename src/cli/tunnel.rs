@@ -3,6 +3,9 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use k8s_openapi::api::core::v1::Pod;
+use kube::Api;
+use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
@@ -10,10 +13,11 @@ use tokio::time::timeout;
 use super::Failure;
 use super::which::Named;
 use crate::controller::Etcd;
-use crate::controller::render::{client_secrets, overlapping_cas};
+use crate::controller::render::client_secrets;
 use crate::etcd::CLIENT_PORT;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust};
+use crate::kubernetes::Target;
 use crate::text::escaped;
 
 /// A client of one member. The tunnel closes when it is dropped.
@@ -59,15 +63,11 @@ impl Tunnel {
         // It writes a line for each connection, and would end at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
-        // While CAs overlap, the members still have certificates of the former one.
-        let both = if etcd.status.condition("TLSReady").is_some_and(|tls| tls.reason == "Changing") {
-            named.secret(&overlapping_cas(etcd)).await.unwrap_or_default()
-        } else {
-            Vec::new()
-        };
-        let files = match client_secrets(etcd) {
+        let pods: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
+        let found = Target::in_namespace("get", "pods", &named.namespace, &pod).call(pods.get(&pod)).await;
+        let files = match client_secrets(etcd, &json!(found.ok())) {
             Some([ca, certificate, key]) => Some(Files {
-                ca: [both, named.secret(&ca).await?].concat(),
+                ca: named.secret(&ca).await?,
                 certificate: named.secret(&certificate).await?,
                 key: named.secret(&key).await?.into(),
             }),

@@ -8,13 +8,13 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
+use crate::controller::render::annotation;
 use crate::controller::render::protection::{
     Certificates, Issuer, Overlap, Port, SecretNames, Side, overlapping_cas,
 };
 use crate::controller::render::users::Binding;
 use crate::etcd::OwnedIssuerRef;
 use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
-use crate::etcd::raw::at;
 use crate::member::Config;
 use crate::text::sha256;
 
@@ -43,7 +43,10 @@ pub(super) fn advance(
         .is_some_and(|(issuer, live)| !is_of(live, issuer));
     let differs =
         has_former_issuer || present != *wanted && !(works(&present, wanted) && works(wanted, &present));
-    if side.overlap.is_none() && !(differs && works(&present, &present)) {
+    let place = overlapping_cas(etcd);
+    // The record stays during the last rollout, which drops the former CA.
+    let overlap = side.overlap.clone().filter(|_| present.ca == place.secret);
+    if overlap.is_none() && !(differs && works(&present, &present)) {
         return None;
     }
 
@@ -56,21 +59,23 @@ pub(super) fn advance(
         if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
             return Some(Changeover {
                 stage: ChangeoverStage::Trust,
+                keeps_certificates: true,
                 trusted: format!("{}\n", cas(&present)),
             });
         }
     }
-    let (former, new, place) = (cas(&present), cas(&target), overlapping_cas(etcd));
+    let (former, new) = (cas(&present), cas(&target));
     let trusted = if former.contains(new) { format!("{former}\n") } else { format!("{former}\n{new}\n") };
     let both = SecretNames { ca: place.secret, ca_key: place.key, ..present.clone() };
     if cas(&both) != trusted.trim() {
-        return Some(Changeover { stage: ChangeoverStage::Trust, trusted });
+        return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
     }
 
-    let hash = format!("{:.16}", sha256(new.as_bytes()));
+    let [origin, hash] = [former, new].map(|cas| format!("{:.16}", sha256(cas.as_bytes())));
+    let origin = overlap.as_ref().map_or(origin, |overlap| overlap.origin.clone());
     let is_settled =
         was_rolled_out && secrets.revision_of_authorities(&both).as_ref() == Some(&side.revision);
-    let recorded = side.overlap.as_ref().filter(|overlap| overlap.target == hash);
+    let recorded = overlap.filter(|overlap| overlap.target == hash);
     let since =
         recorded.and_then(|overlap| overlap.since.or_else(|| is_settled.then(|| observed.now.as_second())));
     let stage = match since.map(|since| end(etcd, since)) {
@@ -88,11 +93,13 @@ pub(super) fn advance(
         }
         Some(_) => ChangeoverStage::Members,
     };
-    let next = if stage == ChangeoverStage::Members { trusting(wanted, &both) } else { both };
+    // If the change is taken back, all clients still trust the wanted certificates, and some may trust no others.
+    let keeps_certificates = stage != ChangeoverStage::Members && origin != hash;
+    let next = if keeps_certificates { both } else { trusting(wanted, &both) };
     side.revision = secrets.revision_of_authorities(&next).unwrap_or_default();
     side.certificates = Some(Certificates::Secrets(next));
-    side.overlap = Some(Overlap { target: hash, since });
-    Some(Changeover { stage, trusted })
+    side.overlap = Some(Overlap { origin, target: hash, since });
+    Some(Changeover { stage, trusted, keeps_certificates })
 }
 
 /// Combines the certificates of the one Secrets with the CAs of the others.
@@ -106,10 +113,17 @@ fn end(etcd: &Etcd, since: i64) -> Timestamp {
         .unwrap_or_default()
 }
 
-/// Whether a Certificate names this issuer.
+/// Annotation of a Certificate with the issuer that was requested. A webhook may rewrite that in its spec.
+pub(super) const ISSUER: &str = "etcd-warden.dev/issuer";
+
+/// Returns the value of that annotation.
+pub(super) fn issuer_title(issuer: &OwnedIssuerRef) -> String {
+    format!("{}/{}/{}", issuer.group, issuer.kind, issuer.name)
+}
+
+/// Whether a Certificate was requested from this issuer, or by a release that didn't record it.
 pub(super) fn is_of(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
-    serde_json::from_value(at(at(certificate, "spec"), "issuerRef").clone())
-        .is_ok_and(|named: OwnedIssuerRef| named == *issuer)
+    annotation(certificate, ISSUER).is_none_or(|title| title == issuer_title(issuer))
 }
 
 /// Whether cert-manager has followed the present spec of a Certificate.

@@ -19,6 +19,10 @@ pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
         };
         let removal = pod.removal_requested.map(|id| stays(id) || observed.is_to_leave(pod));
         let eviction = pod.eviction_requested.map(|id| {
+            // Another member takes over from one that was to remove itself, and has failed.
+            if observed.member_id(pod.ordinal) == Some(id) && (!pod.is_running || observed.is_stranded(pod)) {
+                return false;
+            }
             stays(id) || helpless.as_ref().is_none_or(|helpless| is_evicting(observed, helpless, id))
         });
         // A container that starts again would repeat a task that is done.

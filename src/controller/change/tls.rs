@@ -180,6 +180,9 @@ impl Security {
             switch.check(&wanted)
         };
         self.is_pending |= is_issued && valid.is_err();
+        if side.overlap.is_some() && switch.secrets.is_none() {
+            return side;
+        }
         if switch.was_rolled_out {
             side.before = side.level;
         }
@@ -204,7 +207,9 @@ impl Security {
             side.certificates.clone_from(&wanted.certificates);
         }
         let has_wanted = side.certificates == wanted.certificates;
-        side.overlap.take_if(|_| has_wanted || side.level == Level::Plain);
+        let is_complete = switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
+        side.overlap
+            .take_if(|_| is_complete || has_wanted && etcd.spec.replicas == 0 || side.level == Level::Plain);
         match side.secrets().zip(switch.secrets) {
             _ if side.level == Level::Plain => (side.certificates, side.revision) = (None, String::new()),
             _ if has_wanted && !port.has_own_bundle(etcd) => side.revision.clear(),

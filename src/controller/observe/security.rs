@@ -41,6 +41,8 @@ pub(in crate::controller) struct Changeover {
     pub(in crate::controller) stage: ChangeoverStage,
     /// The CAs that members and clients trust meanwhile.
     pub(in crate::controller) trusted: String,
+    /// Whether the members keep their present certificates for now.
+    pub(in crate::controller) keeps_certificates: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,10 +62,7 @@ impl Changeover {
             ChangeoverStage::Clients(until) => format!(
                 "clients have until {until} to load their new certificate and both CAs: to change that time, set the annotation {CLIENT_CA_OVERLAP}"
             ),
-            ChangeoverStage::Members => {
-                "the members get certificates of the new CA of clients, and then drop the former CA"
-                    .to_owned()
-            }
+            ChangeoverStage::Members => "the members get certificates of the new CA of clients".to_owned(),
         }
     }
 }
@@ -74,8 +73,13 @@ impl Security {
         let (next, wanted) = (self.next.side(port), self.wanted.side(port));
         let is_kept = port == Port::Peers && self.keeps_peer_scheme;
         next.level != next.before
-            || port == Port::Clients && self.changeover.is_some()
+            || port == Port::Clients && self.changes_client_ca()
             || !is_kept && (next.level, &next.certificates) != (wanted.level, &wanted.certificates)
+    }
+
+    /// Whether a member may still trust the client CA of a former source.
+    pub(in crate::controller) const fn changes_client_ca(&self) -> bool {
+        self.changeover.is_some() || self.next.clients.overlap.is_some()
     }
 
     /// Whether clients are to use TLS now: all members serve it, and it is wanted or the only scheme.

@@ -46,6 +46,8 @@ pub(in crate::controller) struct Side {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(in crate::controller) struct Overlap {
+    /// A hash of the CA with which the change began.
+    pub(in crate::controller) origin: String,
     /// A hash of the new CA.
     pub(in crate::controller) target: String,
     /// Since when all members trust it, in seconds since 1970.
@@ -204,9 +206,11 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
 }
 
 /// Returns Secret and key of the CA, the certificate and the private key with which the members' own clients connect.
-pub(crate) fn client_secrets(etcd: &Etcd) -> Option<[PasswordRef; 3]> {
+/// During a change, those of a pod differ from those of the spec.
+pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
-    let names = wanted.clients.secrets()?;
+    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, Some(&json!({"spec": {"template": pod}})));
+    let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
     Some(
         [(&names.ca, &*names.ca_key), (own, "tls.crt"), (own, "tls.key")]
@@ -226,7 +230,7 @@ pub(in crate::controller) fn bundle_secret(etcd: &Etcd) -> String {
 }
 
 /// Returns where the former and the new CA of the client port are while they overlap.
-pub(crate) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
+pub(in crate::controller) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
     PasswordRef::new(format!("{}-client-bundle", etcd.name), CA_KEY)
 }
 

@@ -213,8 +213,11 @@ fn history_is_short_and_forgets_nothing_that_would_repeat() {
 fn replacement_goes_on_once_the_removal_has_begun() {
     let mut world = world();
     world.request("a", &json!({"replaceMember": {"member": "main-1", "newVolume": true}}));
-    assert!(matches!(&world.clone().settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1"));
-    world.pods[1].is_ready = false;
+    assert!(matches!(&world.settle()[..], [Write::RequestEviction(pod, _)] if pod.name == "main-1"));
+    world.pods[1].eviction_requested = Some(MemberId(1));
+    (world.pods[1].is_ready, world.pods[1].is_running) = (false, false);
+    assert!(world.reconcile_once().writes.iter().any(|write| matches!(write, Write::RevokeRequests(_))));
+    world.pods[1].eviction_requested = None;
     let [Write::RequestEviction(pod, request)] = &world.settle()[..] else { panic!() };
     assert_eq!((pod.name.as_str(), request.member), ("main-0", MemberId(1)));
     world.pods[0].eviction_requested = Some(MemberId(1));

@@ -157,6 +157,6 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
         }))
     };
     security.is_rolled_out
-        && security.changeover.is_none()
+        && !security.changes_client_ca()
         && Port::ALL.into_iter().filter(|port| port.has_own_ca(etcd)).all(|port| is_used(port) == Some(true))
 }

@@ -7,11 +7,10 @@ use serde_json::{Value, json};
 
 use super::authorities::lifetime;
 use super::{Planner, data};
-use crate::controller::change::client_ca::is_of;
+use crate::controller::change::client_ca::{ISSUER, is_of, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
-use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::plan::Write;
 use crate::controller::render::protection::{CA_KEY, Issuer, Port};
 use crate::controller::render::users::{Binding, GATEWAY};
@@ -149,7 +148,7 @@ impl Planner<'_> {
     /// Whether members use this Secret, and clients may not trust another CA yet.
     fn keeps_issuer(&self, secret: &str) -> bool {
         let security = &self.observed.security;
-        security.changeover.as_ref().is_some_and(|it| it.stage != ChangeoverStage::Members)
+        security.changeover.as_ref().is_some_and(|it| it.keeps_certificates)
             && security
                 .next
                 .clients
@@ -180,7 +179,7 @@ impl Planner<'_> {
         let wanted = json!({
             "apiVersion": "cert-manager.io/v1", "kind": "Certificate",
             "metadata": {
-                "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name), "annotations": {BELONGS_TO: etcd.uid},
+                "name": name, "namespace": etcd.namespace, "labels": common_labels(&etcd.name), "annotations": {BELONGS_TO: etcd.uid, ISSUER: issuer_title(issuer)},
                 "ownerReferences": [owner(etcd)],
             },
             "spec": with(spec, "commonName", common_name),

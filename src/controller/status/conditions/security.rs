@@ -44,6 +44,9 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         (Some(why), _) | (None, Some(why)) => finding(Reason::InvalidSecret, why),
         _ if let Some(why) = failed_handshake(observed) => finding(Reason::Changing, why),
         _ if let Some(changeover) = &security.changeover => finding(Reason::Changing, changeover.describe()),
+        _ if security.changes_client_ca() => {
+            finding(Reason::Changing, "the members restart to drop the former CA of clients")
+        }
         (None, None) if !switching.is_empty() => finding(
             Reason::Changing,
             format!("TLS for {} is being changed, with two rounds of restarts", switching.join(" and ")),

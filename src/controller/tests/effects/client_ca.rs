@@ -49,6 +49,16 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
                 clients.insert(0, of_client(&cluster));
                 // Pods of the step before still run, and some clients have the files of 40 minutes ago.
                 let now = cluster.world.now;
+                let never_reloads = of_client(&before);
+                if back.is_some_and(|back| step > back + 1) {
+                    assert!(
+                        accepts(&never_reloads, &members[0], now),
+                        "{from:?} to {to:?}, back at {back:?}: step {step}"
+                    );
+                }
+                if back.is_none() && cluster.world.etcd.status.is_true("TLSReady") && step > 1 {
+                    assert!(!accepts(&members[1], &never_reloads, now), "{from:?} to {to:?}: step {step}");
+                }
                 for member in &members[..2] {
                     let connects = |client| accepts(member, client, now) && accepts(client, member, now);
                     assert!(
