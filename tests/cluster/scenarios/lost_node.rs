@@ -80,7 +80,7 @@ fn a_lost_node_leads_back_to_all_members() {
     one.until("AllMembersReady", "False", "node node-2");
     let shown = one.shown();
     println!("{shown}");
-    assert_eq!(shown.to_lowercase().matches(" leader ").count(), 1, "{shown}");
+    assert_eq!(shown.matches("this Etcd  leader ").count(), 1, "{shown}");
     assert_ne!(one.condition("DataVolumesReady").0, "True");
     assert!(refused(one, &["replace-member", "main", "main-2"]).contains("--delete-volume"));
     replace(one, "main-2");

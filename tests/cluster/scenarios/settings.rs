@@ -38,11 +38,12 @@ fn settings_are_rolled_out_and_a_bad_one_stops_at_one_member() {
     assert!(log.contains("promoted") && !log.contains(r#"{"level":"info","ts""#), "{log}");
 
     let before = [0, 1, 2].map(|ordinal| main.pod_uid(ordinal));
-    main.change(&json!({"etcd": {"settings": {"cipher-suites": ["TLS_NO_SUCH_SUITE"]}}}));
-    main.until("AllMembersUpdated", "False", "TLS_NO_SUCH_SUITE");
+    // Admission knows the values of etcd's settings, but not those of Go's.
+    main.change(&json!({"etcd": {"env": [{"name": "GODEBUG", "value": "cgocheck=2"}]}}));
+    main.until("AllMembersUpdated", "False", "[Configuration]");
     writer.until_more_than(writer.count() + 20);
     assert_eq!((0..3).filter(|ordinal| before.contains(&main.pod_uid(*ordinal))).count(), 2);
-    main.change(&json!({"etcd": {"settings": {"cipher-suites": null}}}));
+    main.change(&json!({"etcd": {"env": null}}));
     settle(&main);
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 2);
