@@ -295,11 +295,9 @@ async fn full_snapshot_is_taken_on_request_and_its_proof_is_noted() {
     let count =
         |wanted: fn(&Object) -> bool| objects(&store).iter().filter(|(_, object)| wanted(object)).count();
     assert_eq!(count(|object| matches!(object, Object::Full(..))), 2);
-    assert_eq!(
-        count(|object| matches!(object, Object::Note(_, Note::FullWanted(_)))),
-        0,
-        "the request is done"
-    );
+    until("the request is deleted", || {
+        count(|object| matches!(object, Object::Note(_, Note::FullWanted(_)))) == 0
+    });
     put_and_wait(&cluster, &store, "second").await;
     let scratch = cluster.directory().to_str().unwrap();
     succeed(&cluster, &["verify", &text, "--scratch-dir", scratch]);
