@@ -338,7 +338,7 @@ impl Store {
         let container = location.container.as_str();
         let objects: Arc<dyn ObjectStore> = match location.provider {
             Provider::S3 => {
-                let builder = s3(credentials, endpoint)?;
+                let builder = s3(credentials, container, endpoint)?;
                 Arc::new(builder.with_bucket_name(container).with_retry(retry).build().map_err(setup)?)
             }
             Provider::Azure => {

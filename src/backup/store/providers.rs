@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
@@ -118,7 +120,27 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
     Ok(options)
 }
 
-pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<AmazonS3Builder, StoreError> {
+/// Returns the key for SSE-C in base64. A Secret has its 32 bytes as they are, or in base64.
+fn customer_key(key: &str) -> Result<String, StoreError> {
+    match BASE64_STANDARD.decode(key).map(|bytes| bytes.len()) {
+        Ok(32) => Ok(key.to_owned()),
+        _ if key.len() == 32 => Ok(BASE64_STANDARD.encode(key)),
+        _ => Err(invalid("sseCustomerKey", "write 32 characters, or 32 bytes in base64")),
+    }
+}
+
+/// Whether the bucket goes into the host name. As for Amazon's own clients, that needs a DNS label and a host that is no IP address.
+fn is_virtual_hosted(credentials: &Credentials, bucket: &str, endpoint: Option<&str>) -> bool {
+    credentials.get("s3ForcePathStyle").is_some_and(|value| value.eq_ignore_ascii_case("false"))
+        && bucket.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        && endpoint.is_none_or(|endpoint| Url::parse(endpoint).is_ok_and(|url| url.domain().is_some()))
+}
+
+pub(super) fn s3(
+    credentials: &Credentials,
+    bucket: &str,
+    endpoint: Option<&str>,
+) -> Result<AmazonS3Builder, StoreError> {
     let has_identity = credentials.has_only(S3_SETTINGS);
     let variable = |name: &str| std::env::var(name).ok().filter(|_| has_identity);
     let of_variable =
@@ -143,7 +165,13 @@ pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<Am
         let checked = if is_in_host { checked_host_part } else { checked_header_part };
         builder = builder.with_region(checked("region", region)?);
     }
-    if let Some(endpoint) = endpoint {
+    let mut endpoint = endpoint.map(str::to_owned);
+    if is_virtual_hosted(credentials, bucket, endpoint.as_deref()) {
+        builder = builder.with_virtual_hosted_style_request(true);
+        endpoint = endpoint
+            .map(|endpoint| endpoint.trim_end_matches('/').replacen("://", &format!("://{bucket}."), 1));
+    }
+    if let Some(endpoint) = &endpoint {
         builder = builder.with_endpoint(endpoint).with_config(AmazonS3ConfigKey::S3Endpoint, endpoint);
     }
     // A bucket with an object lock demands checksums. Some stores that aren't Amazon's reject them.
@@ -153,7 +181,7 @@ pub(super) fn s3(credentials: &Credentials, endpoint: Option<&str>) -> Result<Am
         builder = builder.with_checksum_algorithm(Checksum::SHA256);
     }
     if let Some(key) = credentials.get("sseCustomerKey") {
-        builder = builder.with_ssec_encryption(key);
+        builder = builder.with_ssec_encryption(customer_key(key)?);
     }
     Ok(builder.with_client_options(options))
 }
@@ -241,6 +269,7 @@ mod tests {
             ("s3://b", "endpoint", "http:/localhost", "endpoint"),
             ("s3://b", "region", "x@127.0.0.1:1/", "region"),
             ("s3://b", "accessKeyID", "one\ntwo", "accessKeyID"),
+            ("s3://b", "sseCustomerKey", "dG9vIHNob3J0", "sseCustomerKey"),
             ("azure://c", "storageAccount", "my account", "storageAccount"),
             ("azure://c", "domain", "local host", "endpoint"),
             ("gs://b", GOOGLE_ENDPOINT, "localhost:4443", "endpoint"),
@@ -267,7 +296,7 @@ mod tests {
 
     #[test]
     fn misspelt_key_is_not_replaced_by_an_identity() {
-        let error = s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), None).unwrap_err();
+        let error = s3(&secret(&[("region", "r"), ("accessKeyId", "me")]), "b", None).unwrap_err();
         assert_eq!(error.to_string(), "the credentials have no accessKeyID");
     }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use object_store::{Error, ObjectStoreExt as _, PutMode, WriteMultipart};
+use rustix::io::Errno;
 use tokio::time::sleep;
 
 use super::{SILENCE, Store, StoreError, within};
@@ -58,7 +59,10 @@ impl Store {
                     sleep(CONFLICTS.1).await;
                 }
                 // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has the status only as text.
-                Err(error) if is_conditional && is_not_implemented(&causes(&error)) => {
+                Err(error)
+                    if is_conditional
+                        && (is_not_implemented(&causes(&error)) || lacks_hard_links(&error)) =>
+                {
                     self.rejects_conditions.store(true, Ordering::Relaxed);
                 }
                 Err(error) => break error,
@@ -76,6 +80,15 @@ impl Store {
 
 fn is_not_implemented(error: &str) -> bool {
     ["501 Not Implemented", "<Code>NotImplemented<"].iter().any(|text| error.contains(text))
+}
+
+/// In a directory, a conditional write is a hard link, which SMB shares and many FUSE file systems lack.
+fn lacks_hard_links(error: &(dyn std::error::Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |error| error.source());
+    let number = causes.find_map(|cause| Errno::from_io_error(cause.downcast_ref()?));
+    number.is_some_and(|number| {
+        [Errno::PERM, Errno::NOTSUP, Errno::OPNOTSUPP, Errno::NOSYS, Errno::MLINK].contains(&number)
+    })
 }
 
 /// An object that is being uploaded. A small one takes a single request.
