@@ -9,6 +9,7 @@
 //! | [`telemetry`] | logging | |
 //! | `table` | aligns tables for a terminal | |
 //! | `memory` | finds how much memory a process may use | |
+//! | `crypto` | lets TLS clients present certificates of X.509 version 1 | |
 //! | `time` | parses times as people type them | |
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
 //! | [`member`] | the data that the controller and the members' agents exchange | |
@@ -21,14 +22,14 @@
 //! | [`audit`] | the audit log of decisions: its records, its files, and queries | `manifest`, `time` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `etcd`, `rules` |
 //! | [`lint`] | applies the rules to manifests without a server | `admission`, `audit`, `diagnostics`, `etcd`, `manifest`, `rules` |
-//! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `etcd` |
+//! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
 //! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `etcd`, `pki`, `renamed`, `rules` |
-//! | [`etcd_client`] | a client of etcd's API | `etcd`, `member`, `pb` |
+//! | [`etcd_client`] | a client of etcd's API | `crypto`, `etcd`, `member`, `pb` |
 //! | `import` | asks a running cluster, and derives the Etcd that joins it | `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |
-//! | `keys` | the keys of a moment, the difference between two, and how to undo it | `data_dir`, `etcd_client` |
+//! | `keys` | the keys of a moment, the difference between two, how to undo it, and what fills a database | `data_dir`, `etcd_client`, `member` |
 //! | [`backup`] | backups in object stores, and point-in-time recovery | `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `memory`, `moment`, `pb`, `time` |
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
 //! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `pki`, `renamed` |
@@ -41,6 +42,7 @@ pub mod audit;
 pub mod backup;
 pub mod cli;
 pub mod controller;
+mod crypto;
 pub mod data_dir;
 pub mod diagnostics;
 pub mod etcd;

@@ -36,6 +36,7 @@ var (
 	changes   = flag.Int("changes", 1_000_000, "changes after the full snapshot")
 	writers   = flag.Int("writers", 32, "clients that write at the same time")
 	scaling   = flag.Bool("scaling", false, "measure how the cost grows instead")
+	files     = flag.Bool("files", false, "measure the reading of snapshot files instead")
 	others    = flag.Bool("others", true, "also recover as etcd-backup-restore does, which takes longest")
 	valueSize = flag.Int("value", large, "size of the database's values in bytes")
 	directory string
@@ -61,6 +62,10 @@ func main() {
 	directory, err = os.MkdirTemp("", "backup-")
 	check(err)
 	defer os.RemoveAll(directory)
+	if *files {
+		measureFiles()
+		return
+	}
 	if *scaling {
 		measureScaling()
 		return

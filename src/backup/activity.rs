@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use jiff::Timestamp;
 use prost::Message as _;
 
 use super::cursor::prefetch;
@@ -10,6 +11,7 @@ use super::history::{History, TimelineId};
 use super::object::Part;
 use super::part::PartContent;
 use super::replay::{ReplayError, parse_part};
+use super::request::Description;
 use super::store::Store;
 use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::operation::Request as Operation;
@@ -19,6 +21,9 @@ use crate::pb::walpb::{Entry, Request};
 const READ_MAX: u64 = 16 * 1024 * 1024;
 /// Number of counts that are remembered. A busy cluster has one for each second.
 const KEPT_MAX: usize = 1_000_000;
+
+/// The start of the key that agents delete, to check that writes work.
+const WRITE_CHECK: &[u8] = b"\0etcd-warden/";
 
 /// The requests of a time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -55,8 +60,7 @@ impl Count {
     fn add_operation(&mut self, operation: &Operation, index: u64) {
         match operation {
             Operation::Put(_) => self.writes += 1,
-            // The agents' write check.
-            Operation::DeleteRange(range) if range.key.starts_with(b"\0etcd-warden/") => return,
+            Operation::DeleteRange(range) if range.key.starts_with(WRITE_CHECK) => return,
             Operation::DeleteRange(range) if range.range_end.is_empty() => self.deletions += 1,
             Operation::DeleteRange(_) => self.ranges += 1,
             Operation::Txn(txn) => {
@@ -180,4 +184,35 @@ impl Activity {
             }
         }
     }
+}
+
+/// Visits the key of each write and deletion that was requested after a time.
+pub(crate) async fn visit_writes(
+    store: &Store,
+    history: &History,
+    since: Timestamp,
+    mut visit: impl FnMut(&[u8]),
+) -> Result<(), ReplayError> {
+    let parts = || history.timeline.parts.iter().filter(|part| part.until > since);
+    let mut fetched = prefetch(store, history, parts());
+    // Two members may have uploaded the same entries.
+    let mut last = 0;
+    for part in parts() {
+        let content = parse_part(history.directory(), part, &fetched.next().await?)?;
+        last = content
+            .marks()
+            .filter(|mark| mark.time <= since.as_millisecond())
+            .map(|mark| mark.index)
+            .fold(last, u64::max);
+        for record in &content.records {
+            if let Some(Content::Entry(entry)) = &record.content
+                && entry.index > last
+            {
+                last = entry.index;
+                let keys = Description::of(entry).into_iter().flat_map(Description::into_keys);
+                keys.filter(|key| !key.starts_with(WRITE_CHECK)).for_each(|key| visit(&key));
+            }
+        }
+    }
+    Ok(())
 }

@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use super::compression::Decoder;
 use super::object::Full;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
-use super::snapshot::{Checked, Description, Stored};
+use super::snapshot::{Checked, Stored};
 use super::store::{Store, StoreError};
 use crate::data_dir::database::{self, Position};
 use crate::member::ClusterId;
@@ -35,11 +35,12 @@ pub(super) async fn read_description(
 
 impl Recovery<'_> {
     /// Downloads a snapshot of this timeline.
-    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Description), ReplayError> {
+    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Stored), ReplayError> {
         let name = full.snapshot_name();
         let (stored, stream) =
             tokio::join!(read_description(self.store, self.cluster, full), self.store.stream(&name));
-        let description = stored?.description;
+        let stored = stored?;
+        let description = &stored.description;
         self.can_read(&description.etcd)?;
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
@@ -51,7 +52,7 @@ impl Recovery<'_> {
         }
         // A database's own index omits the last entries if they changed no key.
         base.index = base.index.max(full.at_least);
-        Ok((base, description))
+        Ok((base, stored))
     }
 
     /// Downloads a snapshot that has no description.

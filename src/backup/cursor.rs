@@ -12,7 +12,7 @@ use super::part::PartError;
 use super::plan::Refusal;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
 use super::replica::Replica;
-use super::request::is_replayed;
+use super::request::{is_compaction, is_replayed, is_v2_write};
 use super::snapshot::Fingerprint;
 use super::store::{Prefetch, Store};
 use super::timeline::Target;
@@ -56,6 +56,10 @@ impl<'r> Database<'r> {
         Ok(self.replica.insert(replica))
     }
 
+    fn path(&self) -> PathBuf {
+        self.replica.as_ref().map_or_else(|| self.file.clone(), Replica::database)
+    }
+
     fn data(&self) -> PathBuf {
         self.scratch.join("replay")
     }
@@ -66,10 +70,9 @@ impl<'r> Database<'r> {
 
     /// Returns its revision, and the one that it is compacted at, once it contains every request.
     async fn revisions(&mut self) -> Result<(i64, i64), ReplayError> {
-        let mut path = self.file.clone();
+        let path = self.path();
         if let Some(replica) = &mut self.replica {
             replica.flush().await?;
-            path = replica.database();
         }
         // A compaction may still move pages, so that a single read can fail or mislead.
         let read = || Ok((database::position(&path)?.revision, database::compacted(&path)?));
@@ -137,6 +140,9 @@ impl Wal {
     }
 }
 
+/// Reads a database whose history is about to be compacted.
+pub(crate) type Harvest<'h> = &'h (dyn Fn(&Path) -> io::Result<()> + Sync);
+
 /// A database, and the WAL that follows it.
 pub(super) struct Cursor<'r> {
     recovery: &'r Recovery<'r>,
@@ -150,6 +156,9 @@ pub(super) struct Cursor<'r> {
     overlap: Vec<Fingerprint>,
     /// The parts that were read, each with its marks.
     pub(super) read: Vec<(Part, Vec<Mark>)>,
+    /// Whether it has passed over a client's write to the v2 API.
+    pub(super) has_dropped_v2: bool,
+    pub(super) harvest: Option<Harvest<'r>>,
 }
 
 impl<'r> Cursor<'r> {
@@ -164,6 +173,8 @@ impl<'r> Cursor<'r> {
             entries: VecDeque::new(),
             overlap: Vec::new(),
             read: Vec::new(),
+            has_dropped_v2: false,
+            harvest: None,
         }
     }
 
@@ -201,7 +212,13 @@ impl<'r> Cursor<'r> {
                 return Err(ReplayError::Missing(self.index + 1));
             }
             if entry.index > self.index {
+                if let Some(harvest) = self.harvest.filter(|_| is_compaction(&entry)) {
+                    self.database.revisions().await?;
+                    let path = self.database.path();
+                    harvest(&path).map_err(|cause| ReplayError::Write { path, cause })?;
+                }
                 self.index = entry.index;
+                self.has_dropped_v2 |= is_v2_write(&entry);
                 if is_replayed(&entry) {
                     self.database.apply(entry.data).await?;
                 }
@@ -257,10 +274,7 @@ impl<'r> Cursor<'r> {
     pub(super) async fn pause(&mut self) -> Result<(PathBuf, i64), RecoveryError> {
         let (revision, _) = self.database.revisions().await?;
         check_revision(&self.read, self.index, revision)?;
-        Ok((
-            self.database.replica.as_ref().map_or_else(|| self.database.file.clone(), Replica::database),
-            revision,
-        ))
+        Ok((self.database.path(), revision))
     }
 
     /// Ends the replay, and checks it.

@@ -122,6 +122,18 @@ pub fn chain(names: &[String], target: Target) -> Option<Chain> {
     Some(Chain { full, changes })
 }
 
+/// Returns a chain to the same state from an earlier full snapshot, if deltas without a gap lead there.
+pub(super) fn bypass(mut names: Vec<String>, damaged: &Chain, target: Target) -> Option<Chain> {
+    names.retain(|name| *name != damaged.full.name);
+    let longer = chain(&names, target)?;
+    // The deltas of a rewound cluster repeat revisions.
+    let is_one_history =
+        longer.changes.is_sorted_by(|one, next| one.taken <= next.taken && one.revision < next.revision);
+    let leads_there = longer.newest().revision == damaged.newest().revision
+        && find_shortfall(&names, &longer, target).is_none();
+    (is_one_history && leads_there).then_some(longer)
+}
+
 /// Why a chain doesn't lead to the wanted state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Shortfall {

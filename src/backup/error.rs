@@ -19,8 +19,11 @@ pub(crate) enum RecoveryError {
     #[error("{cause}. To accept the loss of all later writes, recover with --before {before}")]
     Wal { cause: Box<ReplayError>, before: u64 },
     /// A delta of etcd-backup-restore is damaged.
-    #[error("{name}: {fault}")]
-    Changes { name: String, fault: ChangesError },
+    #[error("{name}: {fault}. To accept the loss of all later writes, recover with --revision {after}")]
+    Changes { name: String, fault: ChangesError, after: i64 },
+    /// Its full snapshot is damaged, and no deltas lead past that.
+    #[error("{cause}. To accept the loss of later writes, recover with --revision {}, or an earlier one", .revision - 1)]
+    Full { cause: Box<ReplayError>, revision: i64 },
     /// The replay has led to another revision than the cluster had.
     #[error(
         "the replay reached revision {found}, but the cluster had {expected}: the backup mixes two histories, or is \
@@ -73,7 +76,7 @@ impl RecoveryError {
     pub(super) fn into_replay_error(self) -> ReplayError {
         match self {
             Self::Replay(error) => error,
-            Self::Wal { cause, .. } => *cause,
+            Self::Wal { cause, .. } | Self::Full { cause, .. } => *cause,
             Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
             Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
             other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),

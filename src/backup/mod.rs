@@ -18,6 +18,7 @@
 //! | `request` | the requests in a WAL: which can be replayed, and how they are shown | yes |
 //! | `store` | S3, Azure, Google Cloud Storage and directories, and the credentials for them | |
 //! | `snapshot` | takes full snapshots | |
+//! | `import` | puts a snapshot file into a store | |
 //! | `ship` | uploads the WAL while etcd writes it | |
 //! | `report` | reports the state of a backup in a pod | |
 //! | `recover` | carries a plan out | |
@@ -40,6 +41,7 @@ pub(crate) mod cursor;
 pub mod druid;
 pub(crate) mod error;
 pub(crate) mod history;
+pub(crate) mod import;
 pub(crate) mod interval;
 mod label;
 pub(crate) mod marks;

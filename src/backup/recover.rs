@@ -12,7 +12,7 @@ use super::error::RecoveryError;
 use super::history::History;
 use super::marks::{index_at, time_of};
 use super::moment::Moment;
-use super::object::{Full, Part};
+use super::object::{Full, Part, SNAPSHOTS};
 use super::plan::{Plan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{Prefetch, Store, StoreError};
@@ -62,7 +62,7 @@ impl From<RecoveryError> for RecoverError {
             RecoveryError::Refused(Refusal::Unrecoverable(why)) => why.into(),
             RecoveryError::Refused(Refusal::NoSnapshot(id)) => Unrecoverable::Empty(id.cluster).into(),
             RecoveryError::Refused(Refusal::NoRequests) => Self::NoRequests,
-            RecoveryError::Changes { name, fault } => Self::Changes { name, fault },
+            RecoveryError::Changes { name, fault, .. } => Self::Changes { name, fault },
             RecoveryError::Replay(ReplayError::Store(error)) => error.into(),
             other => other.into_replay_error().into(),
         }
@@ -127,6 +127,17 @@ pub(crate) struct Outcome {
     pub(crate) skipped: Vec<ReplayError>,
     /// No backup in the store leads to a higher revision.
     pub(super) highest_revision: i64,
+    /// Whether the cluster had keys of the v2 API.
+    pub(crate) lacks_v2: bool,
+}
+
+/// The snapshot that a recovery starts from.
+pub(super) struct Start {
+    pub(super) full: Full,
+    pub(super) base: Recovered,
+    /// Why newer snapshots weren't used.
+    pub(super) skipped: Vec<ReplayError>,
+    lacks_v2: bool,
 }
 
 impl Prepared {
@@ -211,23 +222,40 @@ impl Prepared {
     ) -> Result<Outcome, RecoveryError> {
         let cluster = self.history().map_or(ClusterId(0), History::directory);
         let recovery = Recovery { store, cluster, tools, scratch, progress };
-        let (recovered, time, skipped) = match &self.source {
+        let (recovered, time, skipped, lacks_v2) = match &self.source {
             Source::Wal { history, fulls, last } => {
                 // While the snapshot is read. Mostly, the first one is used.
                 let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
-                let (full, base, skipped) = self.download_first(&recovery, fulls).await?;
+                let Start { full, base, skipped, lacks_v2 } = self.download_first(&recovery, fulls).await?;
                 let wal = early.filter(|_| fulls.first() == Some(&full));
                 let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
                 let mut cursor = Cursor::new(&recovery, base, wal);
                 cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
                 let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
                 let recovered = cursor.finish().await?;
                 let time = Self::time_of_state(self.target, history, &full, &marks, recovered.index);
-                (recovered, time, skipped)
+                (recovered, time, skipped, lacks_v2)
             }
             Source::Druid { chain, sizes } => {
-                let (recovered, time) = recover_of_druid(&recovery, chain, sizes, self.target).await?;
-                (recovered, time, Vec::new())
+                let ((recovered, time), skipped) =
+                    match recover_of_druid(&recovery, chain, sizes, self.target).await {
+                        Err(RecoveryError::Replay(
+                            damage @ (ReplayError::Snapshot(_) | ReplayError::Database(_)),
+                        )) => {
+                            let names = store.names(SNAPSHOTS).await?;
+                            let Some(longer) = druid::bypass(names, chain, self.target) else {
+                                return Err(RecoveryError::Full {
+                                    cause: Box::new(damage),
+                                    revision: chain.full.revision,
+                                });
+                            };
+                            let sizes = vec![AHEAD; longer.changes.len()];
+                            (recover_of_druid(&recovery, &longer, &sizes, self.target).await?, vec![damage])
+                        }
+                        recovered => (recovered?, Vec::new()),
+                    };
+                (recovered, time, skipped, false)
             }
         };
         if let Target::Revision(expected) = self.target
@@ -236,19 +264,19 @@ impl Prepared {
             return Err(RecoveryError::Revision { found: recovered.revision, expected });
         }
         let highest_revision = self.highest_revision.max(recovered.revision);
-        Ok(Outcome { recovered, time, skipped, highest_revision })
+        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2 })
     }
 
-    /// Downloads the first snapshot that is whole, and not too new. Returns the damage of those before it, too.
+    /// Downloads the first snapshot that is whole, and not too new.
     pub(super) async fn download_first(
         &self,
         recovery: &Recovery<'_>,
         fulls: &[Full],
-    ) -> Result<(Full, Recovered, Vec<ReplayError>), RecoveryError> {
+    ) -> Result<Start, RecoveryError> {
         let (mut skipped, mut too_new) = (Vec::new(), None);
         for full in fulls {
-            let base = match recovery.download_full(full).await {
-                Ok((base, _)) => base,
+            let (base, lacks_v2) = match recovery.download_full(full).await {
+                Ok((base, stored)) => (base, stored.lacks_v2),
                 Err(error) if error.is_about_object() => {
                     skipped.push(error);
                     continue;
@@ -264,7 +292,7 @@ impl Prepared {
                     let last = self.history().map_or(base.index, |history| history.reach(full).0);
                     Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
                 }
-                _ => return Ok((*full, base, skipped)),
+                _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
             };
         }
         let empty = || Refusal::from(Unrecoverable::Empty(recovery.cluster));
@@ -368,11 +396,15 @@ async fn recover_of_druid(
     let at = |time: Timestamp| Period { from: time, until: time };
     let mut time = at(chain.full.taken);
     for druid::Snapshot { name, taken, revision, .. } in &chain.changes {
+        if target == Target::Revision(expected) {
+            break;
+        }
         let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
-        let delta = delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault })?;
+        let delta =
+            delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault, after: expected })?;
         if target == Target::Latest && delta.revision < *revision {
             let fault = ChangesError::Missing(delta.revision + 1);
-            return Err(RecoveryError::Changes { name: name.clone(), fault });
+            return Err(RecoveryError::Changes { name: name.clone(), fault, after: delta.revision });
         }
         if delta.revision > expected {
             time = if delta.revision < *revision {

@@ -2,11 +2,10 @@
 
 use std::fmt;
 use std::fs::File;
-use std::io::{self, BufRead as _, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::digest::{Context, SHA256};
 use tokio::task::JoinError;
 
 use super::cursor::{Cursor, Database, Wal};
@@ -19,6 +18,7 @@ use super::store::{Store, StoreError};
 use super::timeline::{Chain, Target, Timeline};
 use super::tools::{Tools, ToolsError};
 use crate::data_dir::database::DatabaseError;
+use crate::data_dir::snapshot::hash;
 use crate::data_dir::wal::WalError;
 use crate::etcd::{Minor, Release};
 use crate::member::ClusterId;
@@ -208,13 +208,7 @@ impl Recovered {
 /// Turns a database into a snapshot.
 pub(crate) fn append_checksum(path: &Path) -> io::Result<()> {
     let file = File::options().read(true).append(true).open(path)?;
-    let (mut reader, mut context) = (io::BufReader::with_capacity(1 << 20, &file), Context::new(&SHA256));
-    while let bytes @ [_, ..] = reader.fill_buf()? {
-        context.update(bytes);
-        let length = bytes.len();
-        reader.consume(length);
-    }
-    (&file).write_all(context.finish().as_ref())?;
+    (&file).write_all(hash(&file)?.as_ref())?;
     file.sync_all()
 }
 

@@ -15,7 +15,7 @@ const RAISE: i32 = 1;
 const DISARM: i32 = 2;
 /// Type of the alarm NOSPACE.
 pub(super) const NO_SPACE: i32 = 1;
-/// A longer request is no alarm, whatever the name of its user. In bytes.
+/// A longer request is no alarm and no compaction, whatever the name of its user. In bytes.
 const ALARM_MAX: usize = 512;
 
 /// Returns whether an entry must be replayed. The others are about the members of the old cluster, or are requests of the
@@ -30,6 +30,28 @@ fn replayed(entry: &Entry) -> Option<Request> {
         || request.cluster_member_attr_set.is_some()
         || request.downgrade_info_set.is_some();
     (entry.r#type == 0 && request.header.is_some() && !is_about_members).then_some(request)
+}
+
+pub(super) fn is_compaction(entry: &Entry) -> bool {
+    entry.data.len() < ALARM_MAX && replayed(entry).is_some_and(|request| request.compaction.is_some())
+}
+
+/// The warning about keys that are in no snapshot.
+pub(crate) const V2_WARNING: &str = "clients keep keys in etcd's v2 API, which no backup contains and no restore brings back: \
+    move them to the v3 API (Patroni: the section etcd3)";
+
+/// Whether a client has written a key of the v2 API. etcd keeps those below `/1`, and its own members below `/0`.
+pub(super) fn is_v2_write(entry: &Entry) -> bool {
+    #[derive(prost::Message)]
+    struct RequestV2 {
+        #[prost(string, tag = "2")]
+        method: String,
+        #[prost(string, tag = "3")]
+        path: String,
+    }
+    RequestV2::decode(entry.data.as_slice()).is_ok_and(|RequestV2 { method, path }| {
+        entry.r#type == 0 && ["PUT", "POST"].contains(&method.as_str()) && path.starts_with("/1/")
+    })
 }
 
 /// Returns requests that change the database and leave no trace: an alarm, and its end. etcd saves the position of the
@@ -112,6 +134,11 @@ impl Description {
             "change users, roles or authentication".to_owned()
         };
         Some(Self { text, keys })
+    }
+
+    /// Returns the keys that it writes or deletes, and of a range the first one.
+    pub(super) fn into_keys(self) -> impl Iterator<Item = Vec<u8>> {
+        self.keys.into_iter().map(|(key, _)| key)
     }
 
     /// Whether it writes or deletes a key that begins with `prefix`. Every request does if that is empty.

@@ -71,6 +71,7 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
         time: Period { from: now, until: now },
         skipped: Vec::new(),
         highest_revision: revision,
+        lacks_v2: false,
     })
 }
 

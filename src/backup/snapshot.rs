@@ -3,8 +3,10 @@
 use std::collections::VecDeque;
 use std::io;
 use std::num::NonZero;
+use std::pin::pin;
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -12,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::compression::{Block, Gzip};
 use super::object::Full;
+use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
 use crate::etcd_client::endpoint::{KeyHash, Snapshot};
 use crate::etcd_client::{Endpoint, Fault, Kind};
@@ -21,9 +24,9 @@ use crate::text::{hexadecimal, sha256};
 use crate::time::next_second;
 
 /// The version of a description.
-const VERSION: u32 = 1;
+pub(super) const VERSION: u32 = 1;
 /// How much is compressed in one piece, in bytes.
-const BLOCK: usize = 1024 * 1024;
+pub(super) const BLOCK: usize = 1024 * 1024;
 /// Most cores that compress at the same time. The member on the same node needs some, too.
 const CORES_MAX: usize = 4;
 
@@ -95,13 +98,17 @@ pub(super) struct Stored {
     /// The last request before the snapshot. A member whose WAL has it continues the snapshot's history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) entry: Option<Fingerprint>,
+    /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
+    #[serde(default, rename = "lacksV2Keys", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) lacks_v2: bool,
 }
 
 /// A snapshot that is in the store, and belongs to no timeline yet.
 pub(super) struct Taken {
     pub(super) cluster: ClusterId,
     pub(super) full: Full,
-    description: Description,
+    pub(super) description: Description,
+    pub(super) lacks_v2: bool,
 }
 
 impl Taken {
@@ -112,7 +119,8 @@ impl Taken {
         directory: ClusterId,
         entry: Option<Fingerprint>,
     ) -> Result<Full, SnapshotError> {
-        let json = serde_json::to_vec(&Stored { description: self.description, entry });
+        let json =
+            serde_json::to_vec(&Stored { description: self.description, entry, lacks_v2: self.lacks_v2 });
         store.create(&self.full.name(directory), json.map_err(io::Error::from)?.into()).await?;
         Ok(self.full)
     }
@@ -132,6 +140,10 @@ pub(super) async fn upload(
     stop: &CancellationToken,
 ) -> Result<Taken, SnapshotError> {
     confirm_quorum(endpoint).await?;
+    let lacks_v2 = Box::pin(endpoint.has_v2_keys()).await;
+    if lacks_v2 {
+        tracing::warn!("{V2_WARNING}");
+    }
     let before = endpoint.status().await?;
     let header = before.header.ok_or_else(|| Fault::odd(endpoint.url(), "a status without a header"))?;
     let mut snapshot = endpoint.snapshot().await?;
@@ -141,11 +153,14 @@ pub(super) async fn upload(
     let (at_least, at_most) = (before.raft_applied_index, endpoint.status().await?.raft_applied_index);
     let full = Full { at_least, at_most, revision: header.revision, taken };
     let mut upload = store.upload(&full.snapshot_name())?;
-    let copied = stop.run_until_cancelled(async {
+    let copied = stop.run_until_cancelled(Box::pin(async {
         // The snapshot has this revision, so that it can be compared without any WAL.
         let hash = async { Ok(endpoint.hash(header.revision).await) };
-        tokio::try_join!(copy(first, &mut snapshot, &mut upload, endpoint.url()), hash)
-    });
+        let rest = stream::try_unfold(snapshot, |mut snapshot: Snapshot| async {
+            Ok(snapshot.next().await?.map(|piece| (piece, snapshot)))
+        });
+        tokio::try_join!(copy(stream::iter([Ok(first)]).chain(rest), &mut upload, endpoint.url()), hash)
+    }));
     let stopped = || Err(io::Error::other("the backup is stopping").into());
     let ((size, sha256), hash) = match copied.await.unwrap_or_else(stopped) {
         Ok(copied) => copied,
@@ -162,7 +177,7 @@ pub(super) async fn upload(
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);
     let description = Description { version: VERSION, etcd: before.version, member, size, sha256, check };
-    Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
+    Ok(Taken { cluster: ClusterId(header.cluster_id), full, description, lacks_v2 })
 }
 
 /// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum.
@@ -180,19 +195,19 @@ pub(super) fn now_in_seconds() -> Timestamp {
 }
 
 /// Uploads a snapshot. Returns the size and the checksum of its database.
-async fn copy(
-    first: Vec<u8>,
-    snapshot: &mut Snapshot,
+pub(super) async fn copy(
+    pieces: impl Stream<Item = Result<Vec<u8>, SnapshotError>>,
     upload: &mut Upload,
     url: &str,
 ) -> Result<(u64, String), SnapshotError> {
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get).min(CORES_MAX);
     let mut blocks: VecDeque<JoinHandle<io::Result<Block>>> = VecDeque::new();
-    let (mut gzip, mut checked, mut plain) = (Gzip::default(), Checked::new(), first);
+    let (mut gzip, mut checked, mut plain) = (Gzip::default(), Checked::new(), Vec::new());
+    let mut pieces = pin!(pieces);
     upload.write(&Gzip::HEADER).await?;
     let mut is_last = false;
     while !is_last {
-        match snapshot.next().await? {
+        match pieces.try_next().await? {
             Some(piece) => plain.extend(piece),
             None => is_last = true,
         }

@@ -15,7 +15,7 @@ use super::object::{Full, Part};
 use super::plan::{Refusal, choose_fulls};
 use super::recover::mark_of;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
-use super::snapshot::Check;
+use super::snapshot::{Check, Stored};
 use super::store::{Store, StoreError};
 use super::timeline::{Target, Timeline, Unrecoverable};
 use super::tools::{Tools, ToolsError};
@@ -101,6 +101,8 @@ pub(crate) struct Verified {
     pub(crate) is_newest_compared: bool,
     /// Times without marks that the listing didn't show. It shows them from now on, if the store can be written.
     pub(crate) unmarked: Vec<Unmarked>,
+    /// Whether the cluster had keys of the v2 API at its last snapshot, or afterwards.
+    pub(crate) lacks_v2: bool,
 }
 
 impl Verified {
@@ -117,7 +119,8 @@ impl Verified {
                 replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
             last = Some((recovered, history.reach(full).1, compared.len() > before));
         }
-        let (recovered, until, is_newest_compared) = last.ok_or(Refusal::NoSnapshot(history.id))?;
+        let ((recovered, lacks_v2), until, is_newest_compared) =
+            last.ok_or(Refusal::NoSnapshot(history.id))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
         for gap in &unmarked {
             if let Err(error) = recovery
@@ -128,19 +131,20 @@ impl Verified {
                 tracing::warn!(%error, "backup list goes on showing a time that can't be recovered");
             }
         }
-        Ok(Self { recovered, until, compared, is_newest_compared, unmarked })
+        Ok(Self { recovered, until, compared, is_newest_compared, unmarked, lacks_v2 })
     }
 }
 
-/// Replays the WAL from a snapshot up to the next one, or to its end, and compares at each hash on the way.
+/// Replays the WAL from a snapshot up to the next one, or to its end, and compares at each hash on the way. Also returns
+/// whether the result lacks keys of the v2 API.
 async fn replay(
     recovery: &Recovery<'_>,
     history: &History,
     (full, next): (&Full, Option<&Full>),
     compared: &mut Vec<i64>,
     marks: &mut BTreeMap<Part, Vec<Mark>>,
-) -> Result<Recovered, RecoveryError> {
-    let (base, description) = recovery.download_full(full).await?;
+) -> Result<(Recovered, bool), RecoveryError> {
+    let (base, Stored { description, lacks_v2, .. }) = recovery.download_full(full).await?;
     let (mut last, _) = history.reach(full);
     let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
@@ -159,7 +163,8 @@ async fn replay(
     }
     cursor.advance_to(last).await?;
     marks.extend(cursor.read.iter().cloned());
-    cursor.finish().await
+    let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
+    Ok((cursor.finish().await?, lacks_v2))
 }
 
 /// Reads the parts that the replay didn't need. Returns the times that the listing offers although they have no marks.

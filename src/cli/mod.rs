@@ -85,6 +85,8 @@ enum Command {
     Ui(Box<ui::Args>),
     /// List what should be done about clusters, with the commands
     Recommendations(recommendations::Args),
+    /// Show what fills the database of an Etcd, a backup or a snapshot file
+    Top(Box<backup::top::Args>),
     /// Run etcdctl against a cluster, with its certificates and its password
     Etcdctl(etcdctl::Args),
     /// Print the Etcd that joins a running cluster
@@ -144,6 +146,7 @@ impl Failure {
 
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    crate::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let done = match backup::intercept(&arguments).ok_or_else(|| parse(arguments)) {
         Ok(done) => done,
@@ -174,6 +177,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Agent(args) => agent::run(*args),
         Command::Status(args) => status::run(&args),
         Command::Recommendations(args) => recommendations::run(args),
+        Command::Top(args) => backup::top::run(*args),
         Command::Ui(args) => ui::run(&args),
         Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Import(args) => import::run(*args),

@@ -20,6 +20,11 @@ pub(super) fn show_progress(progress: Progress) {
     }
 }
 
+/// Shows how many bytes of a stage are done.
+pub(super) fn show_bytes(stage: &'static str, done: u64, all: u64) {
+    show(stage, BYTES, done, all);
+}
+
 /// Shows how many items of a stage are done. It counts from those that were done at its first call.
 pub(super) fn show_items(stage: &'static str, done: u64, all: u64) {
     show(stage, ITEMS, done, all);

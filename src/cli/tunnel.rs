@@ -3,21 +3,25 @@
 use std::process::Stdio;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
+use zeroize::Zeroizing;
 
 use super::Failure;
 use super::which::Named;
 use crate::controller::Etcd;
-use crate::controller::render::client_secrets;
+use crate::controller::render::{client_secrets, root_password, token_secret};
 use crate::etcd::CLIENT_PORT;
 use crate::etcd_client::tls::Files;
-use crate::etcd_client::{Clients, Endpoint, Trust};
+use crate::etcd_client::{Clients, Endpoint, Trust, User};
 use crate::kubernetes::Target;
+use crate::member::PasswordRef;
+use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::text::escaped;
 
 /// A client of one member. The tunnel closes when it is dropped.
@@ -84,4 +88,22 @@ impl Tunnel {
             _kubectl: kubectl,
         })
     }
+}
+
+/// Returns the factory of clients that are root at an Etcd. With the members' token key, they need no quorum to log in.
+pub(super) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, Failure> {
+    let Some(place) = root_password(etcd) else { return Ok(Clients::default()) };
+    let key = named.secret(&PasswordRef::new(token_secret(etcd), TOKEN_KEY)).await.ok().map(Zeroizing::new);
+    let secret = match named.secret(&place).await {
+        Err(failure) if key.is_none() => return Err(failure),
+        secret => secret.ok().map(Zeroizing::new),
+    };
+    let user = secret.map(|secret| {
+        let password = Zeroizing::new(without_line_end(&String::from_utf8_lossy(&secret)).to_owned());
+        User {
+            name: ROOT.to_owned(),
+            password: Box::new(move || std::future::ready(Ok(password.clone())).boxed()),
+        }
+    });
+    Ok(Clients::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
 }

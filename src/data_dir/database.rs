@@ -20,6 +20,8 @@ const HEADER: usize = 16;
 const META: usize = 56;
 /// Flag of a page whose entries point to other pages.
 const BRANCH: u16 = 1;
+/// Flag of a page whose entries have values.
+const LEAF: u16 = 2;
 /// Maximum depth of a tree. One of this depth would hold more than any disk.
 const DEPTH: usize = 32;
 /// Maximum length of a page, in bytes. etcd accepts values of 1.5 MiB, unless it is configured otherwise.
@@ -40,6 +42,13 @@ pub struct Position {
 pub struct DatabaseError {
     path: PathBuf,
     fault: Fault,
+}
+
+impl DatabaseError {
+    /// Names another file, of which the database is a copy.
+    pub(crate) fn of_original(self, path: &Path) -> Self {
+        Self { path: path.to_owned(), ..self }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -90,25 +99,58 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
-/// Visits every change of a key that a database has, the newest first: whether it is a deletion, and its `mvccpb.KeyValue`. Returns
-/// `false` if etcd has written meanwhile, so that the visits must be discarded.
+/// Returns the length that the file of a database has at least, in bytes.
+pub(super) fn least_length(path: &Path) -> Result<u64, DatabaseError> {
+    read(path, |database| Ok(database.pages.saturating_mul(database.page_size)))
+}
+
+/// A write or a deletion of a key.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Change<'a> {
+    pub(crate) revision: i64,
+    pub(crate) is_deletion: bool,
+    /// An encoded `mvccpb.KeyValue`.
+    pub(crate) pair: &'a [u8],
+}
+
+/// The revisions that can be read from a database.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Revisions {
+    pub(crate) compacted: i64,
+    pub(crate) last: i64,
+}
+
+/// Visits the changes after a revision, the newest first. Returns `None` if etcd has written meanwhile, so that the visits must be
+/// discarded.
 pub(crate) fn visit_changes(
     path: &Path,
-    mut visit: impl FnMut(bool, &[u8]) -> io::Result<()>,
-) -> Result<bool, DatabaseError> {
+    after: i64,
+    mut visit: impl FnMut(Change<'_>) -> io::Result<()>,
+) -> Result<Option<Revisions>, DatabaseError> {
     /// Length of a revision as a key. A deletion has one more byte.
     const REVISION: usize = 17;
+    let mut previous = [u8::MAX; REVISION];
+    let mut visit_entry = |entry: &Entry<'_>| {
+        let is_in_order = |key: &[u8; REVISION]| *key < previous;
+        previous = bytes(entry.key, 0)
+            .filter(is_in_order)
+            .ok_or(Fault::Damaged("its revisions are out of order"))?;
+        let revision = bytes(&previous, 0).map(i64::from_be_bytes).filter(|revision| *revision > 0);
+        let revision = revision.ok_or(Fault::Damaged("a revision is impossible"))?;
+        // `etcdutl snapshot restore --bump-revision` adds an entry without a key.
+        if revision > after && !entry.value.is_empty() {
+            visit(Change { revision, is_deletion: entry.key.len() > REVISION, pair: entry.value })?;
+        }
+        Ok(revision > after)
+    };
     read(path, |database| {
         let visited = database.bucket(b"key").and_then(|bucket| {
-            database.visit(&bucket.first_page()?, DEPTH, &mut |entry| {
-                visit(entry.key.len() > REVISION, entry.value)
-            })
+            database.visit(&bucket.first_page()?, DEPTH, &mut visit_entry)?;
+            let compacted = database.compacted()?;
+            Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
-        if Database::open(File::open(path)?)?.transaction == database.transaction {
-            visited.map(|()| true)
-        } else {
-            Ok(false)
-        }
+        let is_consistent = Database::open(File::open(path)?)?.transaction == database.transaction;
+        is_consistent.then_some(visited).transpose()
     })
 }
 
@@ -124,9 +166,18 @@ pub fn is_closed(data: &Path) -> bool {
     file.map_or(true, |file| flock(&file, FlockOperation::NonBlockingLockShared).is_ok())
 }
 
+/// Whether these are the first bytes of a database.
+pub(super) fn has_magic(start: &[u8]) -> bool {
+    u32_at(start, HEADER) == Some(MAGIC)
+}
+
 struct Database {
     file: File,
+    /// Length of the file, in bytes.
+    length: u64,
     page_size: u64,
+    /// Number of pages, with the free ones.
+    pages: u64,
     root: Tree,
     transaction: u64,
 }
@@ -157,7 +208,9 @@ impl Database {
         });
         let newest = newest.ok_or(Fault::Damaged("it has no root"))?;
         Ok(Self {
+            length: file.metadata()?.len(),
             file,
+            pages: newest.pages,
             page_size: newest.page_size,
             root: Tree::Page(newest.page),
             transaction: newest.transaction,
@@ -174,31 +227,47 @@ impl Database {
     }
 
     fn page(&self, number: u64) -> Result<Vec<u8>, Fault> {
-        let at = number.checked_mul(self.page_size).ok_or(Fault::Damaged("a page is beyond its end"))?;
-        let mut header = [0; HEADER];
-        self.file.read_exact_at(&mut header, at)?;
+        let at = number.checked_mul(self.page_size).filter(|at| *at < self.length);
+        let at = at.ok_or(Fault::Damaged("a page is beyond its end"))?;
+        let mut page = vec![0; usize::try_from(self.page_size).unwrap_or_default()];
+        self.file.read_exact_at(&mut page, at)?;
+        if u64_at(&page, 0) != Some(number) || !matches!(u16_at(&page, 8), Some(BRANCH | LEAF)) {
+            return Err(Fault::Damaged("a page is overwritten"));
+        }
         // A page that is too small for its content continues in the next ones.
-        let length = (u64::from(u32_at(&header, 12).unwrap_or_default()) + 1) * self.page_size;
-        if length > PAGE_MAX {
+        let length = (u64::from(u32_at(&page, 12).unwrap_or_default()) + 1) * self.page_size;
+        if length > PAGE_MAX.min(self.length - at) {
             return Err(Fault::Damaged("a page has an impossible length"));
         }
-        let mut page = vec![0; usize::try_from(length).unwrap_or_default()];
-        self.file.read_exact_at(&mut page, at)?;
+        let first = page.len();
+        page.resize(usize::try_from(length).unwrap_or_default(), 0);
+        self.file.read_exact_at(page.get_mut(first..).unwrap_or_default(), at + self.page_size)?;
         Ok(page)
     }
 
-    /// Visits the entries in the leaves below a page, the last first.
+    /// Visits the entries in the leaves below a page, the last first, as long as `visit` returns `true`.
     fn visit(
         &self,
         page: &[u8],
         depth: usize,
-        visit: &mut impl FnMut(&Entry<'_>) -> io::Result<()>,
-    ) -> Result<(), Fault> {
-        let depth = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
-        entries(page)?.iter().rev().try_for_each(|entry| match entry.child {
-            Some(child) => self.visit(&self.page(child)?, depth, visit),
-            None => Ok(visit(entry)?),
-        })
+        visit: &mut impl FnMut(&Entry<'_>) -> Result<bool, Fault>,
+    ) -> Result<bool, Fault> {
+        let below = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
+        let entries = entries(page)?;
+        // bbolt removes such a page. Through many paths to one, the visit would never end.
+        if entries.is_empty() && depth < DEPTH {
+            return Err(Fault::Damaged("a page is empty"));
+        }
+        for entry in entries.iter().rev() {
+            let goes_on = match entry.child {
+                Some(child) => self.visit(&self.page(child)?, below, visit)?,
+                None => visit(entry)?,
+            };
+            if !goes_on {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
@@ -254,6 +323,7 @@ impl Bucket<'_> {
 }
 
 struct Root {
+    pages: u64,
     page_size: u64,
     page: u64,
     transaction: u64,
@@ -263,8 +333,13 @@ struct Root {
 fn root(page: &[u8]) -> Option<Root> {
     let meta = page.get(HEADER..)?;
     let is_whole = u64_at(meta, META)? == fnv(meta.get(..META)?) && u32_at(meta, 0)? == MAGIC;
-    let page_size = u64::from(u32_at(meta, 8)?);
-    is_whole.then_some(Root { page_size, page: u64_at(meta, 16)?, transaction: u64_at(meta, 48)? })
+    let page_size = u64::from(u32_at(meta, 8).filter(|size| (512..=1 << 24).contains(size))?);
+    is_whole.then_some(Root {
+        pages: u64_at(meta, 40)?,
+        page_size,
+        page: u64_at(meta, 16)?,
+        transaction: u64_at(meta, 48)?,
+    })
 }
 
 /// Returns the FNV-1a hash, which bbolt uses as a checksum.

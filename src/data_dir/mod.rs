@@ -5,9 +5,11 @@
 //! | `wal` | which member a log belongs to, how far it goes, and its records |
 //! | `follower` | reads the entries of a log while etcd writes them |
 //! | `append` | appends entries to the log of a stopped member |
-//! | `database` | how far a database or a snapshot goes |
+//! | `database` | how far a database or a snapshot goes, and its keys |
+//! | `snapshot` | finds the database in a file or a directory that a person has |
 
 pub mod append;
 pub mod database;
 pub mod follower;
+pub(crate) mod snapshot;
 pub mod wal;

@@ -28,6 +28,8 @@ pub(crate) enum Trust<'a> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clients {
     token_key: Option<PathBuf>,
+    /// A key that all members have.
+    known_key: Option<TokenKey>,
     user: Option<Arc<User>>,
     /// By URL, since members of different owners don't accept each other's tokens.
     logins: Arc<Mutex<HashMap<String, Arc<Login>>>>,
@@ -36,7 +38,12 @@ pub(crate) struct Clients {
 impl Clients {
     /// Creates a factory whose clients sign their tokens with the key in a file, or else log in as a user.
     pub(crate) fn new(token_key: Option<PathBuf>, user: Option<User>) -> Self {
-        Self { token_key, user: user.map(Arc::new), logins: Arc::default() }
+        Self { token_key, known_key: None, user: user.map(Arc::new), logins: Arc::default() }
+    }
+
+    /// Lets its clients sign their tokens with a key that was read already.
+    pub(crate) fn signing_with(self, key: Option<&[u8]>) -> Self {
+        Self { known_key: key.map(TokenKey::new), ..self }
     }
 
     /// Creates a client that connects with its first request. `shares_key` says whether the member has the same token key.
@@ -51,6 +58,6 @@ impl Clients {
             let new = || Arc::new(Login { user: Arc::clone(user), token: ArcSwapOption::empty() });
             Arc::clone(logins.entry(url.to_owned()).or_insert_with(new))
         });
-        Endpoint::connect(url, trust, key.transpose()?, login)
+        Endpoint::connect(url, trust, key.transpose()?.or_else(|| self.known_key.clone()), login)
     }
 }

@@ -5,13 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rustls::client::danger::ServerCertVerifier;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
-use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
+use tonic::transport::{Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
 use tonic::{Request, Status, Streaming};
 
 use crate::member::{Alarm, ClusterId, MemberId};
 
+use crate::crypto::with_any_version;
 use crate::etcd::Release;
 use crate::etcd_client::fault::NO_USER;
 use crate::etcd_client::login::{Login, TokenKey};
@@ -116,16 +118,25 @@ impl Endpoint {
         let fault = |error: &dyn std::error::Error| Fault::of_setup(url, error);
         let dialled = Dialled::from_shared(url.to_owned()).map_err(|error| fault(&error))?;
         let dialled = dialled.connect_timeout(CONNECT);
-        let dialled = match if url.starts_with("https:") { trust } else { Trust::Nobody } {
-            Trust::Nobody => Ok(dialled),
-            Trust::Authorities(files, name) => dialled.tls_config(tls_config(files, name)),
-            Trust::Unverified(files) => dialled.tls_config_with_verifier(
-                with_identity(ClientTlsConfig::new(), files),
-                Arc::new(AnyCertificate),
-            ),
-            Trust::Anybody => {
-                dialled.tls_config_with_verifier(ClientTlsConfig::new(), Arc::new(AnyCertificate))
+        let plain = ClientTlsConfig::new();
+        let tls: Option<(_, Arc<dyn ServerCertVerifier>)> = match trust {
+            _ if !url.starts_with("https:") => None,
+            Trust::Nobody => None,
+            Trust::Authorities(files, name) => {
+                let named = name.into_iter().fold(plain, ClientTlsConfig::domain_name);
+                Some((
+                    with_identity(named, files),
+                    Arc::new(files.verifier().map_err(|error| fault(&error))?),
+                ))
             }
+            Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(AnyCertificate))),
+            Trust::Anybody => Some((plain, Arc::new(AnyCertificate))),
+        };
+        let dialled = match tls {
+            Some((config, verifier)) => with_any_version(|| {
+                dialled.clone().tls_config_with_verifier(config.clone(), Arc::clone(&verifier))
+            }),
+            None => Ok(dialled),
         };
         let channel = dialled.map_err(|error| fault(&error))?.connect_lazy();
         Ok(Self { url: url.to_owned(), channel, token_key, login, patience: Duration::ZERO })
@@ -354,15 +365,6 @@ fn with_identity(config: ClientTlsConfig, files: &Files) -> ClientTlsConfig {
         return config;
     }
     config.identity(Identity::from_pem(&files.certificate, files.key.as_slice()))
-}
-
-fn tls_config(files: &Files, name: Option<&str>) -> ClientTlsConfig {
-    let config =
-        with_identity(ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&files.ca)), files);
-    match name {
-        Some(name) => config.domain_name(name),
-        None => config,
-    }
 }
 
 #[cfg(test)]

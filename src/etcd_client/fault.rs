@@ -145,6 +145,17 @@ impl Fault {
         Self { kind: Kind::Unknown, message: format!("{url} answers what makes no sense: {what}") }
     }
 
+    /// Returns the message for a command that takes etcdctl's flags.
+    pub(crate) fn to_person(&self) -> String {
+        let flags = " (give a --user that has the permission, and its password in ETCDCTL_PASSWORD)";
+        self.message.replace(remedy(Kind::Authentication), flags)
+    }
+
+    /// Whether a request exceeds etcd's `--max-request-bytes`.
+    pub(crate) fn is_too_large(&self) -> bool {
+        self.says("request is too large") || self.says("message larger than max")
+    }
+
     pub(super) fn says(&self, words: &str) -> bool {
         self.message.contains(words)
     }

@@ -6,6 +6,7 @@ use hyper::http::uri::PathAndQuery;
 use prost::Message;
 use tonic::Status;
 use tonic::client::Grpc;
+use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 
 use super::endpoint::bounded;
@@ -17,7 +18,7 @@ use crate::pb::walpb::{DeleteRange, Put};
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE: i64 = 128;
 /// A page may come through a slow tunnel.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `mvccpb.KeyValue`, as the API and the database have it.
 #[derive(Clone, Message)]
@@ -42,11 +43,15 @@ struct RangeRequest {
     range_end: Vec<u8>,
     #[prost(int64, tag = "3")]
     limit: i64,
+    #[prost(int64, tag = "4")]
+    revision: i64,
 }
 
 /// `RangeResponse`.
 #[derive(Message)]
 pub(crate) struct Page {
+    #[prost(message, required, tag = "1")]
+    pub(crate) header: ResponseHeader,
     #[prost(message, repeated, tag = "2")]
     pub(crate) pairs: Vec<KeyValue>,
     #[prost(bool, tag = "3")]
@@ -141,7 +146,21 @@ impl Endpoint {
     /// Reads the first keys with a prefix, from a key on.
     pub(crate) async fn page(&self, from: &[u8], prefix: &[u8]) -> Result<Page, Fault> {
         let (key, range_end) = prefix_range(from, prefix);
-        self.range(RangeRequest { key, range_end, limit: PAGE }).await
+        self.range(RangeRequest { key, range_end, limit: PAGE, revision: 0 }).await
+    }
+
+    /// Reads the first keys with a prefix at an earlier revision. `None` if that is compacted.
+    pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
+        let (key, range_end) = prefix_range(prefix, prefix);
+        match self.range(RangeRequest { key, range_end, limit: PAGE, revision }).await {
+            Err(fault) if fault.says("has been compacted") => Ok(None),
+            page => page.map(Some),
+        }
+    }
+
+    /// Whether etcd says that a revision is compacted.
+    pub(crate) async fn is_compacted(&self, revision: i64) -> bool {
+        matches!(self.page_at(b"\0", revision).await, Ok(None))
     }
 
     /// Returns the revision of the write, or `None` if a condition isn't met.
@@ -162,10 +181,14 @@ impl Endpoint {
     ) -> Result<A, Fault> {
         let time = self.patience.max(TIMEOUT);
         let send = |channel, request| async move {
-            let mut client = Grpc::new(channel).max_decoding_message_size(usize::MAX);
-            client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
-            client.unary(request, PathAndQuery::from_static(path), ProstCodec::default()).await
+            ready(channel).await?.unary(request, PathAndQuery::from_static(path), ProstCodec::default()).await
         };
         self.call(time, || bounded(message.clone(), time), send).await
     }
+}
+
+pub(super) async fn ready(channel: Channel) -> Result<Grpc<Channel>, Status> {
+    let mut client = Grpc::new(channel).max_decoding_message_size(usize::MAX);
+    client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
+    Ok(client)
 }

@@ -5,6 +5,8 @@
 //! | `clients` | the factory of clients |
 //! | `endpoint` | requests to one member |
 //! | `fault` | what a failed request means |
+//! | `kv`, `watch` | keys, and their past changes |
+//! | `http` | what the client port serves without gRPC |
 //! | `login` | passwords and tokens |
 //! | `users` | requests about users and roles |
 //! | `tls` | certificates |
@@ -12,11 +14,12 @@
 mod clients;
 pub mod endpoint;
 pub mod fault;
+mod http;
 pub(crate) mod kv;
 mod login;
-mod metrics;
 pub mod tls;
 mod users;
+pub(crate) mod watch;
 
 pub(crate) use clients::{Clients, Trust};
 pub use endpoint::{Endpoint, List};

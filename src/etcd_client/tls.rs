@@ -3,13 +3,14 @@
 use std::fmt;
 use std::sync::Arc;
 
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::crypto::{verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use x509_parser::prelude::{X509Certificate, parse_x509_certificate};
 use zeroize::Zeroizing;
 
 /// The TLS files of a client that has a certificate.
@@ -32,7 +33,7 @@ impl fmt::Debug for Files {
 
 /// Files without usable certificates and keys.
 #[derive(Debug, thiserror::Error)]
-#[error("the mounted certificates can't be used: {0}")]
+#[error("the certificates can't be used: {0}")]
 pub struct Unusable(String);
 
 impl Files {
@@ -64,13 +65,17 @@ impl Files {
         let name = name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
         let chain = self.chain()?;
         let [own, rest @ ..] = chain.as_slice() else { return Err(Unusable("no certificate".to_owned())) };
-        let verifier = WebPkiServerVerifier::builder_with_provider(
+        let checked = self.verifier()?.chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
+        Ok(checked.err().map(|error| error.to_string()))
+    }
+
+    pub(super) fn verifier(&self) -> Result<Trusted, Unusable> {
+        let chains = WebPkiServerVerifier::builder_with_provider(
             Arc::new(self.authorities()?),
             Arc::new(default_provider()),
         );
-        let verifier = verifier.build().map_err(|error| Unusable(error.to_string()))?;
-        let checked = verifier.verify_server_cert(own, rest, &name, &[], UnixTime::now());
-        Ok(checked.err().map(|error| error.to_string()))
+        let chains = chains.build().map_err(|error| Unusable(error.to_string()))?;
+        Ok(Trusted { chains, own: CertificateDer::pem_slice_iter(&self.ca).flatten().collect() })
     }
 
     fn authorities(&self) -> Result<RootCertStore, Unusable> {
@@ -82,6 +87,59 @@ impl Files {
     fn chain(&self) -> Result<Vec<CertificateDer<'static>>, Unusable> {
         let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.certificate).collect();
         chain.map_err(|error| Unusable(format!("the certificate: {error}")))
+    }
+}
+
+/// Accepts what a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
+#[derive(Debug)]
+pub(super) struct Trusted {
+    chains: Arc<WebPkiServerVerifier>,
+    own: Vec<CertificateDer<'static>>,
+}
+
+impl ServerCertVerifier for Trusted {
+    fn verify_server_cert(
+        &self,
+        certificate: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let is_valid = |(_, parsed): (_, X509Certificate<'_>)| {
+            let serves =
+                parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|it| it.value.server_auth));
+            serves && parsed.validity().is_valid()
+        };
+        if self.own.iter().any(|own| own == certificate)
+            && parse_x509_certificate(certificate).is_ok_and(is_valid)
+        {
+            return verify_server_name(&certificate.try_into()?, name)
+                .map(|()| ServerCertVerified::assertion());
+        }
+        self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.chains.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.chains.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.chains.supported_verify_schemes()
     }
 }
 

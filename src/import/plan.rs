@@ -87,6 +87,11 @@ pub(crate) fn faults(survey: &Survey) -> Vec<String> {
             alarm.member, alarm.kind
         )
     }));
+    faults.extend(survey.has_v2_keys.then(|| {
+        "it has keys of the v2 API, which new members don't serve: move their clients to v3 (Patroni: the section etcd3), and \
+         delete the keys that ETCDCTL_API=2 etcdctl ls shows"
+            .to_owned()
+    }));
     faults
 }
 
@@ -313,6 +318,7 @@ mod tests {
             ..StatusResponse::default()
         };
         Survey {
+            has_v2_keys: false,
             cluster: ClusterId(7),
             members: (1..=3).map(member).collect(),
             statuses: (1..=3).map(|id| (id, status.clone())).collect(),

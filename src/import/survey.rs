@@ -30,6 +30,7 @@ pub(crate) struct Survey {
     pub(crate) down: Vec<u64>,
     pub(crate) alarms: Vec<Alarm>,
     pub(crate) has_authentication: bool,
+    pub(crate) has_v2_keys: bool,
 }
 
 /// Creates a client for a URL.
@@ -65,6 +66,9 @@ impl Survey {
             members: list.members.clone(),
             statuses: found.iter().map(|(_, status, _)| by_id(status)).collect(),
             down: Vec::new(),
+            has_v2_keys: join_all(found.iter().map(|(endpoint, ..)| endpoint.has_v2_keys()))
+                .await
+                .contains(&true),
             alarms: endpoint.alarms().await.map_err(|fault| explain(&[fault]))?,
             has_authentication: match endpoint.has_authentication().await {
                 // etcd 3.4 lacks the request.

@@ -1,6 +1,8 @@
 //! Selects keys, and compares two moments.
 
-use super::object::{ADDRESSES, NAMESPACES, Object};
+use super::details::Details;
+use super::kinds::split;
+use super::object::{NAMESPACES, Object};
 use super::state::{Keys, Version};
 
 /// Selects the keys that meet all of its conditions. An empty list is no condition.
@@ -19,17 +21,51 @@ impl Filter {
             words.is_empty()
                 || version.object.as_ref().is_some_and(|object| words.iter().any(|word| is_it(object, word)))
         };
-        key.starts_with(&self.prefix)
-            && self.key.as_ref().is_none_or(|wanted| wanted == key)
+        self.takes_key(key)
             && any(&self.kinds, Object::is_called)
             && any(&self.namespaces, |it, name| {
                 it.namespace == name || (it.resource == NAMESPACES && it.name == name)
             })
     }
 
-    /// Whether an undo may write a key. A Service needs its `IPAddress`, which is in no namespace.
-    pub(crate) fn may_undo(&self, key: &[u8], version: &Version) -> bool {
-        self.takes(key, version) || version.object.as_ref().is_some_and(|object| object.resource == ADDRESSES)
+    /// Whether a key can be selected, before `resolve` has run.
+    pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
+        let is_custom = version.object.as_ref().is_some_and(|object| object.custom().is_some());
+        self.takes(key, version)
+            || (is_custom && Self { kinds: Vec::new(), ..self.clone() }.takes(key, version))
+    }
+
+    /// Whether a key must be read to list the selected ones. Kinds need the CRDs.
+    pub(crate) fn needs(&self, key: &[u8]) -> bool {
+        !self.kinds.is_empty() || self.takes_key(key)
+    }
+
+    /// Returns the prefix of the keys that an undo must know. Objects depend on others, anywhere in their API server.
+    pub(crate) fn scope(&self, keys: &Keys) -> &[u8] {
+        let is_near = |(key, version): (&Vec<u8>, &Version)| {
+            version.object.as_ref().is_some_and(|it| {
+                key.starts_with(&self.prefix) || self.prefix.starts_with(it.root.as_bytes())
+            })
+        };
+        if keys.iter().any(is_near) { &[] } else { &self.prefix }
+    }
+
+    fn takes_key(&self, key: &[u8]) -> bool {
+        key.starts_with(&self.prefix) && self.key.as_ref().is_none_or(|wanted| wanted == key)
+    }
+
+    /// Adds the custom resources that its kinds mean by a short name or a category.
+    pub(crate) fn resolve(mut self, states: &[&Keys]) -> Self {
+        let words: Vec<String> = self.kinds.iter().map(|word| word.to_ascii_lowercase()).collect();
+        for object in states.iter().flat_map(|keys| keys.values()).filter_map(|it| it.object.as_deref()) {
+            let Details::Definition { names, .. } = &object.details else { continue };
+            let is_meant =
+                |(name, group)| names.iter().any(|it| it == name) && split(&object.name).1.starts_with(group);
+            if words.iter().map(|word| split(word)).any(is_meant) {
+                self.kinds.push(object.name.clone());
+            }
+        }
+        self
     }
 
     /// Returns the selected keys that differ, in their order. A key that was written again with its old value doesn't.

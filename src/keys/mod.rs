@@ -2,16 +2,33 @@
 //!
 //! | file | contents | pure |
 //! |---|---|---|
-//! | `state` | the keys of one moment, without their values | but for the file with values |
-//! | `object` | what the key and the value of a Kubernetes object say | yes |
+//! | `encoding` | reads and replaces fields in protobuf and JSON, without a schema | yes |
+//! | `object`, `details` | what the key and the value of a Kubernetes object say | yes |
+//! | `kinds` | the names by which kubectl knows a kind | yes |
+//! | `edit` | the changes that an undo makes to a stored object | yes |
+//! | `state` | the keys of one moment, without their values | but for the files |
+//! | `trail` | what became of them afterwards | but for the files |
 //! | `filter` | selects keys, and compares two moments | yes |
 //! | `plan` | decides what an undo writes, and in which order | yes |
-//! | `live` | reads the running cluster, and writes a plan to it | |
+//! | `continuity` | checks that a cluster continues the history of a backup | |
+//! | `live` | reads the running cluster | |
+//! | `undo` | writes a plan to it | |
+//! | `usage` | adds up what fills a database | but for the file |
 
+pub(crate) mod continuity;
+mod details;
+mod edit;
+mod encoding;
 pub(crate) mod filter;
+#[cfg(test)]
+mod fuzz;
+mod kinds;
 pub(crate) mod live;
 pub(crate) mod object;
 pub(crate) mod plan;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
+pub(crate) mod trail;
+pub(crate) mod undo;
+pub(crate) mod usage;

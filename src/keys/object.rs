@@ -1,7 +1,7 @@
 //! Reads what the key and the stored value of a Kubernetes object say, without its schema and without decryption.
 
-use prost::Message;
-use serde::Deserialize;
+use super::details::Details;
+use super::encoding::{Field, Node};
 
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -17,124 +17,48 @@ pub(crate) struct Object {
     pub(crate) name: String,
     /// `None` for an opaque value: one that is encrypted, or in CBOR.
     pub(crate) uid: Option<String>,
-    /// The UIDs of its owners.
-    pub(crate) owners: Vec<String>,
-    /// Whether one of them is its controller.
-    pub(crate) has_controller: bool,
+    /// The API group and the version in which it is stored, such as `apps` and `v1`.
+    pub(super) group: String,
+    pub(super) version: String,
+    /// Whether it is stored as JSON, rather than protobuf.
+    pub(super) is_json: bool,
+    pub(super) owners: Vec<Owner>,
     /// Whether it has a `deletionTimestamp`.
     pub(crate) is_terminating: bool,
     /// Provider, version and name of the key that encrypts it: `aesgcm:v1:key1`.
     pub(crate) encryption: Option<String>,
-    /// The cluster IPs of a Service.
-    pub(crate) addresses: Vec<String>,
-    /// The node ports of a Service.
-    pub(crate) node_ports: Vec<i32>,
+    pub(super) details: Details,
+}
+
+/// An object without which Kubernetes deletes another one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Owner {
+    pub(super) kind: String,
+    pub(super) name: String,
+    pub(super) uid: String,
+    pub(super) is_controller: bool,
 }
 
 pub(super) const NAMESPACES: &str = "namespaces";
-pub(crate) const SERVICES: &str = "services/specs";
+pub(super) const NODES: &str = "minions";
+pub(super) const SERVICES: &str = "services/specs";
+pub(super) const ENDPOINTS: &str = "services/endpoints";
 pub(super) const ADDRESSES: &str = "ipaddresses";
+pub(super) const VOLUMES: &str = "persistentvolumes";
+pub(super) const CLAIMS: &str = "persistentvolumeclaims";
 pub(super) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
-/// `runtime.Unknown`.
-#[derive(Message)]
-struct Envelope {
-    #[prost(message, required, tag = "1")]
-    types: Types,
-    #[prost(message, required, tag = "2")]
-    object: Stored,
-}
+/// The start of a value in protobuf. A `runtime.Unknown` follows, which has the object in its field `RAW`.
+pub(super) const PROTOBUF: &[u8] = b"k8s\0";
+pub(super) const RAW: Field = (2, "raw");
+pub(super) const METADATA: Field = (1, "metadata");
+pub(super) const STATUS: Field = (3, "status");
 
-#[derive(Message)]
-struct Types {
-    #[prost(string, tag = "2")]
-    kind: String,
-}
-
-#[derive(Message)]
-struct Stored {
-    #[prost(message, required, tag = "1")]
-    metadata: Metadata,
-}
-
-#[derive(Message)]
-struct Metadata {
-    #[prost(string, tag = "1")]
-    name: String,
-    #[prost(string, tag = "3")]
-    namespace: String,
-    #[prost(string, tag = "5")]
-    uid: String,
-    #[prost(bytes = "vec", optional, tag = "9")]
-    deletion_timestamp: Option<Vec<u8>>,
-    #[prost(message, repeated, tag = "13")]
-    owner_references: Vec<Owner>,
-}
-
-#[derive(Message, Deserialize)]
-#[serde(default)]
-struct Owner {
-    #[prost(string, tag = "4")]
-    uid: String,
-    #[prost(bool, tag = "6")]
-    controller: bool,
-}
-
-/// The envelope of a Service. In other kinds, field 2 has other types.
-#[derive(Message)]
-struct ServiceEnvelope {
-    #[prost(message, required, tag = "2")]
-    service: Service,
-}
-
-#[derive(Message)]
-struct Service {
-    #[prost(message, required, tag = "2")]
-    spec: ServiceSpec,
-}
-
-#[derive(Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct ServiceSpec {
-    #[prost(message, repeated, tag = "1")]
-    ports: Vec<Port>,
-    #[prost(int32, tag = "12")]
-    health_check_node_port: i32,
-    #[prost(string, repeated, tag = "18")]
-    #[serde(rename = "clusterIPs")]
-    cluster_ips: Vec<String>,
-    #[prost(string, tag = "3")]
-    #[serde(rename = "clusterIP")]
-    cluster_ip: String,
-}
-
-#[derive(Message, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-struct Port {
-    #[prost(int32, tag = "5")]
-    node_port: i32,
-}
-
-#[derive(Deserialize)]
-struct Json {
-    kind: String,
-    metadata: JsonMetadata,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct JsonMetadata {
-    name: String,
-    uid: String,
-    #[serde(default)]
-    namespace: String,
-    deletion_timestamp: Option<String>,
-    owner_references: Option<Vec<Owner>>,
-}
-
-#[derive(Deserialize)]
-struct JsonService {
-    spec: ServiceSpec,
+/// Returns the object in a value.
+pub(super) fn unwrap(value: &[u8]) -> Node<'_> {
+    value
+        .strip_prefix(PROTOBUF)
+        .map_or_else(|| Node::json(value), |envelope| Node::protobuf(envelope).get(RAW))
 }
 
 impl Object {
@@ -148,38 +72,34 @@ impl Object {
                 sealed.split(|byte| *byte == b':').take(3).map(String::from_utf8_lossy).collect();
             return Some(Self { encryption: Some(parts.join(":")), ..Self::of_key(key)? });
         }
-        if value.starts_with(CBOR) {
-            return Self::of_key(key);
-        }
-        let protobuf = value.strip_prefix(b"k8s\0");
-        let (kind, metadata) = match protobuf.map(Envelope::decode) {
-            Some(Ok(envelope)) => (envelope.types.kind, envelope.object.metadata),
-            Some(Err(_)) => return Self::of_key(key),
-            None => read_json(value).filter(|(_, it)| key.rsplit('/').next() == Some(&it.name))?,
+        let types = match value.strip_prefix(PROTOBUF) {
+            Some(envelope) => Node::protobuf(envelope).get((1, "typeMeta")),
+            None if value.starts_with(b"{") => Node::json(value),
+            None => return value.starts_with(CBOR).then(|| Self::of_key(key))?,
         };
-        let mut object = Self {
+        let whole = unwrap(value);
+        let metadata = whole.get(METADATA);
+        let (kind, name, uid) =
+            (types.text((2, "kind")), metadata.text((1, "name")), metadata.text((5, "uid")));
+        if kind.is_empty() || uid.is_empty() || (whole.is_json && key.rsplit('/').next() != Some(&name)) {
+            return Self::of_key(key).filter(|_| !whole.is_json);
+        }
+        let place = Self::of_key(key)?;
+        let api = types.text((1, "apiVersion"));
+        let (group, version) = api.split_once('/').unwrap_or(("", &api));
+        Some(Self {
             kind,
-            has_controller: metadata.owner_references.iter().any(|owner| owner.controller),
-            owners: metadata.owner_references.into_iter().map(|owner| owner.uid).collect(),
-            is_terminating: metadata.deletion_timestamp.is_some(),
-            uid: Some(metadata.uid),
-            namespace: metadata.namespace,
-            name: metadata.name,
-            ..Self::of_key(key)?
-        };
-        if object.resource == SERVICES {
-            let spec = match protobuf {
-                Some(bytes) => ServiceEnvelope::decode(bytes).ok()?.service.spec,
-                None => serde_json::from_slice::<JsonService>(value).ok()?.spec,
-            };
-            let addresses =
-                if spec.cluster_ips.is_empty() { vec![spec.cluster_ip] } else { spec.cluster_ips };
-            object.addresses =
-                addresses.into_iter().filter(|it| !["", "None"].contains(&it.as_str())).collect();
-            let ports = spec.ports.iter().map(|port| port.node_port).chain([spec.health_check_node_port]);
-            object.node_ports = ports.filter(|port| *port != 0).collect();
-        }
-        Some(object)
+            name,
+            namespace: metadata.text((3, "namespace")),
+            uid: Some(uid),
+            group: group.to_owned(),
+            version: version.to_owned(),
+            is_json: whole.is_json,
+            owners: read_owners(&place.resource, whole, metadata),
+            is_terminating: metadata.has((9, "deletionTimestamp")),
+            details: Details::read(&place.resource, whole),
+            ..place
+        })
     }
 
     /// Reads `ROOT/RESOURCE/[NAMESPACE/]NAME`. The root ends with `registry`, or else is the first segment.
@@ -206,24 +126,45 @@ impl Object {
         Some(Self { root: root.join("/"), resource, kind, namespace, name, ..Self::default() })
     }
 
-    /// Returns the key of a cluster-scoped object of the same API server.
+    /// Returns the key of another object of the same API server, by `NAME` or `NAMESPACE/NAME`.
     pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
         format!("{}/{resource}/{name}", self.root).into_bytes()
     }
 
-    /// Whether a person means its kind by a word: the kind or the resource, in any case.
-    pub(super) fn is_called(&self, word: &str) -> bool {
-        let names = [self.kind.as_str()].into_iter().chain(self.resource.split('/'));
-        let mut names =
-            names.filter(|name| *name != "specs" && (*name != "services" || self.resource == SERVICES));
-        names.any(|name| name.eq_ignore_ascii_case(word) || name.eq_ignore_ascii_case(&format!("{word}s")))
+    /// Returns the key of an object with the same namespace and name.
+    pub(super) fn namesake(&self, resource: &str) -> Vec<u8> {
+        self.key_of(resource, &format!("{}/{}", self.namespace, self.name))
+    }
+
+    /// Returns the group and the plural of a custom resource.
+    pub(super) fn custom(&self) -> Option<(&str, &str)> {
+        self.resource.split_once('/').filter(|(group, _)| group.contains('.'))
+    }
+
+    /// Returns the key of a custom resource's CRD.
+    pub(super) fn definition(&self) -> Option<Vec<u8>> {
+        self.custom().map(|(group, plural)| self.key_of(DEFINITIONS, &format!("{plural}.{group}")))
+    }
+
+    pub(super) fn controller(&self) -> Option<&Owner> {
+        self.owners.iter().find(|owner| owner.is_controller)
     }
 }
 
-fn read_json(value: &[u8]) -> Option<(String, Metadata)> {
-    let Json { kind, metadata } = serde_json::from_slice(value.starts_with(b"{").then_some(value)?).ok()?;
-    let JsonMetadata { name, uid, namespace, deletion_timestamp, owner_references } = metadata;
-    let (deletion_timestamp, owner_references) =
-        (deletion_timestamp.map(String::into_bytes), owner_references.unwrap_or_default());
-    Some((kind, Metadata { name, namespace, uid, deletion_timestamp, owner_references }))
+fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner> {
+    let references = metadata.items((13, "ownerReferences")).into_iter().map(|owner| Owner {
+        kind: owner.text((1, "kind")),
+        name: owner.text((3, "name")),
+        uid: owner.text((4, "uid")),
+        is_controller: owner.number((6, "controller")) == 1,
+    });
+    let mut owners: Vec<Owner> = references.collect();
+    if resource == "secrets" && whole.text((3, "type")) == "kubernetes.io/service-account-token" {
+        let [name, uid] = ["kubernetes.io/service-account.name", "kubernetes.io/service-account.uid"]
+            .map(|key| metadata.entry((12, "annotations"), key));
+        if !uid.is_empty() && owners.iter().all(|owner| owner.uid != uid) {
+            owners.push(Owner { kind: "ServiceAccount".to_owned(), name, uid, is_controller: false });
+        }
+    }
+    owners
 }

@@ -7,11 +7,17 @@ use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
 use std::sync::LazyLock;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 
-use prost::Message as _;
+use prost::encoding::decode_varint;
 
+use super::details::Details;
+use super::edit::intent;
+use super::encoding::take_field;
 use super::object::Object;
-use crate::data_dir::database;
+use crate::data_dir::database::{self, Change, DatabaseError, Revisions};
+use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 
 /// Its key is random, so that no client can choose two values with one hash.
@@ -19,6 +25,13 @@ static HASHER: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 /// The keys of one moment.
 pub(crate) type Keys = BTreeMap<Vec<u8>, Version>;
+
+/// The keys at a revision.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct State {
+    pub(crate) keys: Keys,
+    pub(crate) revision: i64,
+}
 
 /// One version of a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,6 +42,8 @@ pub(crate) struct Version {
     /// Length of the value, in bytes.
     pub(crate) size: usize,
     hash: u64,
+    /// For an object, the hash of all but its status and its generation.
+    intent: u64,
     /// Where [`Values`] has the value, if it was kept.
     offset: Option<u64>,
     pub(crate) object: Option<Box<Object>>,
@@ -37,21 +52,45 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    pub(super) fn of(pair: &KeyValue) -> Self {
+    pub(super) fn of(pair: Pair<'_>) -> Self {
+        let hash = HASHER.hash_one(pair.value);
+        let object = Object::read(pair.key, pair.value).map(Box::new);
+        let readable = object.as_deref().filter(|object| object.uid.is_some());
         Self {
             create_revision: pair.create_revision,
             mod_revision: pair.mod_revision,
             lease: pair.lease,
             size: pair.value.len(),
-            hash: HASHER.hash_one(&pair.value),
+            hash,
+            intent: readable.map_or(hash, |object| HASHER.hash_one(intent(object, pair.value))),
             offset: None,
-            object: Object::read(&pair.key, &pair.value).map(Box::new),
+            object,
             intact: None,
         }
     }
 
     pub(super) fn has_value_of(&self, other: &Self) -> bool {
         (self.size, self.hash) == (other.size, other.hash)
+    }
+
+    /// Whether the two differ at most in what a controller records.
+    pub(super) const fn has_intent_of(&self, other: &Self) -> bool {
+        self.intent == other.intent
+    }
+
+    /// Whether the key has had no write since an earlier version, except to an object's status.
+    pub(super) fn is_still(&self, earlier: &Self) -> bool {
+        self.has_intent_of(earlier) && (self.mod_revision == earlier.mod_revision || self.uid().is_some())
+    }
+
+    pub(super) fn details(&self) -> &Details {
+        self.object.as_ref().map_or(&Details::None, |object| &object.details)
+    }
+
+    /// Whether Kubernetes would delete the object, or its disk, if it saw this version.
+    pub(super) fn is_ending(&self) -> bool {
+        self.is_terminating()
+            || matches!(self.details(), Details::Volume { is_released: true, is_retained: false, .. })
     }
 
     pub(super) fn is_terminating(&self) -> bool {
@@ -72,20 +111,18 @@ impl Version {
 #[derive(Debug)]
 pub(crate) struct Values {
     file: File,
-    length: u64,
+    length: AtomicU64,
 }
 
 impl Values {
     /// Creates the file. Its directory must be private.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
-        Ok(Self { file: File::create_new(path)?, length: 0 })
+        Ok(Self { file: File::create_new(path)?, length: AtomicU64::new(0) })
     }
 
-    fn add(&mut self, value: &[u8]) -> io::Result<u64> {
-        self.file.write_all_at(value, self.length)?;
-        let offset = self.length;
-        self.length += value.len() as u64;
-        Ok(offset)
+    fn add(&self, value: &[u8]) -> io::Result<u64> {
+        let offset = self.length.fetch_add(value.len() as u64, Relaxed);
+        self.file.write_all_at(value, offset).map(|()| offset)
     }
 
     pub(crate) fn get(&self, version: &Version) -> io::Result<Vec<u8>> {
@@ -95,43 +132,133 @@ impl Values {
     }
 }
 
-/// Reads the keys in a database. `values` gets those that `keeps` selects.
-pub(crate) fn read(
-    path: &Path,
-    values: &mut Values,
-    keeps: &dyn Fn(&[u8], &Version) -> bool,
-) -> io::Result<Keys> {
-    /// Only a compaction that etcd is still doing writes meanwhile.
-    const ATTEMPTS: usize = 100;
-    let start = values.length;
-    for _ in 0..ATTEMPTS {
-        let mut found: BTreeMap<Vec<u8>, Option<Version>> = BTreeMap::new();
-        values.length = start;
-        let is_consistent = database::visit_changes(path, |is_deletion, bytes| {
-            let pair = KeyValue::decode(bytes).map_err(io::Error::other)?;
-            let mut version = || {
-                let mut version = Version::of(&pair);
-                version.offset = keeps(&pair.key, &version).then(|| values.add(&pair.value)).transpose()?;
-                io::Result::Ok(version)
-            };
-            match found.get_mut(&pair.key) {
-                None => {
-                    let version = (!is_deletion).then(version).transpose()?;
-                    found.insert(pair.key, version);
-                }
-                Some(Some(last))
-                    if last.restorable().is_terminating() && last.create_revision == pair.create_revision =>
-                {
-                    last.intact = Some(Box::new((version()?, last.restorable().mod_revision)));
-                }
-                Some(_) => {}
-            }
-            Ok(())
-        });
-        if is_consistent.map_err(io::Error::other)? {
-            return Ok(found.into_iter().filter_map(|(key, version)| Some((key, version?))).collect());
-        }
-        std::thread::sleep(std::time::Duration::from_secs(1));
+/// Why keys can't be read, or written.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum KeysError {
+    #[error(transparent)]
+    Database(#[from] DatabaseError),
+    #[error("{}", .0.to_person())]
+    Etcd(#[from] Fault),
+    #[error(transparent)]
+    File(#[from] io::Error),
+    #[error("can't keep the values: {0}; give another --scratch-dir")]
+    Scratch(io::Error),
+    #[error("the snapshot doesn't have revision {wanted}: choose one from {} to {}", .has.compacted.max(1), .has.last)]
+    Revision { wanted: i64, has: Revisions },
+    #[error("etcd doesn't stop writing to the database")]
+    Busy,
+}
+
+/// An `mvccpb.KeyValue` that isn't copied.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Pair<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
+    pub(super) create_revision: i64,
+    pub(super) mod_revision: i64,
+    pub(super) lease: i64,
+}
+
+impl<'a> From<&'a KeyValue> for Pair<'a> {
+    fn from(pair: &'a KeyValue) -> Self {
+        let KeyValue { create_revision, mod_revision, lease, .. } = *pair;
+        Self { key: &pair.key, value: &pair.value, create_revision, mod_revision, lease }
     }
-    Err(io::Error::other("etcd doesn't stop writing to the recovered database"))
+}
+
+impl<'a> Pair<'a> {
+    pub(super) fn decode(change: Change<'a>) -> io::Result<Self> {
+        let damaged = || io::Error::other(format!("the key of revision {} is unreadable", change.revision));
+        let (mut pair, mut rest) = (Self::default(), change.pair);
+        while !rest.is_empty() {
+            let (field, bytes) = take_field(&mut rest).ok_or_else(damaged)?;
+            let number = || decode_varint(&mut &*bytes).unwrap_or_default().cast_signed();
+            match field {
+                1 => pair.key = bytes,
+                2 => pair.create_revision = number(),
+                3 => pair.mod_revision = number(),
+                5 => pair.value = bytes,
+                6 => pair.lease = number(),
+                _ => {}
+            }
+        }
+        if change.is_deletion || pair.mod_revision == change.revision { Ok(pair) } else { Err(damaged()) }
+    }
+}
+
+/// Reads versions of keys.
+#[derive(Clone, Copy)]
+pub(crate) struct Reader<'a> {
+    pub(crate) values: &'a Values,
+    /// Selects the keys that are read from a database.
+    pub(crate) reads: &'a (dyn Fn(&[u8]) -> bool + Sync),
+    /// Selects the versions whose values are kept.
+    pub(crate) keeps: &'a (dyn Fn(&[u8], &Version) -> bool + Sync),
+}
+
+impl Reader<'_> {
+    pub(super) fn version(self, pair: Pair<'_>) -> Result<Version, KeysError> {
+        let version = Version::of(pair);
+        let offset = (self.keeps)(pair.key, &version).then(|| self.values.add(pair.value));
+        Ok(Version { offset: offset.transpose().map_err(KeysError::Scratch)?, ..version })
+    }
+
+    /// Reads the keys in a database, at a revision or at its last one.
+    pub(crate) fn state(self, path: &Path, revision: Option<i64>) -> Result<State, KeysError> {
+        let (found, has) =
+            self.collect(path, 0, |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
+                if revision.is_some_and(|wanted| change.revision > wanted) {
+                    return Ok(());
+                }
+                match found.get_mut(pair.key) {
+                    None => {
+                        found.insert(
+                            pair.key.to_vec(),
+                            (!change.is_deletion).then(|| self.version(pair)).transpose()?,
+                        );
+                    }
+                    Some(Some(last))
+                        if last.restorable().is_ending() && last.create_revision == pair.create_revision =>
+                    {
+                        last.intact = Some(Box::new((self.version(pair)?, last.restorable().mod_revision)));
+                    }
+                    Some(_) => {}
+                }
+                Ok(())
+            })?;
+        let wanted = revision.unwrap_or(has.last);
+        if !(has.compacted.max(1)..=has.last).contains(&wanted) {
+            return Err(KeysError::Revision { wanted, has });
+        }
+        let keys = found.into_iter().filter_map(|(key, version)| Some((key, version?))).collect();
+        Ok(State { keys, revision: wanted })
+    }
+
+    /// Collects the changes after a revision, the newest first.
+    pub(super) fn collect<T: Default>(
+        self,
+        path: &Path,
+        after: i64,
+        add: impl Fn(&mut T, Change<'_>, Pair<'_>) -> Result<(), KeysError>,
+    ) -> Result<(T, Revisions), KeysError> {
+        /// Only a compaction that etcd is still doing writes meanwhile.
+        const ATTEMPTS: usize = 100;
+        let start = self.values.length.load(Relaxed);
+        for _ in 0..ATTEMPTS {
+            self.values.length.store(start, Relaxed);
+            let (mut found, mut added) = (T::default(), Ok(()));
+            let visited = database::visit_changes(path, after, |change| {
+                let pair = Pair::decode(change)?;
+                if added.is_ok() && (self.reads)(pair.key) {
+                    added = add(&mut found, change, pair);
+                }
+                Ok(())
+            });
+            if let Some(revisions) = visited? {
+                return added.map(|()| (found, revisions));
+            }
+            std::thread::sleep(std::time::Duration::from_secs(1));
+        }
+        Err(KeysError::Busy)
+    }
 }

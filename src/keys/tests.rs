@@ -3,17 +3,16 @@ use serde_json::{Value, json};
 use super::filter::Filter;
 use super::object::Object;
 use super::plan::{Options, States, Verdict, plan};
-use super::state::{Keys, Version};
-use crate::etcd_client::kv::KeyValue;
+use super::state::{Keys, Pair, Version};
 use crate::text::printable;
 
 fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
     let (key, value) = (format!("/registry/{key}").into_bytes(), value.to_vec());
-    let version = Version::of(&KeyValue {
-        key: key.clone(),
+    let version = Version::of(Pair {
+        key: &key,
+        value: &value,
         create_revision: revision,
         mod_revision: revision,
-        value,
         lease: 0,
     });
     (key, version)
@@ -58,7 +57,9 @@ fn planned(
     options: &Options,
 ) -> Vec<String> {
     let (from, live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
-    let plan = plan(States { from: &from, to: &live, live: &live }, filter, options).unwrap();
+    let deleted = Keys::new();
+    let plan =
+        plan(States { from: &from, to: &live, live: &live, deleted: &deleted }, filter, options).unwrap();
     let lines = plan.steps.iter().map(|step| {
         let key = printable(step.change.key).replace("/registry/", "");
         match &step.verdict {
@@ -98,8 +99,8 @@ fn owners_come_first_and_the_namespace_last() {
         "serviceaccounts/shop/default",
         "deployments/shop/web",
         "ipaddresses/10.0.0.7",
-        "a.example/children/shop/child",
         "services/specs/shop/web",
+        "a.example/children/shop/child",
         "namespaces/shop",
     ];
     assert_eq!(planned(&from, &[], &shop(), &Options::default()), expected);
@@ -128,6 +129,74 @@ fn what_would_do_harm_or_not_last_is_refused() {
     );
 }
 
+fn volume(policy: &str, phase: &str) -> (Vec<u8>, Version) {
+    let claim = json!({"namespace": "shop", "name": "data", "uid": CLAIM});
+    object(
+        "persistentvolumes/disk",
+        json!({"spec": {"claimRef": claim, "persistentVolumeReclaimPolicy": policy}, "status": {"phase": phase}}),
+    )
+}
+
+const CLAIM: &str = "persistentvolumeclaims/shop/data";
+
+#[test]
+fn volume_returns_only_after_its_own_claim() {
+    let claim = object(CLAIM, json!({"spec": {"volumeName": "disk"}}));
+    let from = [claim.clone(), volume("Delete", "Bound")];
+    let (options, volumes) =
+        (Options::default(), Filter { kinds: vec!["pv".to_owned()], ..Filter::default() });
+    assert_eq!(planned(&from, &[], &shop(), &options), [CLAIM, "persistentvolumes/disk"]);
+    assert!(
+        planned(&from, &[], &volumes, &options)[0]
+            .contains("select it too. Without it, Kubernetes could delete its disk")
+    );
+    refuses(&from, &[object(CLAIM, json!({"metadata": {"uid": "new"}}))], "has another UID");
+    for doomed in [terminating(CLAIM), owned(CLAIM, "gone")] {
+        assert!(planned(&from, &[doomed], &volumes, &options)[0].contains("is being deleted"));
+    }
+    refuses(&[claim.clone(), volume("Delete", "Released")], &[], "was already being deleted");
+    refuses(&[claim], &[], "persistentvolumes/disk, which was already gone");
+    assert_eq!(planned(&[volume("Retain", "Released")], &[], &volumes, &options), ["persistentvolumes/disk"]);
+}
+
+#[test]
+fn what_the_garbage_collector_would_take_is_refused() {
+    refuses(&[owned("things/shop/b", "gone")], &[], "was already gone");
+    let child = owned("things/shop/b", "things/shop/a");
+    refuses(&[plain("things/shop/a"), child.clone()], &[child], "is about to delete");
+    let owners = json!([{"uid": "things/shop/a"}, {"uid": "things/shop/b"}]);
+    let from = [
+        plain("things/shop/a"),
+        plain("things/shop/b"),
+        object("things/shop/c", json!({"metadata": {"ownerReferences": owners}})),
+    ];
+    assert!(planned(&from, &[], &shop(), &Options::default())[2].ends_with("--controllers-restarted"));
+    let restarted = Options { controllers_restarted: true, ..Options::default() };
+    assert_eq!(planned(&from, &[], &shop(), &restarted)[2], "things/shop/c");
+}
+
+#[test]
+fn custom_resource_needs_an_intact_crd_with_its_version() {
+    let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
+    let widget = object("a.example/widgets/shop/a", json!({"apiVersion": "a.example/v1"}));
+    refuses(&[terminating(key), widget.clone()], &[], "the CRD widgets.a.example was already being deleted");
+    refuses(&[widget], &[object(key, json!({"spec": {"versions": [{"name": "v2"}]}}))], "it is stored as v1");
+}
+
+#[test]
+fn reverted_object_keeps_its_status_and_exact_numbers() {
+    let earlier = br#"{"kind":"A","metadata":{"generation":1,"name":"a","uid":"1"},"spec":0.10000000000000000001,"status":1}"#;
+    let object = Object::read(b"/registry/a.example/as/a", earlier).unwrap();
+    assert_eq!(
+        printable(&super::edit::as_update(
+            &object,
+            earlier,
+            br#"{"metadata":{"generation":7},"spec":2,"status":2}"#
+        )),
+        r#"{"kind":"A","metadata":{"generation":8,"name":"a","uid":"1"},"spec":0.10000000000000000001,"status":2}"#
+    );
+}
+
 #[test]
 fn encrypted_object_needs_a_key_that_is_in_use() {
     let sealed = |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
@@ -153,7 +222,7 @@ fn transient_keys_are_written_only_on_request() {
         leased,
         plain("events/shop/a"),
         plain("leases/shop/a"),
-        owned("pods/shop/a", "gone"),
+        owned("pods/shop/a", "pods/shop/b"),
         plain("pods/shop/b"),
     ];
     let writes = |transient| {
@@ -168,7 +237,7 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
     let (key, mut namespace) = terminating("namespaces/shop");
     namespace.intact = Some(Box::new((plain("namespaces/shop").1, 41)));
     let (from, none) = (Keys::from([(key, namespace), plain("things/shop/a")]), Keys::new());
-    let states = States { from: &from, to: &none, live: &none };
+    let states = States { from: &from, to: &none, live: &none, deleted: &none };
     let error = plan(states, &shop(), &Options::default()).unwrap_err().to_string();
     assert!(error.ends_with("use --from revision:40"), "{error}");
     let unfiltered = plan(states, &Filter::default(), &Options::default()).unwrap();

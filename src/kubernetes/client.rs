@@ -9,6 +9,7 @@ use kube::{Client, Config};
 use super::causes;
 use super::proxy::FORMS;
 use super::{kubeconfig, oidc};
+use crate::crypto::with_any_version;
 
 /// Where the kubelet mounts the service account token.
 const TOKEN: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";
@@ -107,7 +108,8 @@ impl Cluster {
     fn with(mut config: Config, user: Option<String>) -> Result<Self, ConnectError> {
         (config.read_timeout, config.reset_reader_on_write) = (Some(SILENCE), true);
         let (namespace, address) = (config.default_namespace.clone(), config.cluster_url.to_string());
-        let client = Client::try_from(config).map_err(|error| ConnectError::Client(causes(&error)))?;
+        let client = with_any_version(|| Client::try_from(config.clone()))
+            .map_err(|error| ConnectError::Client(causes(&error)))?;
         Ok(Self { client, namespace, address, user })
     }
 }

@@ -494,7 +494,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: "main in shop uses 85% of its quota."
-        description: "At 100 % it rejects every write. Run etcd-warden defragment main -n shop. If that isn't enough, raise spec.etcd.quota."
+        description: "At 100 % it rejects every write. Run etcd-warden defragment main -n shop. If that isn't enough, raise spec.etcd.quota. etcd-warden top main -n shop shows what fills it."
 - name: a disk is busy
   interval: 1m
   input_series:

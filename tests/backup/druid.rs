@@ -20,6 +20,7 @@ use super::cluster::Cluster;
 use super::druid_files;
 use super::exact::{export, put, recovered_revision, start_backup, wait_until};
 use super::program::succeed;
+use super::undo::{assert_fails, run};
 
 fn compress(path: &Path, content: &[u8]) {
     let mut encoder = GzEncoder::new(File::create(path).unwrap(), Compression::default());
@@ -180,4 +181,36 @@ fn backup_that_etcdbrctl_wrote_has_the_expected_keys() {
         assert_eq!(found["kvs"], expected[name]["kvs"], "{name}");
         assert_eq!(revision(&found), expected[name]["revision"].as_i64().unwrap());
     }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn damaged_object_is_bypassed_or_the_advice_works() {
+    let cluster = Cluster::start("3.6", 1);
+    let (store, text) = store_in(&cluster);
+    let folder = store.join("v2");
+    fs::create_dir(&folder).unwrap();
+    take_full(
+        &cluster,
+        &folder,
+        revision(&cluster.ask(0, "/v3/kv/range", &json!({"key": "AA=="})).unwrap()),
+        &[],
+    );
+    let middle = write_delta(&folder, &change(&cluster, &json!("0")));
+    let last = write_delta(&folder, &change(&cluster, &json!("0")));
+    let later = Timestamp::now().as_second() + 1;
+    let exported = |name: &str, flags: &[&str]| run(&cluster, &[&["export", &text, name], flags].concat());
+    let assert_reaches_last = |output: std::process::Output| {
+        assert!(
+            String::from_utf8_lossy(&output.stdout).contains(&format!("Recovered revision {last}.")),
+            "{output:?}"
+        );
+    };
+    // An upload that failed.
+    fs::write(folder.join(format!("Full-00000000-{middle:08}-{later}.gz")), "").unwrap();
+    assert_reaches_last(exported("bypassed.db", &[]));
+    assert_fails(&run(&cluster, &["verify", &text]), "is damaged");
+    fs::write(folder.join(format!("Incr-{:08}-{:08}-{later}.gz", last + 1, last + 9)), "").unwrap();
+    assert_fails(&exported("none.db", &[]), &format!("recover with --revision {last}"));
+    assert_reaches_last(exported("advised.db", &["--revision", &last.to_string()]));
 }

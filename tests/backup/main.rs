@@ -23,6 +23,8 @@ mod etcds;
 #[cfg(test)]
 mod exact;
 #[cfg(test)]
+mod files;
+#[cfg(test)]
 #[path = "../agent/gateway.rs"]
 mod gateway;
 #[cfg(test)]
@@ -39,6 +41,8 @@ mod members;
 #[path = "../support/pem.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]
 mod pem;
+#[cfg(test)]
+mod places;
 #[cfg(test)]
 mod processes;
 #[cfg(test)]
@@ -60,3 +64,5 @@ mod stores;
 mod timelines;
 #[cfg(test)]
 mod undo;
+#[cfg(test)]
+mod undo_history;

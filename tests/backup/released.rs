@@ -61,6 +61,10 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
         succeed(&cluster, &[&["restore", &store, &data, "--keep-revisions"], &flags[..]].concat());
         cluster.replace_by(Path::new(&data));
         assert_contains(&cluster, &directory.join("expected.json"));
+        assert_eq!(
+            super::files::get(&directory, "data"),
+            super::undo::contents(&mut Client::new(cluster.client(0)))
+        );
 
         cluster.recover_in_place(&directory.join("data"));
         cluster.until_writable();

@@ -20,35 +20,35 @@ use super::exact::start_backup;
 use super::program::{command, count_fulls, last_entry, succeed, until};
 use super::seed::seed;
 
-type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
+pub type Pairs = BTreeMap<Vec<u8>, Vec<u8>>;
 
 fn key(number: usize) -> Vec<u8> {
     [[&b"/a/"[..], b"/b/", b"/\xff\x1b[2J\n"][number % 3], number.to_string().as_bytes()].concat()
 }
 
-fn put(client: &mut Client, key: &[u8], value: &[u8]) -> i64 {
+pub fn put(client: &mut Client, key: &[u8], value: &[u8]) -> i64 {
     let answer =
         client.ask("/v3/kv/put", &json!({"key": STANDARD.encode(key), "value": STANDARD.encode(value)}));
     number(&answer.unwrap()["header"]["revision"])
 }
 
-fn delete(client: &mut Client, key: &[u8], end: &[u8]) -> i64 {
+pub fn delete(client: &mut Client, key: &[u8], end: &[u8]) -> i64 {
     let range = json!({"key": STANDARD.encode(key), "range_end": STANDARD.encode(end)});
     number(&client.ask("/v3/kv/deleterange", &range).unwrap()["header"]["revision"])
 }
 
-fn bytes(text: &Value) -> Vec<u8> {
+pub fn bytes(text: &Value) -> Vec<u8> {
     STANDARD.decode(text.as_str().unwrap()).unwrap()
 }
 
 /// Returns a client of a cluster without any key.
-fn empty(cluster: &Cluster) -> Client {
+pub fn empty(cluster: &Cluster) -> Client {
     let mut client = Client::new(cluster.client(0));
     delete(&mut client, b"\0", b"\0");
     client
 }
 
-fn contents(client: &mut Client) -> Pairs {
+pub fn contents(client: &mut Client) -> Pairs {
     client
         .read()
         .keys
@@ -57,7 +57,7 @@ fn contents(client: &mut Client) -> Pairs {
         .collect()
 }
 
-fn upload(client: &mut Client, store: &Path) {
+pub fn upload(client: &mut Client, store: &Path) {
     let index: u64 = number(&client.status()["raftAppliedIndex"]);
     until("the writes are in the store", || last_entry(store) >= index);
 }
@@ -68,18 +68,18 @@ fn program(cluster: &Cluster, arguments: &[&str]) -> std::process::Command {
     command
 }
 
-fn run(cluster: &Cluster, arguments: &[&str]) -> Output {
+pub fn run(cluster: &Cluster, arguments: &[&str]) -> Output {
     program(cluster, arguments).output().unwrap()
 }
 
 #[track_caller]
-fn items(output: &Output) -> Vec<Value> {
+pub fn items(output: &Output) -> Vec<Value> {
     let parsed: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
     parsed["keys"].as_array().unwrap().clone()
 }
 
 #[track_caller]
-fn assert_fails(output: &Output, words: &str) {
+pub fn assert_fails(output: &Output, words: &str) {
     assert!(
         !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(words),
         "{output:?}"
@@ -87,7 +87,7 @@ fn assert_fails(output: &Output, words: &str) {
 }
 
 /// Does one random thing, and records its effect. Returns the revision.
-fn act(client: &mut Client, dice: &mut Dice, pairs: &mut Pairs) -> i64 {
+pub fn act(client: &mut Client, dice: &mut Dice, pairs: &mut Pairs) -> i64 {
     let (key, value) =
         (key(dice.below(60)), vec![u8::try_from(dice.below(3)).unwrap(); [0, 7, 9000][dice.below(3)]]);
     match dice.below(20) {

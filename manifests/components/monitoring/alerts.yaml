@@ -297,7 +297,8 @@ spec:
         summary: "{{ $labels.etcd }} in {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota."
         description: >-
           At 100 % it rejects every write. Run etcd-warden defragment {{ $labels.etcd }} -n {{ $labels.namespace }}. If
-          that isn't enough, raise spec.etcd.quota.
+          that isn't enough, raise spec.etcd.quota. etcd-warden top {{ $labels.etcd }} -n {{ $labels.namespace }} shows
+          what fills it.
     - alert: EtcdDiskSlow
       expr: >-
         histogram_quantile(0.99, sum by (namespace, etcd, pod, le)

@@ -14,6 +14,7 @@ use crate::agent::decide::facts::Facts;
 use crate::agent::run::{Agent, Next};
 use crate::backup::recover::{Outcome, Prepared};
 use crate::backup::replay::{Progress, Recovered};
+use crate::backup::request::V2_WARNING;
 use crate::backup::store::{Credentials, Location, Store};
 use crate::backup::tools::{Member, Tools};
 use crate::member::{BootstrapPermit, RestoreRequest, WaitReason};
@@ -97,6 +98,9 @@ pub(in crate::agent) async fn recover_backup(
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
     let prepared = Prepared::read(&store, request.moment.parse()?, false).await?;
     let outcome = prepared.recover(&store, tools, scratch, progress).await?;
+    if outcome.lacks_v2 {
+        tracing::warn!("{V2_WARNING}");
+    }
     for damage in &outcome.skipped {
         tracing::warn!(%damage, "an older snapshot was used instead");
     }

@@ -203,6 +203,8 @@ pub(crate) struct Session {
     started_over: Option<Instant>,
     /// Whether the store or an earlier process has failed, and nothing was written since. The fault stays until then.
     store_failed: bool,
+    /// Whether it has warned of a write to the v2 API.
+    has_seen_v2: bool,
 }
 
 /// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
@@ -218,7 +220,15 @@ pub async fn run(
 impl Session {
     pub(crate) fn new(options: Options) -> Self {
         let observer = Observer::default();
-        Self { options, observer, timeline: None, gap_after: None, started_over: None, store_failed: false }
+        Self {
+            options,
+            observer,
+            timeline: None,
+            gap_after: None,
+            started_over: None,
+            store_failed: false,
+            has_seen_v2: false,
+        }
     }
 
     /// Does what [`run`] describes.

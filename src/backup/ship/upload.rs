@@ -17,6 +17,7 @@ use crate::backup::marks::find_unmarked;
 use crate::backup::object::{Object, Part};
 use crate::backup::part::{self, marks_of};
 use crate::backup::pending::{PART, Pending};
+use crate::backup::request::{V2_WARNING, is_v2_write};
 use crate::data_dir::database;
 use crate::data_dir::follower::{FollowError, Follower};
 use crate::pb::backuppb::{Header, Mark};
@@ -236,7 +237,12 @@ impl<'s> Upload<'s> {
 
     /// Adds the next entries to what is pending, with their marks in between. Returns whether there were any.
     async fn read(&mut self, applied: u64) -> Result<bool, End> {
-        let mut entries = self.read_entries(applied).await?.into_iter().peekable();
+        let entries = self.read_entries(applied).await?;
+        if !self.session.has_seen_v2 && entries.iter().any(is_v2_write) {
+            self.session.has_seen_v2 = true;
+            tracing::warn!("{V2_WARNING}");
+        }
+        let mut entries = entries.into_iter().peekable();
         let (has_entries, now) = (entries.peek().is_some(), Instant::now());
         for mark in self.link.observer.marks_after(self.place.era, self.marked, self.follower.next()) {
             let before = std::iter::from_fn(|| entries.next_if(|entry| entry.index <= mark.index));

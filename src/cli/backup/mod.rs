@@ -1,6 +1,7 @@
 //! `backup`: backs an etcd up to an object store, and recovers it. It needs no Kubernetes.
 
 mod child;
+mod import;
 mod keys;
 mod list;
 mod log;
@@ -8,7 +9,10 @@ mod monitor;
 mod now;
 mod recover;
 mod run;
+mod save;
 mod scratch;
+mod source;
+pub(super) mod top;
 mod verify;
 
 use std::path::PathBuf;
@@ -27,9 +31,11 @@ use super::{Failure, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
 use crate::backup::moment::Moment;
-use crate::backup::store::{Credentials, Location, NoLocation, Store, StoreError};
+use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
 use crate::backup::timeline::Target;
 use crate::controller::Etcd;
+use crate::data_dir::snapshot::{is_recognized, locate};
+use crate::etcd::is_rfc1123_label;
 use crate::member::ClusterId;
 use crate::moment::{TIMELINES_MAX, TimelineId};
 
@@ -47,7 +53,8 @@ Examples:
   etcd-warden backup run s3://backups/main --data-dir /var/lib/etcd
   etcd-warden backup list main -n shop
   etcd-warden backup log main -n shop --around 14:05 --key /registry/secrets/
-  etcd-warden backup undo main -n shop --from 14:05 --prefix /orders/
+  etcd-warden backup undo main -n shop --from 14:05 --last-values --prefix /orders/
+  etcd-warden backup undo snapshot.db --last-values --in-namespace shop
   etcd-warden backup restore s3://backups/main /var/lib/etcd-new --at 14:05
 
 docs/recover.md has the whole procedure.")]
@@ -62,14 +69,18 @@ enum Command {
     Run(Box<run::Args>),
     /// Take a full snapshot now, and wait for it
     Now(now::Args),
+    /// Save a member's snapshot to a file, also without a quorum
+    Save(save::Args),
+    /// Put a snapshot file into a store, from which restore can recover it
+    Import(import::Args),
     /// List what can be recovered
     List(list::Args),
     /// Show the requests around a time, to find the one before which to recover
     Log(log::Args),
-    /// List the keys of a moment
+    /// List the keys of a moment, or of a snapshot file
     Get(keys::get::Args),
     /// List what was deleted, changed and created between two moments
-    Diff(keys::diff::Args),
+    Diff(Box<keys::diff::Args>),
     /// Bring deleted keys back into the running cluster, and keep all later writes
     Undo(Box<keys::undo::Args>),
     /// Recover etcd as it was at any moment, in a new data directory
@@ -87,10 +98,12 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     match args.command {
         Command::Run(args) => run::run(*args),
         Command::Now(args) => run_until_done(now::now(args)),
+        Command::Save(args) => run_until_done(until_signal(save::save(args))),
+        Command::Import(args) => run_until_done(until_signal(import::import(args))),
         Command::List(args) => run_until_done(list::list(args)),
         Command::Log(args) => run_until_done(log::log(args)),
         Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
-        Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(args))),
+        Command::Diff(args) => run_until_done(until_signal(keys::diff::diff(*args))),
         Command::Undo(args) => {
             run_until_done(until_signal_with("run the same command again to go on", keys::undo::undo(*args)))
         }
@@ -150,7 +163,27 @@ pub(super) struct StoreAccess {
 }
 
 impl StoreArgs {
+    /// Returns the snapshot file or the database, if the argument names one.
+    fn file(&self) -> Option<PathBuf> {
+        match &self.store {
+            StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
+                locate(container.as_ref())
+            }
+            StoreName::At(_) => None,
+            // The working directory may have any file with the name of an Etcd.
+            StoreName::Of(name) => locate(name.as_ref()).filter(|file| {
+                !is_rfc1123_label(name) || (self.cluster.namespace().is_none() && is_recognized(file))
+            }),
+        }
+    }
+
     async fn open(&self) -> Result<Store, Failure> {
+        if let Some(file) = self.file() {
+            return Err(Failure::Usage(format!(
+                "{} is a file, and this command needs a store: backup import puts a snapshot into one",
+                file.display()
+            )));
+        }
         let name = match &self.store {
             StoreName::At(location) => return self.access.open(location).map_err(failed),
             StoreName::Of(name) => name,

@@ -16,6 +16,7 @@ use crate::backup::cursor::parts_until;
 use crate::backup::history::History;
 use crate::backup::recover::{Outcome, Prepared, Source};
 use crate::backup::replay::append_checksum;
+use crate::backup::request::V2_WARNING;
 use crate::backup::timeline::{Period, Target};
 use crate::backup::tools::{Member, Tools, ToolsError};
 use crate::cli::Failure;
@@ -154,13 +155,7 @@ pub(super) async fn restore(args: RestoreArgs) -> Result<(), Failure> {
 
 pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     let file = &args.file;
-    let must_be_new = || match fs::symlink_metadata(file) {
-        Ok(_) => {
-            Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
-        }
-        Err(_) => Ok(()),
-    };
-    must_be_new()?;
+    must_be_new(file)?;
     let Some(Made { outcome, description, scratch: _scratch, .. }) =
         args.source.recover(parent(file)).await?
     else {
@@ -168,7 +163,7 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     };
     let ((_, bump), database) = (outcome.bump().map_err(failed)?, &outcome.recovered.database);
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
-    must_be_new()?;
+    must_be_new(file)?;
     fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
     let text = format!(
         "{}The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
@@ -179,7 +174,16 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     print_as_is(text.as_bytes())
 }
 
-fn unwritten(path: &Path, error: &io::Error) -> Failure {
+pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
+    match fs::symlink_metadata(file) {
+        Ok(_) => {
+            Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
+        }
+        Err(_) => Ok(()),
+    }
+}
+
+pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {
     Failure::Failed(format!("can't write {}: {error}", path.display()))
 }
 
@@ -280,6 +284,9 @@ impl SourceArgs {
         let outcome = outcome.map_err(failed)?;
         for damage in &outcome.skipped {
             warn(&format!("{damage}; an older snapshot was used instead"));
+        }
+        if outcome.lacks_v2 {
+            warn(V2_WARNING);
         }
         Ok(Some(Made { description: describe(&prepared, &outcome), outcome, tools, scratch }))
     }

@@ -62,13 +62,13 @@ pub(super) struct Args {
     #[arg(long, value_name = "HOST", help_heading = ETCD)]
     server_name: Option<String>,
     /// CA of the member's certificate
-    #[arg(long, value_name = "FILE", help_heading = ETCD, requires_all = ["cert", "key"])]
+    #[arg(long, value_name = "FILE", help_heading = ETCD)]
     cacert: Option<PathBuf>,
     /// Client certificate. With authentication enabled, its user needs the role root
-    #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "cacert")]
+    #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "key")]
     cert: Option<PathBuf>,
     /// Key of the client certificate
-    #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "cacert")]
+    #[arg(long, value_name = "FILE", help_heading = ETCD, requires = "cert")]
     key: Option<PathBuf>,
     /// Accepts any certificate, for a member with etcd's automatic TLS
     #[arg(long, help_heading = ETCD, conflicts_with = "cacert")]
@@ -212,9 +212,9 @@ impl Args {
 
     fn connect(&self) -> Result<Endpoint, ShipError> {
         let files = self.files()?;
-        let trust = match &files {
-            Some(files) => Trust::Authorities(files, self.server_name.as_deref()),
-            None if self.insecure_skip_tls_verify => Trust::Anybody,
+        let trust = match &self.cacert {
+            Some(_) => Trust::Authorities(&files, self.server_name.as_deref()),
+            None if self.insecure_skip_tls_verify => Trust::Unverified(&files),
             None => Trust::Nobody,
         };
         Ok(Clients::new(self.pod.token_key.clone(), self.user()?).connect(&self.endpoint, trust, true)?)
@@ -233,7 +233,7 @@ impl Args {
         let has_tls = self.endpoint.starts_with("https:");
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
             return Err(Failure::Usage(
-                "for a member with TLS, give an --endpoint with https://, and --cacert, --cert and --key"
+                "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate"
                     .to_owned(),
             ));
         }
@@ -264,13 +264,17 @@ impl Args {
             .map_err(|error| StoreError::Credentials(format!("{location:?} is no store: {error}")))
     }
 
-    fn files(&self) -> Result<Option<Files>, ShipError> {
-        let (Some(ca), Some(certificate), Some(key)) = (&self.cacert, &self.cert, &self.key) else {
-            return Ok(None);
+    fn files(&self) -> Result<Files, ShipError> {
+        let read = |path: &Option<PathBuf>| match path {
+            Some(path) => {
+                std::fs::read(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
+            }
+            None => Ok(Vec::new()),
         };
-        let read = |path: &PathBuf| {
-            std::fs::read(path).map_err(|cause| ShipError::Certificate { path: path.clone(), cause })
-        };
-        Ok(Some(Files { ca: read(ca)?, certificate: read(certificate)?, key: Zeroizing::new(read(key)?) }))
+        Ok(Files {
+            ca: read(&self.cacert)?,
+            certificate: read(&self.cert)?,
+            key: Zeroizing::new(read(&self.key)?),
+        })
     }
 }

@@ -21,6 +21,15 @@ pub(super) struct Scratch {
 }
 
 impl Scratch {
+    /// Creates one in a given directory. By default that is the working directory or, if it can't be written, the temporary one.
+    pub(super) fn create_in(given: Option<&Path>) -> Result<Self, Failure> {
+        match given {
+            Some(directory) => Self::create(directory),
+            None => Self::create(Path::new("."))
+                .or_else(|failure| Self::create(&std::env::temp_dir()).map_err(|_| failure)),
+        }
+    }
+
     /// Creates one in a directory, and deletes those that killed processes have left there.
     pub(super) fn create(parent: &Path) -> Result<Self, Failure> {
         let path = parent.join(format!("{PREFIX}{:08x}", fastrand::u32(..)));

@@ -23,6 +23,7 @@ use crate::backup::object::{Full, Note};
 use crate::backup::plan::{Plan, plan};
 use crate::backup::recover::Prepared;
 use crate::backup::replay::Recovery;
+use crate::backup::request::V2_WARNING;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::backup::tools::Tools;
@@ -112,6 +113,7 @@ impl Args {
             findings.text.push_str(&describe(history, fulls.len(), &verified));
             timelines.push(to_json(history, fulls.len(), &verified));
             if is_newest {
+                warnings.extend(verified.lacks_v2.then(|| V2_WARNING.to_owned()));
                 let Verified { until, recovered, is_newest_compared, .. } = verified;
                 findings.newest = Some(until);
                 findings.text.push_str(&describe_newest(until, recovered.revision, is_newest_compared));
@@ -130,6 +132,9 @@ impl Args {
                 .await?
                 .recover(store, tools, scratch, &show_progress)
                 .await?;
+            if let Some(damage) = outcome.skipped.into_iter().next() {
+                return Err(damage.into());
+            }
             findings.newest = Some(outcome.time.until);
             let _ = writeln!(
                 findings.text,

@@ -50,7 +50,7 @@ pub use names::{claim_name, template as claim_template};
 pub(crate) use platform::Platform;
 pub(super) use pod::{default_resources, is_spread};
 pub(in crate::controller) use protection::wanted_root_password;
-pub(crate) use protection::{client_secrets, root_password};
+pub(crate) use protection::{client_secrets, root_password, token_secret};
 pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
 pub(crate) use target::Target;
 pub use target::{Frozen, Others};

@@ -209,7 +209,7 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
 /// During a change, those of a pod differ from those of the spec.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
-    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, Some(&json!({"spec": {"template": pod}})));
+    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod.get("spec"));
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
     Some(
@@ -235,7 +235,7 @@ pub(in crate::controller) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
 }
 
 /// Returns the name of the Secret with the key that signs tokens.
-pub(in crate::controller) fn token_secret(etcd: &Etcd) -> String {
+pub(crate) fn token_secret(etcd: &Etcd) -> String {
     format!("{}-token-key", etcd.name)
 }
 
@@ -263,8 +263,7 @@ impl Side {
     }
 
     /// Reads the Secrets of a port from pods of a release that stored no protection.
-    fn of_pods(scheme: Scheme, files: TlsFiles, stateful_set: Option<&Value>) -> Self {
-        let pod = stateful_set.and_then(|set| set.pointer("/spec/template/spec"));
+    fn of_pods(scheme: Scheme, files: TlsFiles, pod: Option<&Value>) -> Self {
         // Finds a Secret by its mount path, since the name of its volume can differ.
         let secret = |path: &str| {
             let container = pod?
@@ -329,11 +328,12 @@ impl Protection {
         if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
             return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
         }
-        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, stateful_set);
+        let pod = stateful_set.and_then(|set| set.pointer("/spec/template/spec"));
+        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;
         }
-        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, stateful_set);
+        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, pod);
         Ok(Self { peers, clients, ..Self::default() })
     }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 
 /// The output and exit status of a command.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Output {
     pub command: String,
     pub status: ExitStatus,

@@ -52,6 +52,10 @@ pub(super) struct ApiServer {
 impl ApiServer {
     /// `etcd` has the flags for its store.
     pub(super) fn start(folder: &Path, etcd: &str) -> Self {
+        Self::start_minor(folder, etcd, "1.36")
+    }
+
+    pub(super) fn start_minor(folder: &Path, etcd: &str, minor: &str) -> Self {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let pair = Authority::new("CA").sign("accounts");
         fs::write(folder.join("accounts.key"), pair.key + &pair.chain).unwrap();
@@ -62,7 +66,7 @@ impl ApiServer {
              --service-account-issuer=test --service-account-key-file=accounts.key \
              --service-account-signing-key-file=accounts.key"
         );
-        let mut command = Command::new(part("kubernetes-1.36").join("kube-apiserver"));
+        let mut command = Command::new(part(&format!("kubernetes-{minor}")).join("kube-apiserver"));
         command.env_clear().current_dir(folder).args(flags.split(' '));
         let running = Follow::program(command.stderr(File::create(folder.join("log")).unwrap()));
         let server = Self { url: format!("https://127.0.0.1:{port}"), _running: running };
@@ -72,6 +76,12 @@ impl ApiServer {
                 format!("{error}: {:?}", log.lines().last())
             })
         });
+        let config = json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "it", "users": [{"name": "it", "user": {"token": "secret"}}],
+            "clusters": [{"name": "it", "cluster": {"server": server.url, "insecure-skip-tls-verify": true}}],
+            "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
+        });
+        fs::write(folder.join("kubeconfig"), config.to_string()).unwrap();
         server
     }
 

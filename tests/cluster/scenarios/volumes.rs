@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::backups::{backed_up, without_proxy};
 use super::forming::status_says_what_etcd_says;
+use super::security::etcdctl;
 use crate::harness::certificates::{secrets, with_tls};
 use crate::harness::{Etcd, IMAGE_3_6, Installed, Listed, Namespace, Volume, eventually, secure, spec};
+use crate::harness::{Output, part};
 use crate::support::pem::Authority;
 
 const SOON: Duration = Duration::from_mins(2);
@@ -156,6 +159,43 @@ fn a_lost_cluster_is_restored_from_a_snapshot_as_documented() {
     again.replace_pods(&[0, 1, 2]);
     assert_eq!(again.members(0), (cluster, members));
     status_says_what_etcd_says(&again);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let mut spec = backed_up(&shop);
+    let backup = std::mem::replace(&mut spec["backup"], json!({}));
+    let main = Etcd::create(&shop, "main", &spec);
+    main.until_ready();
+    etcdctl(&main, &["put", "/colors/sky", "blue"]).ok();
+    let folder = tempfile::tempdir().unwrap();
+    let run = |line: &str| {
+        let mut command = without_proxy(main.program(&line.split_whitespace().collect::<Vec<_>>()));
+        Output::of(command.current_dir(&folder).env("PATH", part("kubernetes-1.36")), "").ok()
+    };
+    let namespace = &shop.name;
+    run(&format!("backup save main first.db -n {namespace}"));
+    etcdctl(&main, &["del", "/colors/sky"]).ok();
+    assert!(run(&format!("backup undo first.db --etcd main -n {namespace} --yes")).contains("Wrote 1 key."));
+
+    for ordinal in [0, 2] {
+        Volume::of(&main, ordinal).empty();
+    }
+    main.restart_pods(&[0, 2]);
+    main.until("Ready", "False", "");
+    assert!(run(&format!("backup save main main.db -n {namespace}")).contains("of main-1 in main.db"));
+    assert!(run(&format!("top main -n {namespace}")).contains("/colors/"));
+    main.change(&json!({"backup": backup}));
+    let imported = run(&format!("backup import main.db main -n {namespace}"));
+    let restore = imported.lines().find_map(|line| line.strip_prefix("  etcd-warden ")).unwrap();
+    run(&format!("{restore} --yes"));
+    main.until_ready();
+    assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok(), "blue");
+    main.until("BackupReady", "True", "");
+    assert!(run(&format!("top main -n {namespace}")).contains("/colors/"));
 }
 
 #[track_caller]

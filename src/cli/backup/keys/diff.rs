@@ -1,61 +1,66 @@
 //! `backup diff`: lists what was deleted, changed and created between two moments.
 
+use std::path::PathBuf;
+
 use serde_json::json;
 
-use super::{
-    Common, MOMENTS, OUTPUT, describe, keyed, kind, moment_json, prepare, print_json, print_line,
-    print_table, target,
-};
+use super::print::{keyed, kind, print_json, print_line, print_table, version_json};
+use super::read::{Read, Seen};
+use super::{Common, MOMENTS, OUTPUT, Opened, RunningArgs, Until, target, until};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::cli::backup::{ClusterArgs, warn};
+use crate::cli::backup::source::{Source, describe_source, open_file, prepare};
+use crate::cli::backup::{ClusterArgs, failed, warn};
 use crate::cli::status::Output;
-use crate::keys::state::Version;
+use crate::data_dir::snapshot::SnapshotFile;
+use crate::keys::continuity;
+use crate::keys::filter::Filter;
+use crate::keys::state::{Reader, Version};
 use crate::text::printable;
 
 /// The flags of `backup diff`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
+#[command(
+    mut_args(describe_source),
+    after_help = "\
 Examples:
+  etcd-warden backup diff monday.db tuesday.db
+  etcd-warden backup diff snapshot.db --endpoints 10.0.0.1:2379
   etcd-warden backup diff main -n shop --from 10m
-  etcd-warden backup diff s3://backups/main --from before:812345 --to 14:06 --in-namespace shop")]
+  etcd-warden backup diff s3://backups/main --from before:812345 --to 14:06 --in-namespace shop"
+)]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
     common: Common,
-    /// The earlier moment: a time such as 14:05 (UTC) or 2h (ago), before:INDEX, or revision:NUMBER
+    /// A later snapshot file [default for a file: the running cluster]
+    #[arg(value_name = "FILE")]
+    other: Option<PathBuf>,
+    /// The earlier moment: a time such as 14:05 (UTC) or 2h (ago), before:INDEX, or revision:NUMBER. A file needs none
     #[arg(long, value_name = "MOMENT", value_parser = target, help_heading = MOMENTS)]
-    from: Target,
-    /// The later moment
-    #[arg(long, value_name = "MOMENT", value_parser = target, default_value = "latest", help_heading = MOMENTS)]
-    to: Target,
+    from: Option<Target>,
+    /// The later moment [default for a store: latest]
+    #[arg(long, value_name = "MOMENT", value_parser = until, help_heading = MOMENTS)]
+    to: Option<Until>,
     #[command(flatten)]
     cluster: ClusterArgs,
     /// Prints the values too
     #[arg(long, help_heading = OUTPUT)]
     values: bool,
+    #[command(flatten)]
+    running: RunningArgs,
 }
 
 pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
-    let (filter, store, cluster) = (args.common.filter(), args.common.open().await?, args.cluster.id());
-    let from = prepare(&store, Moment { target: args.from, cluster }).await?;
-    let to = prepare(&store, Moment { target: args.to, cluster }).await?;
-    let read = args
-        .common
-        .read(&store, (&from, Some(&to)), &|key, _| args.values && key.starts_with(&filter.prefix))
-        .await?;
-    read.check_selection(&filter)?;
+    let opened = args.common.open(Some(&args.running)).await?;
+    let (filter, values) = (args.common.filter(), &opened.values);
+    let read = args.read(&opened, &filter).await?;
+    let filter = read.resolve(&filter)?;
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
-    if args.to == Target::Latest {
-        warn(&format!(
-            "the backup ends at {}. Later writes may not be uploaded yet; backup undo --dry-run sees them",
-            describe(later)
-        ));
-    }
-    let changes = filter.compare(&earlier.content, &later.content);
+    let changes = filter.compare(&earlier.state.keys, &later.state.keys);
     if args.common.output == Output::Json {
         let side = |version: Option<&Version>| {
-            version.map(|version| read.version_json(version, args.values)).transpose()
+            version.map(|version| version_json(version, args.values.then_some(values))).transpose()
         };
         let items = changes.iter().map(|it| {
             Ok(keyed(
@@ -63,7 +68,7 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
                 json!({"change": it.word(), "before": side(it.before)?, "after": side(it.after)?}),
             ))
         });
-        return print_json(&json!({"from": moment_json(earlier), "to": moment_json(later)}), items);
+        return print_json(&json!({"from": earlier.to_json(), "to": later.to_json()}), items);
     }
     let rows =
         changes.iter().map(|it| [it.word().to_owned(), kind(it.before.or(it.after)), printable(it.key)]);
@@ -74,13 +79,66 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
             .into_iter()
             .flat_map(|it| [('-', it.before), ('+', it.after)]);
         let lines = sides.filter_map(|(sign, version)| Some((sign, version?)));
-        lines.map(|(sign, version)| Ok(format!("  {sign} {}\n", printable(&read.value(version)?)))).collect()
+        lines
+            .map(|(sign, version)| {
+                Ok(format!("  {sign} {}\n", printable(&values.get(version).map_err(failed)?)))
+            })
+            .collect()
     })?;
     let [deleted, modified, created] =
         ["deleted", "changed", "created"].map(|word| changes.iter().filter(|it| it.word() == word).count());
     print_line(&format!(
-        "{deleted} deleted, {modified} changed and {created} created, from {} to {}.",
-        describe(earlier),
-        describe(later)
+        "{deleted} deleted, {modified} changed and {created} created, from {earlier} to {later}."
     ))
+}
+
+impl Args {
+    async fn read(&self, opened: &Opened, filter: &Filter) -> Result<Read, Failure> {
+        let Opened { source, values, scratch } = opened;
+        let reader = Reader {
+            values,
+            reads: &|key| filter.needs(key),
+            keeps: &|key, _| self.values && key.starts_with(&filter.prefix),
+        };
+        let (from, to) = (opened.earlier(self.from)?, self.to.and_then(|until| until.0));
+        let file = match source {
+            Source::File(file) => file,
+            Source::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
+                let why = "a store is compared with itself: choose --from and --to, or save a moment with backup export";
+                return Err(Failure::Usage(why.to_owned()));
+            }
+            Source::Store(store) => {
+                let moment = |target| prepare(store, Moment { target, cluster: self.cluster.id() });
+                let (from, to) = (moment(from).await?, moment(to.unwrap_or(Target::Latest)).await?);
+                let read =
+                    Read::from_store((&self.common, store, scratch), (&from, Some(&to)), reader, false)
+                        .await?;
+                if let Some(later) = read.later.as_ref().filter(|_| to.target == Target::Latest) {
+                    warn(&format!(
+                        "the backup ends at {later}. Later writes may not be uploaded yet; backup undo --dry-run sees them"
+                    ));
+                }
+                return Ok(read);
+            }
+        };
+        let other = self.other.as_ref().map(|path| open_file(path, scratch)).transpose()?;
+        [file].into_iter().chain(&other).try_for_each(SnapshotFile::verify).map_err(failed)?;
+        let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
+        let later = match (other, to) {
+            (None, Some(_)) => return Ok(read),
+            (Some(other), _) => Seen::in_file(&other, to.unwrap_or(Target::Latest), reader)?,
+            (None, None) => {
+                let (running, _tunnel) = self.running.connect(&self.common.source).await?;
+                Seen::in_cluster(&running, &filter.prefix, reader).await?
+            }
+        };
+        if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision).is_err() {
+            warn(&format!(
+                "{later} doesn't follow from {}: it is older, or of another cluster",
+                read.earlier
+            ));
+        }
+        read.later = Some(later);
+        Ok(read)
+    }
 }

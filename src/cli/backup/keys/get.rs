@@ -6,24 +6,29 @@ use std::os::unix::ffi::OsStringExt as _;
 
 use serde_json::json;
 
-use super::{
-    Common, OUTPUT, count_keys, describe, keyed, kind, moment_json, prepare, print_json, print_line,
-    print_table,
-};
+use super::print::{count_keys, keyed, kind, print_json, print_line, print_table, version_json};
+use super::read::Read;
+use super::{Common, OUTPUT, Opened};
 use crate::cli::Failure;
-use crate::cli::backup::MomentArgs;
+use crate::cli::backup::source::{Source, describe_source, prepare};
+use crate::cli::backup::{MomentArgs, failed};
 use crate::cli::output::print_as_is;
 use crate::cli::status::Output;
 use crate::keys::filter::Filter;
+use crate::keys::state::Reader;
 use crate::text::{printable, size};
 
 /// The flags of `backup get`.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
+#[command(
+    mut_args(describe_source),
+    after_help = "\
 Examples:
+  etcd-warden backup get snapshot.db --kind deploy
   etcd-warden backup get main -n shop --at 14:05 --prefix /orders/
   etcd-warden backup get s3://backups/main --in-namespace shop --kind secret
-  etcd-warden backup get s3://backups/main /orders/17 --before 812345 --raw > order.bin")]
+  etcd-warden backup get s3://backups/main /orders/17 --before 812345 --raw > order.bin"
+)]
 pub(in crate::cli::backup) struct Args {
     #[command(flatten)]
     common: Common,
@@ -42,33 +47,44 @@ pub(in crate::cli::backup) struct Args {
 
 pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let filter = Filter { key: args.key.map(OsString::into_vec), ..args.common.filter() };
-    let store = args.common.open().await?;
-    let moment = prepare(&store, args.moment.moment()).await?;
+    let Opened { source, values, scratch } = &args.common.open(None).await?;
     let needs_values = args.values || args.raw;
-    let read = args
-        .common
-        .read(&store, (&moment, None), &|key, version| needs_values && filter.takes(key, version))
-        .await?;
-    read.check_selection(&filter)?;
+    let reader = Reader {
+        values,
+        reads: &|key| filter.needs(key),
+        keeps: &|key, version| needs_values && filter.may_take(key, version),
+    };
+    let read = match source {
+        Source::File(file) => {
+            needs_values.then(|| file.verify()).transpose().map_err(failed)?;
+            Read::from_file(file, (args.moment.moment().target, None), reader, false)?
+        }
+        Source::Store(store) => {
+            let moment = prepare(store, args.moment.moment()).await?;
+            Read::from_store((&args.common, store, scratch), (&moment, None), reader, false).await?
+        }
+    };
+    let filter = read.resolve(&filter)?;
     let found: Vec<_> =
-        read.earlier.content.iter().filter(|(key, version)| filter.takes(key, version)).collect();
+        read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     if let Some((_, version)) = found.first().filter(|_| args.raw) {
-        let value = read.value(version)?;
+        let value = values.get(version).map_err(failed)?;
         return if stdout().is_terminal() { print_line(&printable(&value)) } else { print_as_is(&value) };
     }
     if args.common.output == Output::Json {
-        let items =
-            found.iter().map(|(key, version)| Ok(keyed(key, read.version_json(version, args.values)?)));
-        return print_json(&json!({"at": moment_json(&read.earlier)}), items);
+        let items = found
+            .iter()
+            .map(|(key, version)| Ok(keyed(key, version_json(version, args.values.then_some(values))?)));
+        return print_json(&json!({"at": read.earlier.to_json()}), items);
     }
     let rows = found.iter().map(|(key, version)| {
         [version.mod_revision.to_string(), size(version.size as u64), kind(Some(version)), printable(key)]
     });
     print_table(["REVISION", "SIZE", "KIND", "KEY"], rows, |at| {
         match found.get(at).filter(|_| args.values) {
-            Some((_, version)) => Ok(format!("  {}\n", printable(&read.value(version)?))),
+            Some((_, version)) => Ok(format!("  {}\n", printable(&values.get(version).map_err(failed)?))),
             None => Ok(String::new()),
         }
     })?;
-    print_line(&format!("{} at {}.", count_keys(found.len()), describe(&read.earlier)))
+    print_line(&format!("{} at {}.", count_keys(found.len()), read.earlier))
 }

@@ -1,36 +1,28 @@
-//! `backup get`, `backup diff` and `backup undo`: what they share.
+//! `backup get`, `backup diff` and `backup undo`: the flags that they share.
 
 pub(super) mod diff;
 pub(super) mod get;
+mod plan;
+pub(super) mod print;
+mod read;
 pub(super) mod undo;
 
 use std::ffi::OsString;
-use std::io::{BufWriter, Write as _, stdout};
 use std::os::unix::ffi::OsStringExt as _;
-use std::path::{Path, PathBuf};
 
-use base64::Engine as _;
-use base64::prelude::BASE64_STANDARD;
-use jiff::Timestamp;
-use serde_json::{Value, json};
-
-use super::recover::{ToolsArgs, describe_time};
 use super::scratch::Scratch;
-use super::{ETCD, StoreArgs, StoreName, failed, time, warn};
-use crate::backup::error::RecoveryError;
-use crate::backup::interval::{Visited, Visitor};
-use crate::backup::moment::Moment;
-use crate::backup::recover::Prepared;
-use crate::backup::store::Store;
+use super::source::{KeysSource, Source};
+use super::{failed, time};
 use crate::backup::timeline::Target;
-use crate::cli::Failure;
-use crate::cli::output::{ignore_closed_output, print_as_is, written};
-use crate::cli::progress::{end_progress, show_progress};
+use crate::cli::etcd_access::EtcdAccess;
 use crate::cli::status::Output;
+use crate::cli::tunnel::{Tunnel, as_root};
+use crate::cli::{Failure, etcdctl};
+use crate::etcd_client::Fault;
 use crate::keys::filter::Filter;
-use crate::keys::state::{self, Keys, Values, Version};
-use crate::table::aligned;
-use crate::text::{escaped, printable, quoted};
+use crate::keys::live::Running;
+use crate::keys::state::Values;
+use crate::text::escaped;
 
 const WHICH: &str = "Which keys";
 const MOMENTS: &str = "Moments";
@@ -40,21 +32,16 @@ const OUTPUT: &str = "Output";
 #[derive(Debug, clap::Args)]
 struct Common {
     #[command(flatten)]
-    store: StoreArgs,
+    source: KeysSource,
     /// Only keys with this beginning
     #[arg(long, value_name = "KEY", help_heading = WHICH)]
     prefix: Option<OsString>,
-    /// Only Kubernetes objects of these kinds or resources, separated by commas
+    /// Only Kubernetes objects of these kinds, named as for kubectl and separated by commas
     #[arg(long, value_name = "KINDS", value_delimiter = ',', help_heading = WHICH)]
     kind: Vec<String>,
     /// Only these Kubernetes namespaces and their objects, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = WHICH)]
     in_namespace: Vec<String>,
-    #[command(flatten)]
-    tools: ToolsArgs,
-    /// Directory with three times the space of the database
-    #[arg(long, value_name = "DIRECTORY", default_value = ".", help_heading = ETCD)]
-    scratch_dir: PathBuf,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
     output: Output,
@@ -75,22 +62,46 @@ fn target(text: &str) -> Result<Target, String> {
     }
 }
 
-/// The keys of one or two moments, and the file with their values.
-struct Read {
-    earlier: Visited<Keys>,
-    later: Option<Visited<Keys>>,
+/// A moment of the backup, or `None` for the running cluster.
+#[derive(Clone, Copy, Debug)]
+struct Until(Option<Target>);
+
+fn until(text: &str) -> Result<Until, String> {
+    Some(text).filter(|text| text.trim() != "now").map(target).transpose().map(Until)
+}
+
+/// A source, and the files for reading it.
+struct Opened {
+    source: Source,
     values: Values,
-    _scratch: Scratch,
+    scratch: Scratch,
+}
+
+impl Opened {
+    /// Returns the earlier moment. Only a file has a default.
+    fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
+        from.or_else(|| matches!(self.source, Source::File(_)).then_some(Target::Latest)).ok_or_else(|| {
+            Failure::Usage(
+                "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one"
+                    .to_owned(),
+            )
+        })
+    }
 }
 
 impl Common {
-    async fn open(&self) -> Result<Store, Failure> {
-        match (&self.store.store, self.store.cluster.namespace()) {
-            (StoreName::At(_), Some(namespace)) => Err(Failure::Usage(format!(
-                "--namespace is that of an Etcd, and this store is a URL or a path: to select Kubernetes objects, write --in-namespace {namespace}"
-            ))),
-            _ => self.store.open().await,
+    async fn open(&self, running: Option<&RunningArgs>) -> Result<Opened, Failure> {
+        let names_etcd =
+            self.source.etcd().is_some() || running.is_some_and(|running| running.etcd.is_some());
+        if let Some(namespace) = self.source.store.cluster.namespace().filter(|_| !names_etcd) {
+            return Err(Failure::Usage(format!(
+                "--namespace is that of an Etcd, and this command names none: to select Kubernetes objects, write --in-namespace {namespace}{}",
+                if running.is_some() { ". If the running cluster is an Etcd, add --etcd NAME" } else { "" }
+            )));
         }
+        let scratch = self.source.scratch()?;
+        let values = Values::create(&scratch.path.join("values")).map_err(failed)?;
+        Ok(Opened { source: self.source.open(&scratch).await?, values, scratch })
     }
 
     fn filter(&self) -> Filter {
@@ -98,167 +109,47 @@ impl Common {
         let prefix = self.prefix.clone().unwrap_or_default().into_vec();
         Filter { key: None, prefix, kinds: words(&self.kind), namespaces: words(&self.in_namespace) }
     }
-
-    /// Recovers the moments, and keeps the values that `keeps` selects.
-    async fn read(
-        &self,
-        store: &Store,
-        (from, to): (&Prepared, Option<&Prepared>),
-        keeps: &dyn Fn(&[u8], &Version) -> bool,
-    ) -> Result<Read, Failure> {
-        let (tools, scratch) = (self.tools.find().await?, Scratch::create(&self.scratch_dir)?);
-        let mut values = Values::create(&scratch.path.join("values")).map_err(failed)?;
-        let visitor = Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
-        let mut read = |database: &Path| state::read(database, &mut values, keeps);
-        let found = match to {
-            Some(to) => visitor.two(from, to, &mut read).await.map(|[earlier, later]| (earlier, Some(later))),
-            None => visitor.one(from, &mut read).await.map(|earlier| (earlier, None)),
-        };
-        end_progress();
-        let (earlier, later) = found.map_err(failed)?;
-        for damage in [&earlier].into_iter().chain(&later).flat_map(|visited| &visited.skipped) {
-            warn(&format!("{damage}; an older snapshot was used instead"));
-        }
-        Ok(Read { earlier, later, values, _scratch: scratch })
-    }
 }
 
-async fn prepare(store: &Store, moment: Moment) -> Result<Prepared, Failure> {
-    let is_recent = matches!(moment.target, Target::Time(time) if Timestamp::now().duration_since(time).as_mins().abs() < 6);
-    Prepared::read(store, moment, false).await.map_err(|error| match error {
-        RecoveryError::Refused(_) if is_recent => {
-            Failure::Failed(format!("{error}. If that time isn't uploaded yet, try again in a minute"))
-        }
-        _ => failed(error),
-    })
+/// The flags that name the running cluster.
+#[derive(Debug, clap::Args)]
+struct RunningArgs {
+    /// The Etcd that is the running cluster, in place of --endpoints
+    #[arg(long, value_name = "NAME", help_heading = "Which Etcd")]
+    etcd: Option<String>,
+    #[command(flatten)]
+    access: EtcdAccess,
 }
 
-impl Read {
-    /// Fails if a filter, or one of its words, selects nothing. A misspelt one would look like a cluster without changes.
-    fn check_selection(&self, filter: &Filter) -> Result<(), Failure> {
-        let is_empty = |filter: &Filter| {
-            let mut all = [&self.earlier].into_iter().chain(&self.later).flat_map(|visited| &visited.content);
-            !all.any(|(key, version)| filter.takes(key, version))
+impl RunningArgs {
+    async fn connect(&self, source: &KeysSource) -> Result<(Running, Option<Tunnel>), Failure> {
+        let name = self.etcd.as_deref().or_else(|| source.etcd().filter(|_| !self.access.names_endpoints()));
+        let (endpoints, tunnel) = if let Some(name) = name {
+            let cluster = &source.store.cluster;
+            let named = cluster.connect(name).await?;
+            let etcd = named.etcd().await?;
+            let clients = as_root(&named, &etcd).await?;
+            let tunnel =
+                Tunnel::open(cluster.kubectl(), &named, &etcd, etcdctl::ordinal(&etcd, None)?, &clients)
+                    .await?;
+            (vec![tunnel.endpoint.clone()], Some(tunnel))
+        } else {
+            let (dialler, urls) = (self.access.dialler()?, self.access.urls().await?);
+            (urls.iter().map(|url| dialler.dial(url)).collect::<Result<_, _>>().map_err(failed)?, None)
         };
-        let kinds = filter
-            .kinds
-            .iter()
-            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..Filter::default() }));
-        let namespaces = filter
-            .namespaces
-            .iter()
-            .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..Filter::default() }));
-        let has_filter =
-            !(filter.prefix.is_empty() && filter.kinds.is_empty() && filter.namespaces.is_empty());
-        let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| is_empty(filter)) {
-            Some((what, word, _)) => (
-                format!("object of the {what} {}", quoted(word)),
-                "backup get without a filter lists all keys",
-            ),
-            None if filter.key.is_some() && is_empty(filter) => {
-                ("such key".to_owned(), "--prefix selects keys by their beginning")
-            }
-            None if has_filter && is_empty(filter) => {
-                ("such key".to_owned(), "backup get without a filter lists all keys")
-            }
-            None => return Ok(()),
-        };
-        Err(Failure::Failed(format!(
-            "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
-            describe(&self.earlier)
-        )))
-    }
-
-    fn value(&self, version: &Version) -> Result<Vec<u8>, Failure> {
-        self.values.get(version).map_err(failed)
-    }
-
-    fn version_json(&self, version: &Version, with_value: bool) -> Result<Value, Failure> {
-        let mut json = json!({
-            "createRevision": version.create_revision, "modRevision": version.mod_revision,
-            "lease": format!("{:x}", version.lease), "size": version.size,
+        let running = Running::find(endpoints).await.map_err(|faults| {
+            let remedy = if name.is_some() {
+                "See etcd-warden status"
+            } else {
+                "Check --endpoints, the certificates and --user"
+            };
+            let faults = faults.iter().map(Fault::to_person).collect::<Vec<_>>().join("; ");
+            Failure::Failed(escaped(&format!(
+                "{faults}: this needs the running cluster, with a quorum. {remedy}"
+            )))
         });
-        let object = version.object.as_ref().map(|object| {
-            json!({
-                "kind": object.kind, "namespace": object.namespace, "name": object.name, "uid": object.uid,
-                "terminating": object.is_terminating, "encryptionKey": object.encryption,
-            })
-        });
-        let value = with_value
-            .then(|| self.value(version))
-            .transpose()?
-            .map(|value| BASE64_STANDARD.encode(value).into());
-        json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value.unwrap_or(Value::Null)}));
-        Ok(json)
+        Ok((running?, tunnel))
     }
-}
-
-fn describe(visited: &Visited<Keys>) -> String {
-    format!("revision {} ({} UTC)", visited.revision, describe_time(visited.time))
-}
-
-fn moment_json(visited: &Visited<Keys>) -> Value {
-    json!({"revision": visited.revision, "time": format!("{:.0}", visited.time.from)})
-}
-
-/// Adds a key to the fields of its item.
-fn keyed(key: &[u8], mut fields: Value) -> Value {
-    json_patch::merge(&mut fields, &json!({"key": printable(key), "keyBase64": BASE64_STANDARD.encode(key)}));
-    fields
-}
-
-fn kind(version: Option<&Version>) -> String {
-    version
-        .and_then(|version| version.object.as_ref())
-        .map(|object| escaped(&object.kind))
-        .unwrap_or_default()
-}
-
-/// Prints an object with these fields and with `keys`, which has one line for each item. Only one is in memory at a time.
-fn print_json(head: &Value, items: impl Iterator<Item = Result<Value, Failure>>) -> Result<(), Failure> {
-    let head = head.to_string();
-    let items =
-        items.enumerate().map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
-    let head = format!("{},\"keys\":[", head.strip_suffix('}').unwrap_or_default());
-    print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
-}
-
-/// Prints texts until standard output is closed, which does not stop an undo.
-fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
-    let mut out = BufWriter::new(stdout().lock());
-    let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
-    ignore_closed_output(printed.and_then(|()| written(out.flush())))
-}
-
-/// Prints a table without its empty columns. `below` returns the text that follows a row, by its number.
-fn print_table<const N: usize>(
-    headings: [&str; N],
-    rows: impl Iterator<Item = [String; N]>,
-    below: impl Fn(usize) -> Result<String, Failure>,
-) -> Result<(), Failure> {
-    let rows: Vec<[String; N]> = rows.collect();
-    let is_used: [bool; N] =
-        std::array::from_fn(|at| rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty())));
-    let used = |row: [String; N]| {
-        row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
-    };
-    let all: Vec<Vec<String>> = [headings.map(str::to_owned)].into_iter().chain(rows).map(used).collect();
-    if all.len() == 1 {
-        return Ok(());
-    }
-    let lines = aligned(&all, &[]).into_iter().enumerate();
-    print_all(lines.map(|(at, line)| {
-        Ok(format!("{line}\n{}", at.checked_sub(1).map(&below).transpose()?.unwrap_or_default()))
-    }))?;
-    print_as_is(b"\n")
-}
-
-fn print_line(line: &str) -> Result<(), Failure> {
-    print_as_is(format!("{line}\n").as_bytes())
-}
-
-fn count_keys(count: usize) -> String {
-    format!("{count} key{}", if count == 1 { "" } else { "s" })
 }
 
 #[cfg(test)]

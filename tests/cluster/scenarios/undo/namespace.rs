@@ -1,48 +1,22 @@
 //! A deleted namespace returns, in a Kubernetes whose etcd is an Etcd with TLS and authentication.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
+use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::backups::{backed_up, without_proxy};
-use super::production::{ApiServer, as_store};
-use crate::harness::{Etcd, Follow, Installed, Output, eventually, part};
+use super::plane::{kubectl, start_controllers};
+use crate::harness::{Etcd, Installed, Output, eventually, part};
+use crate::scenarios::backups::{backed_up, without_proxy};
+use crate::scenarios::production::{ApiServer, as_store};
 
 const SOON: Duration = Duration::from_mins(2);
 const ENCRYPTION: &str = "---\n{apiVersion: apiserver.config.k8s.io/v1, kind: EncryptionConfiguration, resources: [{resources: [secrets], \
     providers: [{aesgcm: {keys: [{name: first, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}, {identity: {}}]}]}";
-
-fn kubectl(folder: &Path, line: &str, input: &str) -> Output {
-    let mut command = Command::new(part("kubernetes-1.36").join("kubectl"));
-    Output::of(
-        command.env_clear().current_dir(folder).arg("--kubeconfig=kubeconfig").args(line.split(' ')),
-        input,
-    )
-}
-
-fn start_controllers(folder: &Path, server: &ApiServer) -> Follow {
-    let config = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "it", "users": [{"name": "it", "user": {"token": "secret"}}],
-        "clusters": [{"name": "it", "cluster": {"server": server.url, "insecure-skip-tls-verify": true}}],
-        "contexts": [{"name": "it", "context": {"cluster": "it", "user": "it"}}],
-    });
-    fs::write(folder.join("kubeconfig"), config.to_string()).unwrap();
-    let flags = "--kubeconfig=kubeconfig --leader-elect=false --secure-port=0 --service-account-private-key-file=accounts.key \
-                 --root-ca-file=etcd/ca.crt --controllers=*,-certificatesigningrequest-signing-controller";
-    let mut command = Command::new(part("kubernetes-1.36").join("kube-controller-manager"));
-    command
-        .env_clear()
-        .current_dir(folder)
-        .args(flags.split(' '))
-        .stderr(File::create(folder.join("controllers.log")).unwrap());
-    Follow::program(&mut command)
-}
 
 /// Returns the UID of each object that is to return.
 fn uids(folder: &Path) -> BTreeMap<String, Value> {
@@ -72,14 +46,14 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
     let folder = tempfile::tempdir().unwrap();
     let folder = folder.path();
     fs::write(folder.join("encryption.yaml"), ENCRYPTION).unwrap();
-    let server = ApiServer::start(
+    let _server = ApiServer::start(
         folder,
         &format!("{} --encryption-provider-config=encryption.yaml", as_store(&main, folder)),
     );
-    let _controllers = start_controllers(folder, &server);
+    let _controllers = start_controllers(folder, "1.36");
     let kubectl = |line: &str| kubectl(folder, line, "");
     eventually(SOON, "the objects exist", || {
-        self::kubectl(folder, "apply -f -", include_str!("../manifests/store.yaml")).attempt()
+        self::kubectl(folder, "apply -f -", include_str!("../../manifests/store.yaml")).attempt()
     });
     let has_pod = || kubectl("get pods -n store -o name").ok().lines().count() == 1;
     eventually(SOON, "the controllers have added theirs", || {

@@ -1,4 +1,4 @@
-//! Reads the metrics that etcd serves on its client port.
+//! Reads what etcd serves on its client port without gRPC.
 
 use std::future::poll_fn;
 
@@ -13,18 +13,29 @@ use tonic::codegen::Service as _;
 use super::endpoint::{Endpoint, READ};
 
 /// Longest answer, in bytes.
-const METRICS_MAX: usize = 8 << 20;
+const ANSWER_MAX: usize = 8 << 20;
 
 impl Endpoint {
     /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
-        let metrics = timeout(self.patience.max(READ), self.metrics()).await.ok()??;
+        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok()??;
         let value = metrics.lines().find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }
 
-    async fn metrics(&self) -> Option<String> {
-        let request = Request::get(format!("{}/metrics", self.url())).body(Body::empty()).ok()?;
+    /// Whether it serves the v2 API, and has keys there or demands a user for them.
+    pub(crate) async fn has_v2_keys(&self) -> bool {
+        /// The API's code for a request without a user.
+        const UNAUTHORIZED: u64 = 110;
+        let answer = timeout(self.patience.max(READ), self.fetch("/v2/keys/")).await.ok().flatten();
+        let answer: serde_json::Value = serde_json::from_str(&answer.unwrap_or_default()).unwrap_or_default();
+        answer.pointer("/node/nodes/0").is_some()
+            || answer.get("errorCode").is_some_and(|code| code == UNAUTHORIZED)
+    }
+
+    async fn fetch(&self, path: &str) -> Option<String> {
+        let request =
+            Request::get(format!("{}{path}", self.url().trim_end_matches('/'))).body(Body::empty()).ok()?;
         // Without TLS, etcd takes every connection with HTTP/2 for gRPC.
         let body = if self.url().starts_with("https:") {
             let mut channel = self.channel.clone();
@@ -35,6 +46,6 @@ impl Endpoint {
                 Client::builder(TokioExecutor::new()).build_http().request(request).await.ok()?.into_body(),
             )
         };
-        String::from_utf8(Limited::new(body, METRICS_MAX).collect().await.ok()?.to_bytes().into()).ok()
+        String::from_utf8(Limited::new(body, ANSWER_MAX).collect().await.ok()?.to_bytes().into()).ok()
     }
 }

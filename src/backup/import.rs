@@ -1,0 +1,93 @@
+//! Puts a snapshot file into a store, as a timeline of its own.
+
+use std::fs::File;
+use std::io::{self, Read as _};
+
+use bytes::Bytes;
+use futures_util::stream;
+use jiff::{SignedDuration, Timestamp};
+
+use super::catalog::Catalog;
+use super::druid;
+use super::history::History;
+use super::label::Label;
+use super::object::Full;
+use super::snapshot::{BLOCK, Description, SnapshotError, Taken, VERSION, copy, now_in_seconds};
+use super::store::{Store, StoreError};
+use crate::data_dir::database::{self, Position};
+use crate::data_dir::snapshot::{FileError, SnapshotFile};
+use crate::member::{ClusterId, MemberId};
+
+/// Why a snapshot isn't imported.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ImportError {
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error("can't read the snapshot: {0}")]
+    Read(#[from] io::Error),
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Upload(#[from] SnapshotError),
+    #[error("the store has just got another snapshot of that revision: run the command again")]
+    Taken,
+}
+
+/// Returns the id that selects the snapshot. A snapshot doesn't name its cluster, so the id follows from its checksum.
+pub(crate) async fn import(
+    file: &SnapshotFile,
+    store: &Store,
+    progress: &dyn Fn(u64, u64),
+) -> Result<ClusterId, ImportError> {
+    let checksum = file.checksum()?;
+    database::visit_changes(&file.database, 0, |_| Ok(()))
+        .map_err(|error| FileError::from(error.of_original(&file.original)))?;
+    let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
+    let catalog = Catalog::read(store).await?;
+    if catalog.find(id).is_some_and(|history| !history.timeline.fulls.is_empty()) {
+        return Ok(id);
+    }
+    let modified = Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
+    let full = name(file.position, modified.min(Timestamp::now()), &catalog);
+    if !catalog.snapshots.is_empty() {
+        store.create(&Label::Replaced(now_in_seconds()).name(id), Bytes::new()).await?;
+    }
+
+    let mut content = File::open(&file.database)?.take(file.size).chain(checksum.as_ref());
+    let pieces = std::iter::from_fn(|| {
+        progress(file.size - content.get_ref().0.limit(), file.size);
+        let mut piece = Vec::with_capacity(BLOCK);
+        let read = content.by_ref().take(BLOCK as u64).read_to_end(&mut piece);
+        read.map(|length| (length > 0).then_some(piece)).map_err(Into::into).transpose()
+    });
+    let mut upload = store.upload(&full.snapshot_name())?;
+    let (size, sha256) = match copy(stream::iter(pieces), &mut upload, &file.original.to_string_lossy()).await
+    {
+        Ok(copied) => copied,
+        Err(error) => {
+            upload.abort().await;
+            return Err(error.into());
+        }
+    };
+    if !upload.finish_if_new().await? {
+        return Err(ImportError::Taken);
+    }
+    let etcd = database::cluster_version(&file.database).ok().flatten().unwrap_or_default();
+    let description = Description { version: VERSION, etcd, member: MemberId(0), size, sha256, check: None };
+    Taken { cluster: id, full, description, lacks_v2: false }.describe(store, id, None).await?;
+    Ok(id)
+}
+
+/// Dates a snapshot by its file. Copying makes a file look new, so the date is before the store's newest backup. It is also before
+/// all of etcd-backup-restore, whose deltas would otherwise be applied to it.
+fn name(Position { index, revision }: Position, modified: Timestamp, catalog: &Catalog) -> Full {
+    let foreign = catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
+    let limits = foreign.chain(catalog.histories.iter().filter_map(History::end).max());
+    let taken = limits.map(|limit| limit - SignedDuration::from_secs(1)).fold(modified, Timestamp::min);
+    let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
+    let mut full = Full { at_least: index, at_most: index, revision, taken };
+    while catalog.snapshots.contains_key(&full.snapshot_name()) {
+        full.taken -= SignedDuration::from_secs(1);
+    }
+    full
+}

@@ -1,0 +1,68 @@
+//! `backup import`: puts a snapshot file into a store.
+
+use std::path::PathBuf;
+
+use super::scratch::Scratch;
+use super::source::open_file;
+use super::{STORE, StoreArgs, StoreName, failed};
+use crate::backup;
+use crate::cli::Failure;
+use crate::cli::audit::in_shell;
+use crate::cli::output::print_as_is;
+use crate::cli::progress::{end_progress, show_bytes};
+
+/// The flags of `backup import`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  etcd-warden backup import snapshot.db main -n shop
+  etcd-warden backup import /mnt/disk/etcd s3://backups/main
+
+It changes no cluster and no other backup, and prints the command that restores the snapshot.")]
+pub(super) struct Args {
+    /// A snapshot file, or a data directory
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    #[command(flatten)]
+    store: StoreArgs,
+    /// Directory in which a compressed file is unpacked [default: the working directory]
+    #[arg(long, value_name = "DIRECTORY", help_heading = STORE)]
+    scratch_dir: Option<PathBuf>,
+}
+
+pub(super) async fn import(args: Args) -> Result<(), Failure> {
+    if args.store.file().is_some() {
+        return Err(Failure::Usage(
+            "give the snapshot file first, and then the store or the Etcd".to_owned(),
+        ));
+    }
+    let scratch = Scratch::create_in(args.scratch_dir.as_deref())?;
+    let file = open_file(&args.file, &scratch)?;
+    let store = args.store.open().await?;
+    let id =
+        backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
+            .await;
+    end_progress();
+    let id = id.map_err(failed)?;
+    let (command, words) = match &args.store.store {
+        StoreName::Of(name) => {
+            let namespace = args.store.cluster.namespace().map(|it| vec!["-n".to_owned(), it.to_owned()]);
+            (
+                "restore",
+                [vec![name.clone()], namespace.unwrap_or_default(), args.store.cluster.flags()].concat(),
+            )
+        }
+        StoreName::At(location) => (
+            "backup restore",
+            [vec![location.to_string(), "DIRECTORY".to_owned()], args.store.access.flags()].concat(),
+        ),
+    };
+    let text = format!(
+        "{} has the snapshot of revision {}, as cluster {id}. To restore it:\n  etcd-warden {command} {} --cluster {id}\n\
+         Or create an Etcd with this store, and with the annotation\n  etcd-warden.dev/restore: latest of {id}\n",
+        store.location(),
+        file.position.revision,
+        words.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" "),
+    );
+    print_as_is(text.as_bytes())
+}

@@ -1,0 +1,136 @@
+//! Prints the plan of an undo, and its result.
+
+use serde_json::json;
+
+use super::print::{count_keys, keyed, kind, print_json, print_line, print_table};
+use super::read::{Read, Seen};
+use crate::cli::Failure;
+use crate::keys::plan::{Later, Plan, Step, Verdict};
+use crate::member::ClusterId;
+use crate::text::printable;
+
+const OMITTED: &str = "was created after that moment, and then deleted: --last-values restores it";
+
+/// Returns what becomes of a key, and why.
+fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
+    match (&step.verdict, step.change.before, step.change.after) {
+        (Verdict::Write, _, None) => ("restore", ""),
+        (Verdict::Write, None, _) => ("delete", ""),
+        (Verdict::Write, ..) => ("revert", ""),
+        (Verdict::Done, ..) => ("done", ""),
+        (Verdict::LeftOut(why), ..) => ("skip", why),
+        (Verdict::Conflict(why), ..) => ("conflict", why),
+        (Verdict::Refused(why), ..) => ("refuse", why),
+    }
+}
+
+fn print_steps(steps: &[&Step<'_>], omitted: &[&[u8]]) -> Result<(), Failure> {
+    let rows = steps.iter().map(|step| {
+        [
+            outcome(step).0.to_owned(),
+            kind(step.change.before.or(step.change.after)),
+            printable(step.change.key),
+        ]
+    });
+    let omitted = omitted.iter().map(|key| ["omit".to_owned(), String::new(), printable(key)]);
+    print_table(["ACTION", "KIND", "KEY"], rows.chain(omitted), |at| {
+        let lines = match steps.get(at) {
+            Some(step) if step.verdict == Verdict::Write => step.notes(),
+            Some(step) => vec![outcome(step).1.to_owned()],
+            None => vec![OMITTED.to_owned()],
+        };
+        Ok(lines.iter().flat_map(|line| ["  ", line, "\n"]).collect())
+    })
+}
+
+pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Result<(), Failure> {
+    let to = read.later.as_ref().map_or_else(|| "now".to_owned(), Seen::to_string);
+    print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
+    let of = |actions: &[&str]| {
+        plan.steps.iter().filter(|step| actions.contains(&outcome(step).0)).collect::<Vec<_>>()
+    };
+    let (writes, failing) = (of(&["restore", "revert", "delete"]), of(&["conflict", "refuse"]));
+    print_steps(&[&writes[..], &failing].concat(), &plan.omitted)?;
+    print_line(&format!(
+        "{} to write, {} in conflict or refused, {} undone already.",
+        count_keys(writes.len()),
+        failing.len(),
+        of(&["done"]).len()
+    ))?;
+    let mut skipped = std::collections::BTreeMap::new();
+    for step in of(&["skip"]) {
+        *skipped.entry(outcome(step).1).or_default() += 1;
+    }
+    for (why, count) in skipped {
+        print_line(&format!("Skipped, {why}: {}.", count_keys(count)))?;
+    }
+    if plan.steps.iter().any(|step| matches!(step.verdict, Verdict::LeftOut(_))) {
+        print_line(
+            "--output json lists skipped keys. --transient writes those that expire or are created again.",
+        )?;
+    }
+    if plan.steps.is_empty() {
+        print_line("If keys are missing, choose an earlier moment or snapshot.")?;
+    }
+    if plan.kept > 0 {
+        print_line(&format!(
+            "Changed or created, and left as they are: {}. See --changed and --created.",
+            count_keys(plan.kept)
+        ))?;
+    }
+    let outdated = writes.iter().filter(|step| step.is_outdated()).count() + plan.omitted.len();
+    if outdated > 0 {
+        print_line(&format!(
+            "Written between that moment and their deletion: {}. Add --last-values to keep those writes.",
+            count_keys(outdated)
+        ))?;
+    }
+    let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
+    if read.trail.has_gap {
+        print_line(&format!(
+            "Some later revisions can no longer be read, so keys that were created and deleted in them are missing. \
+             Restored as of revision {}, although they may have been written since: {}.",
+            read.earlier.state.revision,
+            count_keys(unknown)
+        ))?;
+    }
+    plan.limits().into_iter().try_for_each(print_line)
+}
+
+pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
+    let tried = || {
+        plan.steps
+            .iter()
+            .zip(planned)
+            .filter(|(_, planned)| **planned == Verdict::Write)
+            .map(|(step, _)| step)
+    };
+    print_line("")?;
+    print_steps(
+        &tried().filter(|step| !matches!(step.verdict, Verdict::Done | Verdict::Write)).collect::<Vec<_>>(),
+        &[],
+    )?;
+    print_line(&format!(
+        "Wrote {}.",
+        count_keys(tried().filter(|step| step.verdict == Verdict::Done).count())
+    ))
+}
+
+pub(super) fn print_plan_json(plan: &Plan<'_>, planned: &[Verdict], read: &Read) -> Result<(), Failure> {
+    let head = json!({
+        "from": read.earlier.to_json(), "to": read.later.as_ref().map(Seen::to_json), "kept": plan.kept,
+        "historyComplete": !read.trail.has_gap, "omitted": plan.omitted.iter().map(|key| keyed(key, json!({}))).collect::<Vec<_>>(),
+    });
+    let items = plan.steps.iter().zip(planned).map(|(step, planned)| {
+        let (action, reason) = outcome(step);
+        let is_written = *planned == Verdict::Write && step.verdict == Verdict::Done;
+        Ok(keyed(
+            step.change.key,
+            json!({
+                "change": step.change.word(), "action": action, "reason": reason, "written": is_written,
+                "notes": if *planned == Verdict::Write { step.notes() } else { Vec::new() },
+            }),
+        ))
+    });
+    print_json(&head, items)
+}

@@ -1,0 +1,96 @@
+//! Prints keys as a table, or as JSON.
+
+use std::io::{BufWriter, Write as _, stdout};
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use serde_json::{Value, json};
+
+use crate::cli::Failure;
+use crate::cli::backup::failed;
+use crate::cli::output::{ignore_closed_output, print_as_is, written};
+use crate::keys::state::{Values, Version};
+use crate::table::aligned;
+use crate::text::{escaped, printable};
+
+pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result<Value, Failure> {
+    let mut json = json!({
+        "createRevision": version.create_revision, "modRevision": version.mod_revision,
+        "lease": format!("{:x}", version.lease), "size": version.size,
+    });
+    let object = version.object.as_ref().map(|object| {
+        json!({
+            "kind": object.kind, "namespace": object.namespace, "name": object.name, "uid": object.uid,
+            "terminating": object.is_terminating, "encryptionKey": object.encryption,
+        })
+    });
+    let value = values
+        .map(|values| values.get(version).map_err(failed))
+        .transpose()?
+        .map(|value| BASE64_STANDARD.encode(value).into());
+    json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value.unwrap_or(Value::Null)}));
+    Ok(json)
+}
+
+/// Adds a key to the fields of its item.
+pub(super) fn keyed(key: &[u8], mut fields: Value) -> Value {
+    json_patch::merge(&mut fields, &json!({"key": printable(key), "keyBase64": BASE64_STANDARD.encode(key)}));
+    fields
+}
+
+pub(super) fn kind(version: Option<&Version>) -> String {
+    version
+        .and_then(|version| version.object.as_ref())
+        .map(|object| escaped(&object.kind))
+        .unwrap_or_default()
+}
+
+/// Prints an object with these fields and with `keys`, which has one line for each item. Only one is in memory at a time.
+pub(super) fn print_json(
+    head: &Value,
+    items: impl Iterator<Item = Result<Value, Failure>>,
+) -> Result<(), Failure> {
+    let head = head.to_string();
+    let items =
+        items.enumerate().map(|(at, item)| Ok(format!("{}\n{}", if at == 0 { "" } else { "," }, item?)));
+    let head = format!("{},\"keys\":[", head.strip_suffix('}').unwrap_or_default());
+    print_all([Ok(head)].into_iter().chain(items).chain([Ok("\n]}\n".to_owned())]))
+}
+
+/// Prints texts until standard output is closed, which does not stop an undo.
+fn print_all(mut texts: impl Iterator<Item = Result<String, Failure>>) -> Result<(), Failure> {
+    let mut out = BufWriter::new(stdout().lock());
+    let printed = texts.try_for_each(|text| written(out.write_all(text?.as_bytes())));
+    ignore_closed_output(printed.and_then(|()| written(out.flush())))
+}
+
+/// Prints a table without its empty columns. `below` returns the text that follows a row, by its number.
+pub(in crate::cli::backup) fn print_table<const N: usize>(
+    headings: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+    below: impl Fn(usize) -> Result<String, Failure>,
+) -> Result<(), Failure> {
+    let rows: Vec<[String; N]> = rows.collect();
+    let is_used: [bool; N] =
+        std::array::from_fn(|at| rows.iter().any(|row| row.get(at).is_some_and(|cell| !cell.is_empty())));
+    let used = |row: [String; N]| {
+        row.into_iter().zip(is_used).filter_map(|(cell, is_used)| is_used.then_some(cell)).collect()
+    };
+    let all: Vec<Vec<String>> = [headings.map(str::to_owned)].into_iter().chain(rows).map(used).collect();
+    if all.len() == 1 {
+        return Ok(());
+    }
+    let lines = aligned(&all, &[]).into_iter().enumerate();
+    print_all(lines.map(|(at, line)| {
+        Ok(format!("{line}\n{}", at.checked_sub(1).map(&below).transpose()?.unwrap_or_default()))
+    }))?;
+    print_as_is(b"\n")
+}
+
+pub(in crate::cli::backup) fn print_line(line: &str) -> Result<(), Failure> {
+    print_as_is(format!("{line}\n").as_bytes())
+}
+
+pub(super) fn count_keys(count: usize) -> String {
+    format!("{count} key{}", if count == 1 { "" } else { "s" })
+}

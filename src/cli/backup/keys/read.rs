@@ -1,0 +1,204 @@
+//! Reads the keys of one or two moments: from a store, from files, or from the running cluster.
+
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+use std::{fmt, io};
+
+use serde_json::{Value, json};
+
+use super::Common;
+use crate::backup::cursor::Harvest;
+use crate::backup::error::RecoveryError;
+use crate::backup::interval::{Visited, Visitor};
+use crate::backup::recover::Prepared;
+use crate::backup::store::Store;
+use crate::backup::timeline::{Period, Target};
+use crate::cli::Failure;
+use crate::cli::backup::recover::describe_time;
+use crate::cli::backup::scratch::Scratch;
+use crate::cli::backup::source::failed_in;
+use crate::cli::backup::{failed, warn};
+use crate::cli::progress::{end_progress, show_items, show_progress};
+use crate::data_dir::snapshot::SnapshotFile;
+use crate::keys::filter::Filter;
+use crate::keys::live::Running;
+use crate::keys::state::{Keys, Reader, State};
+use crate::keys::trail::Trail;
+use crate::text::{escaped, quoted};
+
+/// The keys of a moment.
+pub(super) struct Seen {
+    pub(super) state: State,
+    origin: Origin,
+}
+
+enum Origin {
+    Store(Period),
+    /// A file, or the running cluster.
+    Named(String),
+}
+
+impl Seen {
+    pub(super) fn in_file(file: &SnapshotFile, target: Target, reader: Reader<'_>) -> Result<Self, Failure> {
+        let revision = match target {
+            Target::Latest => None,
+            Target::Revision(revision) => Some(revision),
+            Target::Time(_) | Target::Before(_) => {
+                let why =
+                    "a snapshot file has no times and no indices: leave the moment out, or give a revision";
+                return Err(Failure::Usage(why.to_owned()));
+            }
+        };
+        let state = reader.state(&file.database, revision).map_err(failed_in(file))?;
+        Ok(Self { state, origin: Origin::Named(escaped(&file.original.to_string_lossy())) })
+    }
+
+    pub(super) async fn in_cluster(
+        running: &Running,
+        prefix: &[u8],
+        reader: Reader<'_>,
+    ) -> Result<Self, Failure> {
+        let state = running
+            .read(reader, prefix, &|done, all| show_items("reading the cluster's keys", done, all))
+            .await;
+        end_progress();
+        Ok(Self { state: state.map_err(failed)?, origin: Origin::Named("the running cluster".to_owned()) })
+    }
+
+    fn in_store(visited: Visited<State>) -> Self {
+        for damage in &visited.skipped {
+            warn(&format!("{damage}; an older snapshot was used instead"));
+        }
+        Self { state: visited.content, origin: Origin::Store(visited.time) }
+    }
+
+    pub(super) fn to_json(&self) -> Value {
+        let time =
+            if let Origin::Store(time) = self.origin { Some(format!("{:.0}", time.from)) } else { None };
+        json!({"revision": self.state.revision, "time": time})
+    }
+}
+
+impl fmt::Display for Seen {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.origin {
+            Origin::Store(time) => {
+                write!(formatter, "revision {} ({} UTC)", self.state.revision, describe_time(*time))
+            }
+            Origin::Named(name) => write!(formatter, "revision {} of {name}", self.state.revision),
+        }
+    }
+}
+
+/// The keys of one or two moments.
+pub(super) struct Read {
+    pub(super) earlier: Seen,
+    pub(super) later: Option<Seen>,
+    /// What became of the earlier keys, if they were followed.
+    pub(super) trail: Trail,
+}
+
+impl Read {
+    /// Recovers the moments. With `follows`, it follows the keys up to the later one, or to the end of the backup.
+    pub(super) async fn from_store(
+        (common, store, scratch): (&Common, &Store, &Scratch),
+        moments: (&Prepared, Option<&Prepared>),
+        reader: Reader<'_>,
+        follows: bool,
+    ) -> Result<Self, Failure> {
+        let tools = common.source.tools.find().await?;
+        let visitor = Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
+        let trail: Mutex<Option<Trail>> = Mutex::default();
+        let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
+        let harvest: Harvest<'_> = &|database| {
+            lock()
+                .as_mut()
+                .map_or(Ok(()), |trail| trail.read_on(reader, database, None))
+                .map_err(io::Error::other)
+        };
+        let mut read = |database: &Path| {
+            let state = reader.state(database, None).map_err(io::Error::other)?;
+            if follows {
+                harvest(database)?;
+                lock().get_or_insert_with(|| Trail::begin(&state));
+            }
+            Ok(state)
+        };
+        let found = visitor.visit(moments, &mut read, follows.then_some(harvest)).await;
+        end_progress();
+        let (earlier, later) = found.map_err(failed)?;
+        Ok(Self {
+            earlier: Seen::in_store(earlier),
+            later: later.map(Seen::in_store),
+            trail: lock().take().unwrap_or_default(),
+        })
+    }
+
+    /// Does the same with a file.
+    pub(super) fn from_file(
+        file: &SnapshotFile,
+        (from, to): (Target, Option<Target>),
+        reader: Reader<'_>,
+        follows: bool,
+    ) -> Result<Self, Failure> {
+        let earlier = Seen::in_file(file, from, reader)?;
+        let later = to.map(|to| Seen::in_file(file, to, reader)).transpose()?;
+        let until = later.as_ref().map(|later| later.state.revision);
+        if until.is_some_and(|until| until < earlier.state.revision) {
+            return Err(failed(RecoveryError::Reversed));
+        }
+        let mut trail = Trail::default();
+        if follows {
+            trail = Trail::begin(&earlier.state);
+            trail.read_on(reader, &file.database, until).map_err(failed_in(file))?;
+        }
+        Ok(Self { earlier, later, trail })
+    }
+
+    fn states(&self) -> Vec<&Keys> {
+        [&self.earlier.state.keys, &self.trail.deleted]
+            .into_iter()
+            .chain(self.later.as_ref().map(|it| &it.state.keys))
+            .collect()
+    }
+
+    /// Returns a filter that knows the names of custom resources, and selects something.
+    pub(super) fn resolve(&self, filter: &Filter) -> Result<Filter, Failure> {
+        self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
+    }
+
+    /// Fails if a filter, or one of its words, selects nothing. A misspelt one would look like a cluster without changes.
+    fn check_selection(&self, filter: &Filter) -> Result<(), Failure> {
+        let is_empty = |filter: &Filter| {
+            let filter = filter.clone().resolve(&self.states());
+            !self.states().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
+        };
+        let kinds = filter
+            .kinds
+            .iter()
+            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..Filter::default() }));
+        let namespaces = filter
+            .namespaces
+            .iter()
+            .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..Filter::default() }));
+        let has_filter =
+            !(filter.prefix.is_empty() && filter.kinds.is_empty() && filter.namespaces.is_empty());
+        let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| is_empty(filter)) {
+            Some((what, word, _)) => (
+                format!("object of the {what} {}", quoted(word)),
+                "backup get without a filter lists all keys",
+            ),
+            None if filter.key.is_some() && is_empty(filter) => {
+                ("such key".to_owned(), "--prefix selects keys by their beginning")
+            }
+            None if has_filter && is_empty(filter) => {
+                ("such key".to_owned(), "backup get without a filter lists all keys")
+            }
+            None => return Ok(()),
+        };
+        Err(Failure::Failed(format!(
+            "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
+            self.earlier
+        )))
+    }
+}

@@ -1,0 +1,114 @@
+//! `backup save`: saves a member's snapshot to a file.
+
+use std::fs::{self, File};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use futures_util::future::join_all;
+
+use super::recover::{must_be_new, unwritten};
+use super::scratch::{Scratch, parent};
+use super::source::open_file;
+use super::{failed, warn};
+use crate::cli::output::print_as_is;
+use crate::cli::progress::{end_progress, show_bytes};
+use crate::cli::tunnel::{Tunnel, as_root};
+use crate::cli::which::{ClusterAccess, Named};
+use crate::cli::{Failure, etcdctl};
+use crate::controller::Etcd;
+use crate::data_dir::snapshot::SnapshotFile;
+use crate::etcd_client::Endpoint;
+use crate::text::{escaped, size};
+
+/// The flags of `backup save`.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Examples:
+  etcd-warden backup save main main.db -n shop
+
+It needs kubectl, and the permissions to forward ports of the members' pods and to read their
+Secrets. The file is what etcdctl snapshot save writes.")]
+pub(super) struct Args {
+    /// Name of the Etcd
+    name: String,
+    /// The snapshot to create
+    #[arg(value_name = "FILE")]
+    file: PathBuf,
+    /// Member to ask, such as main-1 [default: the one with the newest data]
+    #[arg(long, value_name = "MEMBER")]
+    member: Option<String>,
+    #[command(flatten)]
+    cluster: ClusterAccess,
+}
+
+pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(), Failure> {
+    must_be_new(&file)?;
+    let scratch = Scratch::create(parent(&file))?;
+    let named = cluster.connect(&name).await?;
+    let (snapshot, member) =
+        fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
+    snapshot.verify().map_err(failed)?;
+    must_be_new(&file)?;
+    let moved = fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
+    moved.map_err(|error| unwritten(&file, &error))?;
+    let text = format!(
+        "Saved revision {} of {member} in {}, {}.\n",
+        snapshot.position.revision,
+        file.display(),
+        size(snapshot.size)
+    );
+    print_as_is(text.as_bytes())
+}
+
+/// Downloads the snapshot of a member, by default of the one that has applied most. Returns its name, too.
+pub(super) async fn fetch(
+    (cluster, named, etcd): (&ClusterAccess, &Named, &Etcd),
+    member: Option<&str>,
+    scratch: &Scratch,
+) -> Result<(SnapshotFile, String), Failure> {
+    let chosen = etcdctl::ordinal(etcd, member)?;
+    let clients = as_root(named, etcd).await?;
+    let ordinals = (0..etcd.spec.replicas).filter(|ordinal| member.is_none() || *ordinal == chosen);
+    let answers = join_all(ordinals.map(async |ordinal| {
+        let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
+            .await
+            .map_err(|it| it.to_string())?;
+        let name = etcd.member(ordinal);
+        match tunnel.endpoint.status().await {
+            Ok(status) if status.is_learner => Err(format!("{name} is still joining")),
+            Ok(status) => Ok((status, tunnel, name)),
+            Err(fault) => Err(escaped(&format!("{name} doesn't answer: {fault}"))),
+        }
+    }));
+    let answers = answers.await;
+    let faults =
+        answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect::<Vec<_>>().join("; ");
+    let Some((status, tunnel, name)) =
+        answers.into_iter().flatten().max_by_key(|(status, ..)| status.raft_applied_index)
+    else {
+        return Err(Failure::Failed(format!(
+            "{faults}. If no etcd starts, etcd-warden recover goes on from a member's volume"
+        )));
+    };
+    if status.leader == 0 {
+        warn(&format!("{name} has no quorum, so its snapshot can lack the last writes"));
+    }
+    let path = scratch.path.join("snapshot.db");
+    let downloaded = download(&tunnel.endpoint, &path, status.db_size.unsigned_abs()).await;
+    end_progress();
+    downloaded?;
+    Ok((open_file(&path, scratch)?, name))
+}
+
+async fn download(endpoint: &Endpoint, path: &Path, size: u64) -> Result<(), Failure> {
+    let unwritten = |error| unwritten(path, &error);
+    let mut file = File::create_new(path).map_err(unwritten)?;
+    let mut snapshot = endpoint.snapshot().await.map_err(failed)?;
+    let mut done = 0;
+    while let Some(piece) = snapshot.next().await.map_err(failed)? {
+        file.write_all(&piece).map_err(unwritten)?;
+        done += piece.len() as u64;
+        show_bytes("reading the snapshot", done.min(size), size);
+    }
+    file.sync_all().map_err(unwritten)
+}

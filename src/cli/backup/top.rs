@@ -1,0 +1,282 @@
+//! `top`: shows what fills a database.
+
+use std::cmp::Reverse;
+use std::ffi::OsString;
+use std::num::NonZero;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::Timestamp;
+use serde_json::{Value, json};
+
+use super::keys::print::{print_line, print_table};
+use super::scratch::{Scratch, until_signal};
+use super::source::{KeysSource, Source, describe_source, failed_in, prepare};
+use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
+use crate::backup::activity::visit_writes;
+use crate::backup::moment::Moment;
+use crate::backup::recover::Prepared;
+use crate::backup::store::Store;
+use crate::backup::timeline::{Period, Target};
+use crate::cli::status::Output;
+use crate::cli::values::duration;
+use crate::cli::{Failure, run_until_done};
+use crate::controller::render::backup_store;
+use crate::data_dir::database::Revisions;
+use crate::keys::state::KeysError;
+use crate::keys::usage::{Group, Grouping, Tally, Usage};
+use crate::text::{escaped, printable, size};
+
+const ROWS: &str = "Rows";
+
+/// The flags of `top`.
+#[derive(Debug, clap::Args)]
+#[command(
+    mut_args(describe_source),
+    after_help = "\
+Examples:
+  etcd-warden top main -n shop
+  etcd-warden top snapshot.db --by namespace
+  etcd-warden top s3://backups/main --prefix /orders/ --sort-by writes
+
+For an Etcd, it downloads a member's snapshot. Writes are counted in the WAL of a store."
+)]
+pub(in crate::cli) struct Args {
+    #[command(flatten)]
+    source: KeysSource,
+    #[command(flatten)]
+    cluster: ClusterArgs,
+    /// Only keys with this beginning
+    #[arg(long, value_name = "KEY", help_heading = ROWS)]
+    prefix: Option<OsString>,
+    /// How Kubernetes objects are grouped [default: kind,namespace; with --prefix or --depth: prefix]
+    #[arg(long, value_name = "WHAT", value_delimiter = ',', help_heading = ROWS)]
+    by: Vec<By>,
+    /// Number of segments after the prefix that a row has [default: 1]
+    #[arg(long, value_name = "NUMBER", help_heading = ROWS)]
+    depth: Option<NonZero<usize>>,
+    /// The order of the rows
+    #[arg(long, value_name = "COLUMN", default_value = "size", help_heading = ROWS)]
+    sort_by: Column,
+    /// Number of rows in the table, or 0 for all. JSON has all
+    #[arg(long, value_name = "NUMBER", default_value = "20", help_heading = ROWS)]
+    limit: usize,
+    /// Counts the writes of this time, before the end of the backup
+    #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = duration, help_heading = ROWS)]
+    since: Duration,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = ROWS)]
+    output: Output,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum By {
+    Kind,
+    Namespace,
+    Prefix,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Column {
+    Size,
+    Keys,
+    Live,
+    History,
+    Writes,
+}
+
+/// What was read.
+struct Found {
+    tally: Tally,
+    revisions: Revisions,
+    /// Size of the database in bytes, unless it is a replay's.
+    size: Option<u64>,
+    /// The time in which writes were counted.
+    period: Option<Period>,
+}
+
+pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
+    run_until_done(until_signal(async move {
+        let found = args.read(&args.source.scratch()?).await?;
+        if args.sort_by == Column::Writes && found.period.is_none() {
+            return Err(Failure::Usage(
+                "only a store with a WAL has writes: try --sort-by history".to_owned(),
+            ));
+        }
+        let mut groups = found.tally.groups(args.grouping());
+        if groups.is_empty() && args.prefix.is_some() {
+            return Err(Failure::Failed("no key has that prefix: --by prefix lists the prefixes".to_owned()));
+        }
+        groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.of(usage)));
+        match args.output {
+            Output::Json => print_line(&format!("{:#}", found.to_json(&groups))),
+            Output::Text => found.print(&groups, &args),
+        }
+    }))
+}
+
+impl Column {
+    const fn of(self, usage: &Usage) -> u64 {
+        match self {
+            Self::Size => usage.live_bytes + usage.history_bytes,
+            Self::Keys => usage.keys,
+            Self::Live => usage.live_bytes,
+            Self::History => usage.history_bytes,
+            Self::Writes => usage.writes,
+        }
+    }
+}
+
+impl Args {
+    fn grouping(&self) -> Grouping {
+        let is_default = self.by.is_empty() && self.prefix.is_none() && self.depth.is_none();
+        let [by_kind, by_namespace] = [By::Kind, By::Namespace].map(|by| is_default || self.by.contains(&by));
+        Grouping { by_kind, by_namespace, depth: self.depth.map_or(1, NonZero::get) }
+    }
+
+    async fn read(&self, scratch: &Scratch) -> Result<Found, Failure> {
+        let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
+        let access = &self.source.store.cluster;
+        if let Some(name) = self.source.etcd() {
+            let named = access.connect(name).await?;
+            let etcd = named.etcd().await?;
+            let (file, _) = save::fetch((access, &named, &etcd), None, scratch).await?;
+            let mut found = self.tally(&file.database, Some(file.size)).map_err(failed)?;
+            if backup_store(&etcd).is_ok() {
+                let count = async {
+                    let Some(store) = named.store(&etcd).await? else { return Ok(()) };
+                    self.count_writes(&mut found, &store, &prepare(&store, newest).await?).await
+                };
+                count.await.unwrap_or_else(|failure| warn(&format!("writes aren't counted: {failure}")));
+            }
+            return Ok(found);
+        }
+        if access.namespace().is_some() {
+            return Err(Failure::Usage(
+                "--namespace is that of an Etcd: to see namespaces, write --by namespace".to_owned(),
+            ));
+        }
+        let store = match self.source.open(scratch).await? {
+            Source::File(file) => {
+                return self.tally(&file.database, Some(file.size)).map_err(failed_in(&file));
+            }
+            Source::Store(store) => store,
+        };
+        let prepared = prepare(&store, newest).await?;
+        let outcome =
+            prepared.recover(&store, &self.source.tools.find().await?, &scratch.path, &show_progress).await;
+        end_progress();
+        let mut found = self.tally(&outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
+        self.count_writes(&mut found, &store, &prepared).await?;
+        Ok(found)
+    }
+
+    fn tally(&self, database: &Path, size: Option<u64>) -> Result<Found, KeysError> {
+        let (tally, revisions) =
+            Tally::read(database, self.prefix.as_deref().unwrap_or_default().as_bytes())?;
+        Ok(Found { tally, revisions, size, period: None })
+    }
+
+    async fn count_writes(
+        &self,
+        found: &mut Found,
+        store: &Store,
+        prepared: &Prepared,
+    ) -> Result<(), Failure> {
+        let Some(history) = prepared.history().filter(|history| !history.timeline.parts.is_empty()) else {
+            return Ok(());
+        };
+        let until = history.end().unwrap_or_default();
+        let since = until.checked_sub(self.since).unwrap_or(Timestamp::MIN);
+        visit_writes(store, history, since, |key| found.tally.add_write(key)).await.map_err(failed)?;
+        let first =
+            history.periods().iter().find(|period| period.until >= since).map_or(since, |period| period.from);
+        found.period = Some(Period { from: since.max(first), until });
+        Ok(())
+    }
+}
+
+fn sum(groups: &[(Group<'_>, Usage)]) -> Usage {
+    let mut sum = Usage::default();
+    for (_, usage) in groups {
+        sum += *usage;
+    }
+    sum
+}
+
+impl Found {
+    fn to_json(&self, groups: &[(Group<'_>, Usage)]) -> Value {
+        let item = |(group, usage): &(Group<'_>, Usage)| {
+            let mut item = json!({});
+            // A merge leaves the fields out that are null.
+            json_patch::merge(
+                &mut item,
+                &json!({
+                    "prefix": group.prefix.map(printable), "prefixBase64": group.prefix.map(|it| BASE64_STANDARD.encode(it)),
+                    "kind": group.kind, "namespace": group.namespace, "writes": self.period.map(|_| usage.writes),
+                    "keys": usage.keys, "liveBytes": usage.live_bytes, "historyBytes": usage.history_bytes,
+                }),
+            );
+            item
+        };
+        json!({
+            "revision": self.revisions.last, "compactedRevision": self.revisions.compacted, "databaseBytes": self.size,
+            "writes": self.period.map(|it| json!({"from": format!("{:.0}", it.from), "until": format!("{:.0}", it.until)})),
+            "total": item(&(Group::default(), sum(groups))), "groups": groups.iter().map(item).collect::<Value>(),
+        })
+    }
+
+    fn print(&self, groups: &[(Group<'_>, Usage)], args: &Args) -> Result<(), Failure> {
+        let (first, rest) =
+            groups.split_at_checked(args.limit).filter(|_| args.limit > 0).unwrap_or((groups, &[]));
+        let rows = first.iter().map(|(group, usage)| {
+            [
+                usage.keys.to_string(),
+                size(usage.live_bytes),
+                size(usage.history_bytes),
+                self.period.map(|_| usage.writes.to_string()).unwrap_or_default(),
+                group.kind.map(escaped).unwrap_or_default(),
+                group
+                    .namespace
+                    .map(|name| escaped(if name.is_empty() { "-" } else { name }))
+                    .unwrap_or_default(),
+                group.prefix.map(printable).unwrap_or_default(),
+            ]
+        });
+        print_table(["KEYS", "LIVE", "HISTORY", "WRITES", "KIND", "NAMESPACE", "PREFIX"], rows, |_| {
+            Ok(String::new())
+        })?;
+        if !rest.is_empty() {
+            print_line(&format!(
+                "{} more rows have {}: --limit 0 shows them.",
+                rest.len(),
+                size(Column::Size.of(&sum(rest)))
+            ))?;
+        }
+        let total = sum(groups);
+        print_line(&format!(
+            "At revision {}: {} keys with {}, and {} of history, which a compaction removes.",
+            self.revisions.last,
+            total.keys,
+            size(total.live_bytes),
+            size(total.history_bytes)
+        ))?;
+        if let Some(file) = self.size.filter(|_| args.prefix.is_none()) {
+            print_line(&format!(
+                "The database has {}, with its free space, which a defragmentation returns.",
+                size(file)
+            ))?;
+        }
+        self.period.map_or(Ok(()), |Period { from, until }| {
+            print_line(&format!(
+                "{} writes and deletions were requested from {} to {} UTC.",
+                total.writes,
+                shown(from),
+                shown(until)
+            ))
+        })
+    }
+}

@@ -1,0 +1,83 @@
+//! Reads past changes of all keys.
+
+use futures_util::{StreamExt as _, stream};
+use hyper::http::uri::PathAndQuery;
+use prost::Message;
+use tokio::time::timeout;
+use tonic::{Request, Streaming};
+use tonic_prost::ProstCodec;
+
+use super::kv::{KeyValue, TIMEOUT, prefix_range, ready};
+use super::{Endpoint, Fault};
+
+#[derive(Clone, Message)]
+struct WatchRequest {
+    #[prost(message, required, tag = "1")]
+    create_request: CreateRequest,
+}
+
+#[derive(Clone, Message)]
+struct CreateRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    range_end: Vec<u8>,
+    #[prost(int64, tag = "3")]
+    start_revision: i64,
+    #[prost(bool, tag = "6")]
+    prev_kv: bool,
+}
+
+/// `WatchResponse`. It has all events of its revisions.
+#[derive(Message)]
+pub(crate) struct Events {
+    /// Whether the revision is compacted, or the user may not read all keys.
+    #[prost(bool, tag = "4")]
+    pub(crate) canceled: bool,
+    #[prost(int64, tag = "5")]
+    pub(crate) compact_revision: i64,
+    #[prost(message, repeated, tag = "11")]
+    pub(crate) changes: Vec<Event>,
+}
+
+/// `mvccpb.Event`.
+#[derive(Message)]
+pub(crate) struct Event {
+    #[prost(bool, tag = "1")]
+    pub(crate) is_deletion: bool,
+    #[prost(message, required, tag = "2")]
+    pub(crate) pair: KeyValue,
+    #[prost(message, optional, tag = "3")]
+    pub(crate) previous: Option<KeyValue>,
+}
+
+/// An open watch.
+pub(crate) struct Watch<'e> {
+    endpoint: &'e Endpoint,
+    answers: Streaming<Events>,
+}
+
+impl Endpoint {
+    /// Watches all keys from a revision on. With `prev_kv`, each event has the version before it.
+    pub(crate) async fn watch_all(&self, start_revision: i64, prev_kv: bool) -> Result<Watch<'_>, Fault> {
+        let (key, range_end) = prefix_range(&[], &[]);
+        let first =
+            WatchRequest { create_request: CreateRequest { key, range_end, start_revision, prev_kv } };
+        let request = || Request::new(stream::iter([first.clone()]).chain(stream::pending()));
+        let send = |channel, request| async move {
+            let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
+            ready(channel).await?.streaming(request, path, ProstCodec::default()).await
+        };
+        Ok(Watch { endpoint: self, answers: self.call(self.patience.max(TIMEOUT), request, send).await? })
+    }
+}
+
+impl Watch<'_> {
+    pub(crate) async fn next(&mut self) -> Result<Events, Fault> {
+        let (url, time) = (self.endpoint.url(), self.endpoint.patience.max(TIMEOUT));
+        let answer = timeout(time, self.answers.message()).await.map_err(|_| Fault::late(url, time))?;
+        answer
+            .map_err(|status| Fault::of_status(url, &status))?
+            .ok_or_else(|| Fault::odd(url, "the end of a watch"))
+    }
+}

@@ -1,0 +1,111 @@
+//! Checks that a cluster continues the history of a backup. Its id doesn't show that: etcd derives it from peer URLs and token.
+
+use super::live::Running;
+use super::state::{Keys, State, Version};
+use super::trail::Trail;
+use crate::etcd_client::kv::KeyValue;
+use crate::etcd_client::{Fault, Kind};
+use crate::member::ClusterId;
+use crate::text::printable;
+
+/// Number of keys that are looked up outside of the selected prefix.
+const SAMPLE: usize = 32;
+
+/// Why an undo must not write to a cluster.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Discontinuity {
+    #[error(
+        "{0}: undo writes only to the cluster that was backed up. Check --endpoints; backup get --values reads any backup"
+    )]
+    Other(String),
+    #[error(
+        "nothing shows that this is the cluster that was backed up: it has no key of the backup, and has compacted that revision. \
+         Check --endpoints, and then add --unchecked"
+    )]
+    Unproven,
+    #[error("{}", .0.to_person())]
+    Etcd(#[from] Fault),
+}
+
+/// Compares a moment with some or all keys of a later one. Returns whether a key shows that they have one history.
+pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bool, String> {
+    if revision < earlier.revision {
+        return Err(format!("the backup has revision {}, and the cluster only {revision}", earlier.revision));
+    }
+    let mut is_proven = false;
+    for (key, now) in later.iter().filter(|(_, now)| now.create_revision <= earlier.revision) {
+        let is_untouched = now.mod_revision <= earlier.revision;
+        let agrees = |then: &Version| {
+            then.create_revision == now.create_revision
+                && (!is_untouched || (then.mod_revision == now.mod_revision && then.has_value_of(now)))
+        };
+        if !earlier.keys.get(key).is_some_and(agrees) {
+            return Err(format!(
+                "the cluster and the backup differ in {} at revision {}",
+                printable(key),
+                earlier.revision
+            ));
+        }
+        is_proven |= is_untouched;
+    }
+    Ok(is_proven)
+}
+
+impl Running {
+    /// Checks the id, for a backup that names its cluster.
+    pub(crate) fn check_id(&self, backed_up: ClusterId) -> Result<(), Discontinuity> {
+        let (url, running) = (self.endpoint.url(), self.cluster);
+        let other = || {
+            Discontinuity::Other(format!(
+                "that moment is of cluster {backed_up}, and {url} belongs to {running}"
+            ))
+        };
+        (backed_up == running).then_some(()).ok_or_else(other)
+    }
+
+    /// Checks that the cluster once had the keys of `from` and `to`. `live` has its present keys with a prefix.
+    ///
+    /// If it was rewound to a later moment, the backup's further writes aren't its own, and the trail begins again.
+    pub(crate) async fn check_history(
+        &self,
+        (from, to): (&State, Option<&State>),
+        trail: &mut Trail,
+        (live, prefix): (&State, &[u8]),
+    ) -> Result<(), Discontinuity> {
+        let mut is_proven = self.once_had(from, live, prefix).await?;
+        match self.once_had(to.unwrap_or(&trail.end), live, prefix).await {
+            Ok(proves) => is_proven |= proves,
+            Err(Discontinuity::Other(_)) if to.is_none() => *trail = Trail::begin(from),
+            Err(error) => return Err(error),
+        }
+        is_proven.then_some(()).ok_or(Discontinuity::Unproven)
+    }
+
+    async fn once_had(&self, moment: &State, live: &State, prefix: &[u8]) -> Result<bool, Discontinuity> {
+        let check = |keys: &Keys| compare(moment, keys, live.revision).map_err(Discontinuity::Other);
+        let mut is_proven = check(&live.keys)?;
+        if let Some(page) = self.endpoint.page_at(prefix, moment.revision).await? {
+            let count = moment.keys.keys().filter(|key| key.starts_with(prefix)).count();
+            if usize::try_from(page.count) != Ok(count) {
+                let why = format!(
+                    "at revision {}, the cluster had {} keys where the backup has {count}",
+                    moment.revision, page.count
+                );
+                return Err(Discontinuity::Other(why));
+            }
+            is_proven |= check(&versions(&page.pairs))?;
+        }
+        let others = || moment.keys.keys().filter(|key| !key.starts_with(prefix));
+        for key in others().step_by(others().count().div_ceil(SAMPLE).max(1)) {
+            match self.endpoint.get(key).await {
+                Err(fault) if fault.kind == Kind::Authentication => break,
+                found => is_proven |= check(&versions(found?.as_slice()))?,
+            }
+        }
+        Ok(is_proven)
+    }
+}
+
+fn versions(pairs: &[KeyValue]) -> Keys {
+    pairs.iter().map(|pair| (pair.key.clone(), Version::of(pair.into()))).collect()
+}

@@ -1,0 +1,130 @@
+//! The fields of single kinds that decide whether an object can safely return. The numbers are those of Kubernetes' `generated.proto`.
+
+use super::encoding::Node;
+use super::object::{CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES};
+
+/// What matters of an object, next to its metadata.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) enum Details {
+    #[default]
+    None,
+    Service {
+        addresses: Vec<String>,
+        node_ports: Vec<u64>,
+        has_selector: bool,
+    },
+    /// Endpoints, an `EndpointSlice` or an `APIService` that Kubernetes itself has written.
+    Derived,
+    /// `claim` has `NAMESPACE/NAME` and the UID of the bound PVC.
+    Volume {
+        claim: Option<(String, String)>,
+        is_retained: bool,
+        is_released: bool,
+    },
+    Claim {
+        volume: String,
+    },
+    Job {
+        is_finished: bool,
+        expires: bool,
+    },
+    Pod {
+        node: String,
+        runs_once: bool,
+        is_finished: bool,
+    },
+    /// A StatefulSet that deletes the PVCs of pods with other ordinals.
+    PruningSet {
+        ordinals: std::ops::Range<u64>,
+    },
+    /// A CRD. `names` has its singular, short names and categories.
+    Definition {
+        names: Vec<String>,
+        versions: Vec<String>,
+    },
+}
+
+impl Details {
+    pub(super) fn read(resource: &str, whole: Node<'_>) -> Self {
+        let spec = || whole.get((2, "spec"));
+        let is_in = |phases: [&str; 2]| phases.contains(&whole.get(STATUS).text((1, "phase")).as_str());
+        match resource {
+            SERVICES => read_service(spec()),
+            ENDPOINTS | "endpointslices" if is_of_controller(whole.get(METADATA)) => Self::Derived,
+            "apiregistration.k8s.io/apiservices" if !spec().has((1, "service")) => Self::Derived,
+            VOLUMES => {
+                let claim = spec().get((4, "claimRef"));
+                let [namespace, name, uid] =
+                    [(2, "namespace"), (3, "name"), (4, "uid")].map(|field| claim.text(field));
+                Self::Volume {
+                    claim: (!uid.is_empty()).then(|| (format!("{namespace}/{name}"), uid)),
+                    is_retained: spec().text((5, "persistentVolumeReclaimPolicy")) == "Retain",
+                    is_released: is_in(["Released", "Failed"]),
+                }
+            }
+            CLAIMS => Self::Claim { volume: spec().text((3, "volumeName")) },
+            "jobs" => Self::Job {
+                is_finished: whole.get(STATUS).items((1, "conditions")).iter().any(|condition| {
+                    ["Complete", "Failed"].contains(&condition.text((1, "type")).as_str())
+                        && condition.text((2, "status")) == "True"
+                }),
+                expires: spec().has((8, "ttlSecondsAfterFinished")),
+            },
+            "pods" => Self::Pod {
+                node: spec().text((10, "nodeName")),
+                runs_once: ["Never", "OnFailure"].contains(&spec().text((3, "restartPolicy")).as_str()),
+                is_finished: is_in(["Succeeded", "Failed"]),
+            },
+            "statefulsets"
+                if spec().get((10, "persistentVolumeClaimRetentionPolicy")).text((2, "whenScaled"))
+                    == "Delete" =>
+            {
+                let start = spec().get((11, "ordinals")).number((1, "start"));
+                Self::PruningSet { ordinals: start..start.saturating_add(spec().number((1, "replicas"))) }
+            }
+            DEFINITIONS => {
+                let names = spec().get((3, "names"));
+                Self::Definition {
+                    names: [
+                        vec![names.text((2, "singular"))],
+                        names.texts((3, "shortNames")),
+                        names.texts((6, "categories")),
+                    ]
+                    .concat(),
+                    versions: spec()
+                        .items((7, "versions"))
+                        .iter()
+                        .map(|version| version.text((1, "name")))
+                        .collect(),
+                }
+            }
+            _ => Self::None,
+        }
+    }
+
+    /// Whether it would begin work that is to be done only once.
+    pub(super) const fn is_unfinished(&self) -> bool {
+        matches!(
+            self,
+            Self::Job { is_finished: false, .. } | Self::Pod { runs_once: true, is_finished: false, .. }
+        )
+    }
+}
+
+fn read_service(spec: Node<'_>) -> Details {
+    let mut addresses = [vec![spec.text((3, "clusterIP"))], spec.texts((18, "clusterIPs"))].concat();
+    addresses.dedup();
+    addresses.retain(|address| !["", "None"].contains(&address.as_str()));
+    let ports = spec.items((1, "ports")).into_iter().map(|port| port.number((5, "nodePort")));
+    let node_ports =
+        ports.chain([spec.number((12, "healthCheckNodePort"))]).filter(|port| *port != 0).collect();
+    Details::Service { addresses, node_ports, has_selector: spec.has((2, "selector")) }
+}
+
+fn is_of_controller(metadata: Node<'_>) -> bool {
+    metadata.entry((11, "labels"), "endpointslice.kubernetes.io/managed-by").ends_with("-controller.k8s.io")
+        || metadata
+            .items((17, "managedFields"))
+            .iter()
+            .any(|it| it.text((1, "manager")) == "kube-controller-manager")
+}

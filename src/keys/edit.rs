@@ -1,0 +1,88 @@
+//! The changes that an undo makes to a stored object. Its controller must never see a status or a generation go back.
+
+use jiff::Timestamp;
+
+use super::encoding::Replacement::{Encoded, Nothing, Number};
+use super::encoding::{Field, Node, Replacement};
+use super::object::{
+    CLAIMS, METADATA, NAMESPACES, NODES, Object, PROTOBUF, RAW, SERVICES, STATUS, VOLUMES, unwrap,
+};
+
+const GENERATION: Field = (7, "generation");
+const MANAGED_FIELDS: Field = (17, "managedFields");
+
+/// The resources whose field 3 in protobuf is a status. In others it is content, such as a Secret's type.
+const WITH_STATUS: &[&str] = &[
+    "certificatesigningrequests",
+    "controllers",
+    "cronjobs",
+    "daemonsets",
+    "deployments",
+    "flowschemas",
+    "horizontalpodautoscalers",
+    "ingress",
+    "jobs",
+    "poddisruptionbudgets",
+    "pods",
+    "prioritylevelconfigurations",
+    "replicasets",
+    "resourceclaims",
+    "resourcequotas",
+    "servicecidrs",
+    "statefulsets",
+    "validatingadmissionpolicies",
+    "volumeattachments",
+    CLAIMS,
+    NAMESPACES,
+    NODES,
+    SERVICES,
+    VOLUMES,
+];
+
+/// Returns an object without what its controller and the API server record.
+pub(super) fn intent(object: &Object, value: &[u8]) -> Vec<u8> {
+    replace(object, value, &[(GENERATION, Nothing), (MANAGED_FIELDS, Nothing)], Nothing)
+}
+
+/// Returns an earlier value as an update of the present one: with its status, and its next generation.
+pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<u8> {
+    let present = unwrap(present);
+    let generation = present.get(METADATA).number(GENERATION);
+    let next = if generation == 0 { Nothing } else { Number(generation.saturating_add(1)) };
+    wrap(earlier, replace(object, earlier, &[(GENERATION, next)], Encoded(present.get(STATUS).bytes)))
+}
+
+/// Returns a `CronJob` that starts no run which was due before a time.
+pub(super) fn scheduled_at(value: &[u8], time: Timestamp) -> Vec<u8> {
+    let whole = unwrap(value);
+    let time = if whole.is_json {
+        format!("\"{time:.0}\"").into_bytes()
+    } else {
+        Node::protobuf(&[]).with(&[((1, "seconds"), Number(time.as_second().unsigned_abs()))])
+    };
+    let status = whole.get(STATUS).with(&[((4, "lastScheduleTime"), Encoded(&time))]);
+    wrap(value, whole.with(&[(STATUS, Encoded(&status))]))
+}
+
+fn replace(
+    object: &Object,
+    value: &[u8],
+    metadata: &[(Field, Replacement<'_>)],
+    status: Replacement<'_>,
+) -> Vec<u8> {
+    let whole = unwrap(value);
+    let metadata = whole.get(METADATA).with(metadata);
+    let mut replacements = vec![(METADATA, Encoded(&metadata))];
+    if whole.is_json || WITH_STATUS.contains(&object.resource.as_str()) {
+        replacements.push((STATUS, status));
+    }
+    whole.with(&replacements)
+}
+
+/// Returns a value with another object in it.
+fn wrap(value: &[u8], object: Vec<u8>) -> Vec<u8> {
+    match value.strip_prefix(PROTOBUF) {
+        Some(envelope) => [PROTOBUF, &Node::protobuf(envelope).with(&[(RAW, Encoded(&object))])].concat(),
+        None => object,
+    }
+}

@@ -1,0 +1,79 @@
+//! Damages a real snapshot at random. Reading it must end without a panic, and with the checksum never gives other keys.
+
+use std::fs;
+use std::io::Read as _;
+
+use fastrand::Rng;
+
+use super::filter::Filter;
+use super::plan::{Options, States, plan};
+use super::state::{Keys, Reader, State, Values};
+use super::trail::Trail;
+use super::usage::{Grouping, Tally};
+use crate::data_dir::snapshot::SnapshotFile;
+
+/// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice, and one is deleted.
+const SNAPSHOT: &[u8] = include_bytes!("../../tests/backup/stores/kubernetes.db.gz");
+const PAGE: usize = 4096;
+
+/// Returns the keys, and whether the checksum is right.
+fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
+    let scratch = tempfile::tempdir()?;
+    let path = scratch.path().join("snapshot");
+    fs::write(&path, content)?;
+    let file = SnapshotFile::open(&path, scratch.path())?;
+    let reader = Reader {
+        values: &Values::create(&path.with_extension("values"))?,
+        reads: &|_| true,
+        keeps: &|_, _| false,
+    };
+    Tally::read(&file.database, b"")?.0.groups(Grouping { by_kind: true, by_namespace: true, depth: 1 });
+    let keys = reader.state(&file.database, None)?.keys;
+    let mut trail = Trail::begin(&State::default());
+    trail.read_on(reader, &file.database, None)?;
+    let none = Keys::new();
+    plan(
+        States { from: &keys, to: &none, live: &none, deleted: &trail.deleted },
+        &Filter::default(),
+        &Options::default(),
+    )?;
+    Ok((keys, file.verify().is_ok()))
+}
+
+fn damage(content: &mut Vec<u8>, random: &mut Rng) {
+    let pages = content.len() / PAGE;
+    let anywhere = random.usize(..content.len());
+    // Headers and tables decide where the reader goes.
+    let in_table = (anywhere / PAGE * PAGE + random.usize(..96)).min(content.len() - 1);
+    match random.u8(..20) {
+        0 => content.truncate(anywhere.max(1)),
+        1 | 2 if pages > 0 => {
+            let [from, to] = [(); 2].map(|()| random.usize(..pages) * PAGE);
+            content.copy_within(from + 8..from + PAGE, to + 8);
+        }
+        3..10 => content[in_table] = [0, 1, 0xff, random.u8(..16), random.u8(..)][random.usize(..5)],
+        _ => content[anywhere] = random.u8(..),
+    }
+}
+
+#[test]
+fn damaged_snapshot_is_an_error_and_no_panic() {
+    let mut whole = Vec::new();
+    flate2::read::GzDecoder::new(SNAPSHOT).read_to_end(&mut whole).unwrap();
+    let (expected, _) = read(&whole).unwrap();
+    assert_eq!(expected.values().filter_map(|version| version.uid()).count(), 10);
+    let cases = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 50_000 } else { 500 };
+    let mut rejected = 0;
+    for seed in 0..cases {
+        let mut random = Rng::with_seed(seed);
+        let mut content = if seed % 20 == 0 { SNAPSHOT.to_vec() } else { whole.clone() };
+        (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
+        match read(&content) {
+            Ok((keys, is_verified)) => {
+                assert!(!is_verified || keys == expected || content.len() % PAGE == 0, "seed {seed}")
+            }
+            Err(_) => rejected += 1,
+        }
+    }
+    assert!((cases / 10..cases * 9 / 10).contains(&rejected), "{rejected} cases were rejected");
+}

@@ -1,0 +1,216 @@
+//! Finds the objects whose return would do harm, whatever else is written.
+
+use super::needs::Cluster;
+use super::{Later, Step};
+use crate::keys::details::Details;
+use crate::keys::filter::Filter;
+use crate::keys::object::{CLAIMS, DEFINITIONS, NAMESPACES, NODES, Object, SERVICES, VOLUMES};
+use crate::keys::state::{Keys, Version};
+use crate::text::{escaped, printable};
+
+/// Controllers write to the specs of these, and the API server forbids taking that back.
+const NEVER_REVERTED: [&str; 7] = ["pods", "jobs", "csinodes", NODES, VOLUMES, CLAIMS, DEFINITIONS];
+
+const RESTART: &str = "restart kube-controller-manager, and add --controllers-restarted";
+
+/// The earlier moment is too late: a namespace or a CRD had already lost objects.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the {what} {} was already being deleted at that moment: {}", printable(.name.as_bytes()), match .began {
+    Some(revision) => format!("use --from revision:{}", revision - 1),
+    None => "choose an earlier --from".to_owned(),
+})]
+pub(crate) struct TooLate {
+    what: &'static str,
+    name: String,
+    /// The revision at which the deletion began, unless that is compacted.
+    began: Option<i64>,
+}
+
+impl TooLate {
+    fn of(version: &Version) -> Option<Self> {
+        let object = version.object.as_deref().filter(|object| object.is_terminating)?;
+        let what = match object.resource.as_str() {
+            NAMESPACES => "namespace",
+            DEFINITIONS => "CRD",
+            _ => return None,
+        };
+        let began =
+            version.intact.as_ref().filter(|intact| !intact.0.is_terminating()).map(|intact| intact.1);
+        Some(Self { what, name: object.name.clone(), began })
+    }
+}
+
+/// Objects that were gone at the earlier moment wouldn't be in the plan, and nothing would show that.
+pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
+    from.values()
+        .filter_map(TooLate::of)
+        .find(|late| filter.namespaces.contains(&late.name))
+        .map_or(Ok(()), Err)
+}
+
+impl Cluster<'_> {
+    /// Returns why an object must not be written. The first rule that applies gives the reason.
+    pub(super) fn harm(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let rules = [
+            Self::lost_encryption_key,
+            Self::late_moment,
+            Self::unreadable_version,
+            Self::unchecked_change,
+            Self::taken_address,
+            Self::endangered_disk,
+            Self::repeated_work,
+            Self::missing_owner,
+            Self::remembered_deletion,
+        ];
+        rules.iter().find_map(|rule| rule(self, step, object)).map(|why| escaped(&why))
+    }
+
+    fn lost_encryption_key(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+        let encryption = object.encryption.as_deref()?;
+        let name = encryption.rsplit(':').next().unwrap_or_default();
+        let is_known = self.options.encryption_keys.iter().any(|known| known == name)
+            || self.formats.get(&*object.resource).is_some_and(|formats| formats.contains(encryption));
+        (!is_known).then(|| format!(
+            "no running object of its kind uses its encryption key, and without that key all lists of them fail: if the API \
+             server still has it, add --api-server-key {name}"
+        ))
+    }
+
+    fn late_moment(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let keys = [object.key_of(NAMESPACES, &object.namespace), step.change.key.to_vec()];
+        let late = keys
+            .into_iter()
+            .chain(object.definition())
+            .find_map(|key| TooLate::of(self.states.from.get(&key)?));
+        late.map(|late| late.to_string())
+    }
+
+    /// One object that the API server can't decode fails every list of its kind.
+    fn unreadable_version(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+        let version = Some(&object.version).filter(|version| !version.is_empty())?;
+        let is_gone = match object.definition() {
+            Some(key) => {
+                let definition = self.states.live.get(&key).or_else(|| self.states.from.get(&key))?;
+                matches!(definition.details(), Details::Definition { versions, .. } if !versions.contains(version))
+            }
+            None => {
+                (version.contains("alpha") || version.contains("beta"))
+                    && !self.formats.get(&*object.resource)?.contains(version.as_str())
+            }
+        };
+        is_gone.then(|| {
+            format!(
+                "it is stored as {version}, which the cluster no longer uses: create it from its manifest"
+            )
+        })
+    }
+
+    fn unchecked_change(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let live = self.states.live.get(step.change.key)?.object.as_deref();
+        let is_alike = live.is_some_and(|live| {
+            (&live.uid, &live.version, live.is_json) == (&object.uid, &object.version, object.is_json)
+        });
+        let why = match object.resource.as_str() {
+            // They have neither a status nor a generation.
+            "secrets" | "configmaps" if is_alike || object.uid.is_none() => return None,
+            resource if NEVER_REVERTED.contains(&resource) => "the API server must check such a change",
+            _ if !is_alike || object.uid.is_none() => {
+                "it is encrypted or in another format, so its status can't be kept"
+            }
+            _ => return None,
+        };
+        Some(format!("{why}: change it with kubectl"))
+    }
+
+    fn taken_address(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let mut others = self.live_objects(object, SERVICES, "").filter(|(key, _)| *key != step.change.key);
+        let unknown = || "Services are encrypted, so its address can't be checked".to_owned();
+        let why = match &object.details {
+            Details::Service { addresses, node_ports, .. } => others.find_map(|(_, other)| {
+                let Details::Service { addresses: used, node_ports: open, .. } = &other.details else {
+                    return Some(unknown());
+                };
+                let address = addresses.iter().find(|it| used.contains(it)).map(|it| format!("address {it}"));
+                let port = node_ports.iter().find(|it| open.contains(it)).map(|it| format!("node port {it}"));
+                Some(format!(
+                    "the Service {}/{} has its {} now",
+                    other.namespace,
+                    other.name,
+                    address.or(port)?
+                ))
+            }),
+            _ => (object.resource == SERVICES).then(unknown),
+        };
+        Some(format!("{}: create it from its manifest", why?))
+    }
+
+    fn endangered_disk(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let why = match &object.details {
+            Details::None if object.resource == VOLUMES => "it is encrypted, so its PVC can't be checked",
+            Details::Volume { claim: None, is_retained: false, .. } if step.later != Later::Nothing => {
+                "it was unbound, and may have been used since"
+            }
+            Details::PruningSet { ordinals } => {
+                let start = format!("{}/{}-", object.namespace, object.name);
+                let ordinal = |pod: &Object| pod.name.get(object.name.len() + 1..)?.parse::<u64>().ok();
+                let mut pods = self.live_objects(object, "pods", &start).map(|(_, pod)| pod);
+                let pod =
+                    pods.find(|pod| ordinal(pod).is_some_and(|ordinal| !ordinals.contains(&ordinal)))?;
+                return Some(format!(
+                    "it would scale in, and delete the PVCs of {}: apply its manifest instead",
+                    pod.name
+                ));
+            }
+            _ => return None,
+        };
+        Some(format!("{why}. {}", super::needs::RETAIN))
+    }
+
+    fn repeated_work(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let last =
+            self.states.deleted.get(step.change.key).filter(|last| last.uid() == object.uid.as_deref());
+        let why = match last {
+            _ if object.uid.is_none() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
+                "it is encrypted, and may have finished"
+            }
+            _ if !object.details.is_unfinished() => return None,
+            Some(last) if last.details().is_unfinished() && step.later == Later::Nothing => return None,
+            Some(_) => "it has run on since that moment",
+            None => "it may have finished since that moment",
+        };
+        Some(format!("{why}, and would run again: if you want that, create it from its manifest"))
+    }
+
+    fn missing_owner(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+        let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none())?;
+        Some(format!(
+            "its owner, the {} {}, was already gone, so Kubernetes would delete it again: choose an earlier --from",
+            owner.kind, owner.name
+        ))
+    }
+
+    /// The garbage collector remembers the UIDs of deleted owners until it restarts. It acts on that whenever it examines a dependent:
+    /// one that it hasn't deleted yet, one that loses another owner, and an owner of a kind that it doesn't watch yet.
+    fn remembered_deletion(&self, step: &Step<'_>, object: &Object) -> Option<String> {
+        let uid = object.uid.as_deref().filter(|_| !self.options.controllers_restarted)?;
+        if let Some(dependent) = self.live_dependents.get(uid).filter(|_| step.change.was_deleted()) {
+            return Some(format!(
+                "the garbage collector is about to delete {}, which it owns: run this again afterwards, or {RESTART}",
+                printable(dependent)
+            ));
+        }
+        let was_deleted = |key: &[u8]| {
+            let [then, now] =
+                [self.states.from, self.states.live].map(|keys| keys.get(key).map(|it| it.create_revision));
+            then.is_some() && then != now
+        };
+        let is_unwatched =
+            self.former_owners.contains(uid) && object.definition().is_some_and(|key| was_deleted(&key));
+        let owner =
+            object.owners.iter().find(|owner| self.owner_key(object, owner).is_some_and(was_deleted))?;
+        (object.owners.len() > 1 || is_unwatched).then(|| format!(
+            "the garbage collector remembers its owner, the {} {}, as deleted, and could delete it too: {RESTART}",
+            owner.kind, owner.name
+        ))
+    }
+}

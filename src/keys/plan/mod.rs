@@ -1,0 +1,267 @@
+//! Decides what an undo writes, and in which order.
+//!
+//! | file | decides |
+//! |---|---|
+//! | `values` | which version of a deleted key returns |
+//! | `skipped` | which keys are left to expire, or to Kubernetes |
+//! | `harm` | which objects would do harm by themselves |
+//! | `needs` | which other objects an object can't be without |
+//! | `order` | the order of the writes |
+
+mod harm;
+mod needs;
+mod order;
+mod skipped;
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::harm::TooLate;
+use self::needs::{Cluster, companions};
+pub(super) use self::needs::{Need, Role};
+pub(crate) use self::values::{Later, choose_values};
+use super::details::Details;
+use super::filter::{Change, Filter};
+use super::object::{ADDRESSES, DEFINITIONS, ENDPOINTS, Object, SERVICES, VOLUMES};
+use super::state::{Keys, Version};
+
+/// What is undone, next to deletions.
+#[derive(Clone, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Options {
+    pub(crate) changed: bool,
+    pub(crate) created: bool,
+    /// Whether keys are written that expire, or that a controller creates again.
+    pub(crate) transient: bool,
+    /// Whether a deleted key gets its last value, rather than that of the earlier moment.
+    pub(crate) last_values: bool,
+    /// Whether kube-controller-manager has restarted since the deletion, or is stopped.
+    pub(crate) controllers_restarted: bool,
+    /// Names of encryption keys that the API server has, although no value shows that.
+    pub(crate) encryption_keys: Vec<String>,
+}
+
+impl Options {
+    /// Whether a plan may need a value.
+    pub(crate) fn may_write(&self, filter: &Filter, key: &[u8], version: &Version) -> bool {
+        let resource = version.object.as_ref().map_or("", |object| &object.resource);
+        [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
+            || (filter.may_take(key, version) && (self.transient || skipped::short_lived(resource).is_none()))
+    }
+}
+
+/// What becomes of a change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Write,
+    /// It is undone already.
+    Done,
+    /// It is skipped, since it expires or Kubernetes maintains it.
+    LeftOut(&'static str),
+    /// The key has a newer write.
+    Conflict(String),
+    /// Writing it would do harm, or wouldn't last.
+    Refused(String),
+}
+
+/// One change, and what becomes of it.
+#[derive(Clone, Debug)]
+pub(crate) struct Step<'k> {
+    pub(crate) change: Change<'k>,
+    pub(crate) verdict: Verdict,
+    pub(crate) later: Later,
+    pub(super) needs: Vec<Need>,
+}
+
+type Steps<'k> = BTreeMap<&'k [u8], Step<'k>>;
+
+/// The steps, in the order of their writes.
+#[derive(Debug)]
+pub(crate) struct Plan<'k> {
+    pub(crate) steps: Vec<Step<'k>>,
+    /// Number of selected changes that the options don't ask for.
+    pub(crate) kept: usize,
+    /// The selected keys that were created after the earlier moment and then deleted, unless they are among the steps.
+    pub(crate) omitted: Vec<&'k [u8]>,
+}
+
+/// What a plan follows from.
+#[derive(Clone, Copy)]
+pub(crate) struct States<'k> {
+    /// The earlier moment, after [`choose_values`].
+    pub(crate) from: &'k Keys,
+    pub(crate) to: &'k Keys,
+    pub(crate) live: &'k Keys,
+    /// The last versions of keys that were deleted between `from` and `to`, as far as they are known.
+    pub(crate) deleted: &'k Keys,
+}
+
+/// Plans the way back from `to` to `from`.
+pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -> Result<Plan<'k>, TooLate> {
+    let States { from, to, live, deleted } = states;
+    harm::check_moment(from, filter)?;
+    let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
+        change.was_deleted() || if change.before.is_some() { options.changed } else { options.created }
+    });
+    let further: BTreeSet<_> = changes
+        .iter()
+        .filter(|change| change.before.is_some())
+        .filter_map(Change::object)
+        .flat_map(|object| companions(object, filter))
+        .collect();
+    let further =
+        further.iter().filter(|key| !to.contains_key(*key)).filter_map(|key| from.get_key_value(key));
+    changes.extend(further.map(|(key, before)| Change { key, before: Some(before), after: None }));
+
+    let cluster = Cluster::of(states, options);
+    let mut steps = Steps::new();
+    for change in changes {
+        let mut step =
+            Step { change, verdict: Verdict::Write, later: Later::of(&change, deleted), needs: Vec::new() };
+        step.verdict = match cluster.left_out(&change) {
+            Some(why) => Verdict::LeftOut(why),
+            None => step.judge_key(live.get(change.key), options),
+        };
+        if let Some(object) = step.object().filter(|_| step.verdict == Verdict::Write) {
+            step.needs = cluster.needs(object);
+            step.verdict = cluster.harm(&step, object).map_or(Verdict::Write, Verdict::Refused);
+        }
+        steps.insert(change.key, step);
+    }
+    while let unmet @ [_, ..] = cluster.unmet(&steps).as_slice() {
+        for (key, verdict) in unmet {
+            if let Some(step) = steps.get_mut(&**key) {
+                step.verdict = verdict.clone();
+            }
+        }
+    }
+    let is_omitted = |(key, last): &(&Vec<u8>, &Version)| {
+        [from, to, live].iter().all(|keys| !keys.contains_key(*key))
+            && filter.takes(key, last)
+            && !last.object.as_deref().is_some_and(skipped::is_replaceable)
+            && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
+    };
+    let omitted = deleted.iter().filter(is_omitted).map(|(key, _)| key.as_slice()).collect();
+    Ok(Plan { steps: order::sorted(steps), kept: kept.len(), omitted })
+}
+
+impl<'k> Step<'k> {
+    /// Returns the object that it writes.
+    fn object(&self) -> Option<&'k Object> {
+        self.change.before?.restorable().object.as_deref()
+    }
+
+    pub(crate) const fn has_failed(&self) -> bool {
+        matches!(self.verdict, Verdict::Conflict(_) | Verdict::Refused(_))
+    }
+
+    /// Returns the verdict for a key that another client has written or deleted.
+    pub(super) fn overtaken(&self, how: &str) -> Verdict {
+        if self.object().is_some_and(skipped::is_replaceable) {
+            Verdict::LeftOut(skipped::DERIVED)
+        } else {
+            Verdict::Conflict(how.to_owned())
+        }
+    }
+
+    /// Whether it restores a `CronJob` that may have run since, and would repeat that run.
+    pub(super) fn skips_missed_runs(&self) -> bool {
+        self.later != Later::Nothing
+            && self.object().is_some_and(|it| it.resource == "cronjobs" && it.uid.is_some())
+    }
+
+    /// Whether it writes an older value than the last one, and that matters.
+    pub(crate) fn is_outdated(&self) -> bool {
+        matches!(self.later, Later::Written(_)) && !self.object().is_some_and(skipped::is_replaceable)
+    }
+
+    /// Says what a person wouldn't expect of its write.
+    pub(crate) fn notes(&self) -> Vec<String> {
+        let Some(old) = self.change.before.filter(|_| self.change.was_deleted()) else { return Vec::new() };
+        let written = match self.later {
+            Later::Written(revision) if self.is_outdated() => Some(format!(
+                "was written at revision {revision}, before its deletion: --last-values restores that value"
+            )),
+            _ => None,
+        };
+        let others = [
+            (
+                old.is_ending(),
+                "was already being deleted at that moment: what it owned may need an earlier one",
+            ),
+            (self.skips_missed_runs(), "skips the runs that were due until now"),
+            (
+                matches!(old.details(), Details::Volume { is_retained: false, .. }),
+                "its reclaim policy isn't Retain: check that its disk still exists",
+            ),
+        ];
+        written
+            .into_iter()
+            .chain(others.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()))
+            .collect()
+    }
+
+    /// Decides by its key alone.
+    fn judge_key(&self, live: Option<&Version>, options: &Options) -> Verdict {
+        let change = &self.change;
+        let is_as_after = live.zip(change.after).is_some_and(|(live, after)| live.is_still(after));
+        let newer =
+            |live: &Version| Verdict::Conflict(format!("was written at revision {}", live.mod_revision));
+        let refused = |why: &str| Verdict::Refused(why.to_owned());
+        let Some(old) = change.before.map(Version::restorable) else {
+            return match live {
+                None => Verdict::Done,
+                Some(_) if change.object().is_some() => {
+                    refused("would skip its finalizers: use kubectl delete")
+                }
+                Some(_) if is_as_after => Verdict::Write,
+                Some(live) => newer(live),
+            };
+        };
+        match live {
+            Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => Verdict::Done,
+            Some(live) if live.is_terminating() => {
+                refused("is being deleted: run this again when it is gone")
+            }
+            // Its controller has written to it since an earlier run.
+            Some(live) if change.was_deleted() && old.uid().is_some() && live.uid() == old.uid() => {
+                Verdict::Done
+            }
+            Some(live)
+                if change.was_deleted() && !(options.changed && is_as_after && old.object.is_none()) =>
+            {
+                self.overtaken(&format!("was created again, at revision {}", live.create_revision))
+            }
+            Some(live) if !is_as_after => newer(live),
+            None if !change.was_deleted() => Verdict::Conflict("was deleted after --to".to_owned()),
+            _ if old.is_ending() => refused("was already being deleted: choose an earlier --from"),
+            _ => Verdict::Write,
+        }
+    }
+}
+
+impl<'k> Plan<'k> {
+    pub(crate) fn writes(&self) -> impl Iterator<Item = &Step<'k>> {
+        self.steps.iter().filter(|step| step.verdict == Verdict::Write)
+    }
+
+    /// Says what its writes can't bring back.
+    pub(crate) fn limits(&self) -> Vec<&'static str> {
+        let objects = || self.writes().filter_map(Step::object);
+        let limits = [
+            (
+                objects().next().is_some(),
+                "These writes bypass admission, quotas and Kubernetes' audit log, and bring back nothing outside of etcd.",
+            ),
+            (
+                objects().any(|object| object.resource == SERVICES),
+                "A Service's load balancer is created again, perhaps with another address.",
+            ),
+            (
+                objects().any(|object| object.uid.is_none()),
+                "An encrypted object doesn't show its owners or a pending deletion: check that it stays.",
+            ),
+        ];
+        limits.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
+    }
+}

@@ -1,0 +1,269 @@
+//! Finds the objects that an object can't be without, and checks that each is there or is written.
+
+use std::collections::{HashMap, HashSet};
+
+use super::skipped::{DERIVED, is_replaceable};
+use super::{Options, States, Steps, Verdict};
+use crate::keys::details::Details;
+use crate::keys::filter::Filter;
+use crate::keys::object::{
+    ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, Object, Owner, SERVICES, VOLUMES,
+};
+use crate::keys::state::{Keys, Version};
+use crate::text::printable;
+
+pub(super) const RETAIN: &str =
+    "Kubernetes could delete its disk. To keep that, create the PV yourself with the reclaim policy Retain";
+
+/// A key that an object can't be without.
+#[derive(Clone, Debug)]
+pub(in crate::keys) struct Need {
+    pub(in crate::keys) key: Vec<u8>,
+    pub(in crate::keys) role: Role,
+}
+
+/// What a needed key is to an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::keys) enum Role {
+    /// Its namespace, CRD, node or Service. Any of that name will do.
+    Place,
+    /// An owner, with its UID.
+    Owner(String),
+    /// The `IPAddress` of a Service.
+    Address,
+    /// The PVC of a PV, with its UID.
+    Claim(String),
+    /// The PV of a PVC. It is written later.
+    Volume,
+}
+
+/// The objects of a Kubernetes cluster, with indices.
+pub(super) struct Cluster<'k> {
+    pub(super) states: States<'k>,
+    pub(super) options: &'k Options,
+    /// The key of each UID, at the earlier moment or now.
+    by_uid: HashMap<&'k str, &'k [u8]>,
+    /// The opaque objects of both moments, by name.
+    opaque: HashMap<&'k str, Vec<(&'k [u8], &'k Object)>>,
+    /// For each resource of the running cluster, the encryption keys and the API versions of its objects.
+    pub(super) formats: HashMap<&'k str, HashSet<&'k str>>,
+    /// For the UID of an owner, one of its present dependents that no controller would replace.
+    pub(super) live_dependents: HashMap<&'k str, &'k [u8]>,
+    /// The UIDs that had dependents at the earlier moment.
+    pub(super) former_owners: HashSet<&'k str>,
+}
+
+fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
+    keys.iter().filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
+}
+
+/// Returns the keys that return with an object, although the filter doesn't select them.
+pub(super) fn companions(object: &Object, filter: &Filter) -> Vec<Vec<u8>> {
+    let has_own_endpoints = matches!(object.details, Details::Service { has_selector: false, .. });
+    // With only a part of its objects, a CRD would seem complete.
+    let takes_whole_kind = filter.namespaces.is_empty() && filter.prefix.is_empty();
+    let further = [
+        has_own_endpoints.then(|| object.namesake(ENDPOINTS)),
+        object.definition().filter(|_| takes_whole_kind),
+    ];
+    bound_keys(object).into_iter().chain(further.into_iter().flatten()).collect()
+}
+
+/// Returns the keys of a Service's addresses, or of a PVC's PV.
+fn bound_keys(object: &Object) -> Vec<Vec<u8>> {
+    match &object.details {
+        Details::Service { addresses, .. } => {
+            addresses.iter().map(|address| object.key_of(ADDRESSES, address)).collect()
+        }
+        Details::Claim { volume } if !volume.is_empty() => vec![object.key_of(VOLUMES, volume)],
+        _ => Vec::new(),
+    }
+}
+
+impl<'k> Cluster<'k> {
+    pub(super) fn of(states: States<'k>, options: &'k Options) -> Self {
+        let mut cluster = Self {
+            states,
+            options,
+            by_uid: HashMap::new(),
+            opaque: HashMap::new(),
+            formats: HashMap::new(),
+            live_dependents: HashMap::new(),
+            former_owners: objects(states.from)
+                .flat_map(|(_, it)| &it.owners)
+                .map(|owner| &*owner.uid)
+                .collect(),
+        };
+        for (key, object) in objects(states.from).chain(objects(states.live)) {
+            match &object.uid {
+                Some(uid) => _ = cluster.by_uid.insert(uid, key),
+                None => cluster.opaque.entry(&object.name).or_default().push((key, object)),
+            }
+        }
+        for (key, object) in objects(states.live) {
+            cluster
+                .formats
+                .entry(&object.resource)
+                .or_default()
+                .insert(object.encryption.as_ref().unwrap_or(&object.version));
+            let is_derived =
+                matches!(object.details, Details::Pod { .. } | Details::Derived) || is_replaceable(object);
+            if !object.is_terminating && !is_derived {
+                cluster.live_dependents.extend(object.owners.iter().map(|owner| (&*owner.uid, key)));
+            }
+        }
+        cluster
+    }
+
+    /// Returns the running cluster's objects of a resource, of the same API server as `object`, by the start of `NAMESPACE/NAME`.
+    pub(super) fn live_objects(
+        &self,
+        object: &Object,
+        resource: &str,
+        start: &str,
+    ) -> impl Iterator<Item = (&'k [u8], &'k Object)> + use<'k> {
+        let prefix = object.key_of(resource, start);
+        let found =
+            self.states.live.range(prefix.clone()..).take_while(move |(key, _)| key.starts_with(&prefix));
+        found.filter_map(|(key, version)| Some((key.as_slice(), version.object.as_deref()?)))
+    }
+
+    /// Returns the key of an owner, if it existed at the earlier moment or exists now.
+    pub(super) fn owner_key(&self, object: &Object, owner: &Owner) -> Option<&'k [u8]> {
+        let is_it =
+            |it: &Object| it.is_called(&owner.kind) && ["", &object.namespace].contains(&&*it.namespace);
+        let by_name = || self.opaque.get(&*owner.name)?.iter().find(|(_, it)| is_it(it)).map(|(key, _)| *key);
+        self.by_uid.get(&*owner.uid).copied().or_else(by_name)
+    }
+
+    /// Returns an owner in the running cluster.
+    pub(super) fn live_owner(&self, object: &Object, owner: &Owner) -> Option<&'k Version> {
+        self.live_with_uid(self.owner_key(object, owner)?, &owner.uid)
+    }
+
+    fn live_with_uid(&self, key: &[u8], uid: &str) -> Option<&'k Version> {
+        let live = self.states.live.get(key)?;
+        let is_as_then =
+            |old: &Version| old.create_revision == live.create_revision || old.has_value_of(live);
+        live.uid()
+            .map_or_else(|| self.states.from.get(key).is_none_or(is_as_then), |own| own == uid)
+            .then_some(live)
+    }
+
+    pub(super) fn needs(&self, object: &Object) -> Vec<Need> {
+        let exists = |key: &Vec<u8>| self.states.from.contains_key(key) || self.states.live.contains_key(key);
+        let places = [object.key_of(NAMESPACES, &object.namespace)].into_iter().chain(object.definition());
+        let places = places.chain((object.resource == ENDPOINTS).then(|| object.namesake(SERVICES)));
+        let mut needs: Vec<_> = places.filter(exists).map(|key| (key, Role::Place)).collect();
+        for owner in &object.owners {
+            needs.extend(
+                self.owner_key(object, owner).map(|key| (key.to_vec(), Role::Owner(owner.uid.clone()))),
+            );
+        }
+        let bound = bound_keys(object).into_iter();
+        match &object.details {
+            Details::Service { .. } => {
+                needs.extend(bound.filter(exists).map(|key| (key, Role::Address)));
+            }
+            Details::Claim { .. } => needs.extend(bound.map(|key| (key, Role::Volume))),
+            Details::Volume { claim: Some((name, uid)), is_retained: false, .. } => {
+                needs.push((object.key_of(CLAIMS, name), Role::Claim(uid.clone())));
+            }
+            Details::Pod { node, .. } if !node.is_empty() => {
+                needs.push((object.key_of(NODES, node), Role::Place));
+            }
+            _ => {}
+        }
+        needs.into_iter().map(|(key, role)| Need { key, role }).collect()
+    }
+
+    /// Returns the writes that lack what they need, each with its verdict.
+    pub(super) fn unmet(&self, steps: &Steps<'_>) -> Vec<(Vec<u8>, Verdict)> {
+        let writes = || steps.values().filter(|step| step.verdict == Verdict::Write);
+        let needed: HashSet<&[u8]> = writes().flat_map(|step| &step.needs).map(|need| &*need.key).collect();
+        let unmet = writes().filter_map(|step| {
+            let (key, object) = (step.change.key, step.object()?);
+            if object.resource == ADDRESSES && !needed.contains(key) {
+                return Some((key.to_vec(), Verdict::LeftOut(DERIVED)));
+            }
+            let (need, what) =
+                step.needs.iter().find_map(|need| Some((need, self.lack(object, need, steps)?)))?;
+            let advice = if matches!(need.role, Role::Claim(_)) {
+                format!(". Without it, {RETAIN}")
+            } else {
+                String::new()
+            };
+            Some((
+                key.to_vec(),
+                Verdict::Refused(format!("needs {}, which {what}{advice}", printable(&need.key))),
+            ))
+        });
+        unmet.collect()
+    }
+
+    /// Says what is wrong with a needed key.
+    fn lack(&self, object: &Object, Need { key, role }: &Need, steps: &Steps<'_>) -> Option<&'static str> {
+        let (old, written) = (self.states.from.get(key), written(steps, key));
+        let other = match (written, self.states.live.get(key)) {
+            (Some(written), _) => written,
+            (None, Some(live)) if self.is_doomed(live, steps) => {
+                return Some("is being deleted: run this again when it is gone");
+            }
+            (None, Some(live)) => live,
+            (None, None) if steps.contains_key(&**key) => return Some("isn't brought back"),
+            (None, None) if old.is_some() => return Some("is missing: select it too"),
+            (None, None) => return Some("was already gone: choose an earlier --from"),
+        };
+        match (role, other.details()) {
+            (Role::Owner(uid), _)
+                if written.map_or_else(
+                    || self.live_with_uid(key, uid).is_none(),
+                    |it| it.uid().is_some_and(|own| own != uid),
+                ) =>
+            {
+                Some("has a new UID, so the garbage collector would delete this")
+            }
+            (Role::Address, _)
+                if other.uid() != old.and_then(Version::uid)
+                    && !self.states.live.contains_key(&object.namesake(SERVICES)) =>
+            {
+                Some("was given away")
+            }
+            (Role::Claim(uid), _) if other.uid() != Some(uid) => Some("has another UID"),
+            (Role::Claim(_), Details::Claim { volume }) if !["", &object.name].contains(&&**volume) => {
+                Some("is bound to another PV")
+            }
+            (Role::Volume, Details::Volume { claim: Some((_, uid)), .. })
+                if Some(uid) != object.uid.as_ref() =>
+            {
+                Some("is bound to another PVC")
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether an object of the running cluster is being deleted: by itself, with its namespace, or with all of its owners.
+    fn is_doomed(&self, version: &'k Version, steps: &Steps<'_>) -> bool {
+        let mut open: Vec<&Object> = version.object.as_deref().into_iter().collect();
+        let mut seen = HashSet::new();
+        while let Some(object) = open.pop() {
+            let namespace = self.states.live.get(&object.key_of(NAMESPACES, &object.namespace));
+            if object.is_terminating || namespace.is_some_and(Version::is_terminating) {
+                continue;
+            }
+            let returns =
+                |owner| self.owner_key(object, owner).is_some_and(|key| written(steps, key).is_some());
+            if object.owners.is_empty() || object.owners.iter().any(returns) {
+                return false;
+            }
+            let owners = object.owners.iter().filter(|owner| seen.insert(&owner.uid));
+            open.extend(owners.filter_map(|owner| self.live_owner(object, owner)?.object.as_deref()));
+        }
+        version.object.is_some()
+    }
+}
+
+/// Returns the version that a key is going to get.
+fn written<'k>(steps: &Steps<'k>, key: &[u8]) -> Option<&'k Version> {
+    steps.get(key).filter(|step| step.verdict == Verdict::Write)?.change.before.map(Version::restorable)
+}

@@ -1,0 +1,54 @@
+//! Orders the writes. Each follows what it needs, or a controller would delete it.
+//!
+//! The exception is a namespace, which comes last unless it owns something. Until it exists, no controller can create a namesake of
+//! an object that is still to come, such as the `ServiceAccount` `default` or a Deployment's `ReplicaSet`.
+
+use std::collections::{HashMap, HashSet};
+
+use super::{Role, Step, Steps};
+use crate::keys::object::{ADDRESSES, CLAIMS, NAMESPACES, VOLUMES};
+
+/// Owners may form a cycle.
+const DEPTH_MAX: usize = 16;
+
+pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
+    let needs = || steps.values().flat_map(|step| step.needs.iter().map(move |need| (step.change.key, need)));
+    let owners: HashSet<&[u8]> =
+        needs().filter(|(_, need)| matches!(need.role, Role::Owner(_))).map(|(_, need)| &*need.key).collect();
+    let first = |step: &Step<'_>| match step.object().map_or("", |object| &object.resource) {
+        NAMESPACES if !owners.contains(step.change.key) => None,
+        // An encrypted token doesn't show its account.
+        "serviceaccounts" => Some(0),
+        // Workloads and operators would create empty ones.
+        CLAIMS | ADDRESSES | "secrets" | "configmaps" => Some(1),
+        VOLUMES => Some(2),
+        _ => Some(3),
+    };
+    let mut ranks: HashMap<&[u8], usize> =
+        steps.iter().filter_map(|(key, step)| Some((*key, first(step)?))).collect();
+    for _ in 0..DEPTH_MAX {
+        for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
+            let after = ranks.get(&*need.key).map_or(0, |rank| rank + 1);
+            ranks.entry(key).and_modify(|rank| *rank = after.max(*rank));
+        }
+    }
+    // An address comes just before its Service, and a PV just after its PVC: alone, a controller would act on either.
+    let mut neighbours: HashMap<Vec<u8>, (&[u8], i8)> = HashMap::new();
+    for (key, need) in needs() {
+        match need.role {
+            Role::Address => neighbours.insert(need.key.clone(), (key, -1)),
+            Role::Volume
+                if steps.get(&*need.key).and_then(Step::object).is_some_and(|it| it.owners.is_empty()) =>
+            {
+                neighbours.insert(need.key.clone(), (key, 1))
+            }
+            _ => None,
+        };
+    }
+    let mut steps: Vec<Step<'_>> = steps.into_values().collect();
+    steps.sort_by_cached_key(|step| {
+        let (key, side) = neighbours.get(step.change.key).copied().unwrap_or((step.change.key, 0));
+        (ranks.get(key).copied().unwrap_or(usize::MAX), key, side)
+    });
+    steps
+}

@@ -1,0 +1,82 @@
+//! Decides which keys are left to expire, or to Kubernetes. Its controllers rely on being the only writer of what they derive.
+
+use super::needs::Cluster;
+use crate::keys::details::Details;
+use crate::keys::filter::Change;
+use crate::keys::object::{ADDRESSES, ENDPOINTS, Object, SERVICES};
+use crate::keys::state::Version;
+
+pub(super) const DERIVED: &str = "its controller maintains it";
+
+/// Returns what an object of a resource is, if it is written all the time.
+pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
+    match resource {
+        "events" => Some("an Event"),
+        "leases" | "masterleases" | "peerserverleases" => Some("a Lease"),
+        _ => None,
+    }
+}
+
+/// Whether an object returns, although Kubernetes would create an equivalent one.
+pub(super) fn is_replaceable(object: &Object) -> bool {
+    match object.resource.as_str() {
+        "replicasets" | "controllerrevisions" => object.controller().is_some(),
+        "configmaps" => object.name == "kube-root-ca.crt",
+        other => other == ADDRESSES,
+    }
+}
+
+impl Cluster<'_> {
+    /// Returns why a change isn't undone, if that is no failure.
+    pub(super) fn left_out(&self, change: &Change<'_>) -> Option<&'static str> {
+        let version = change.before.map(Version::restorable).or(change.after)?;
+        let object = version.object.as_deref();
+        if object.is_some_and(|object| object.resource == "ranges") || change.key == b"compact_rev_key" {
+            return Some("the API server maintains it");
+        }
+        let transient =
+            object.and_then(transient).or_else(|| (version.lease != 0).then_some("it had a lease"));
+        if transient.is_some() && !self.options.transient {
+            return transient;
+        }
+        let is_status = change.before.zip(change.after).is_some_and(|(old, new)| old.has_intent_of(new));
+        if self.is_derived(change, object?) {
+            Some(DERIVED)
+        } else {
+            (is_status && !change.was_deleted()).then_some("only its status has changed")
+        }
+    }
+
+    fn is_derived(&self, change: &Change<'_>, object: &Object) -> bool {
+        match object.resource.as_str() {
+            _ if object.details == Details::Derived => true,
+            "volumeattachments" => true,
+            "endpointslices" => object.uid.is_none(),
+            ENDPOINTS => {
+                let key = object.namesake(SERVICES);
+                let mut services =
+                    [self.states.from, self.states.live].into_iter().filter_map(|keys| keys.get(&key));
+                services
+                    .any(|service| !matches!(service.details(), Details::Service { has_selector: false, .. }))
+            }
+            // They are a history of rollouts, which returns only together with its controller.
+            "replicasets" | "controllerrevisions" => object.controller().is_some_and(|controller| {
+                !change.was_deleted() || self.live_owner(object, controller).is_some()
+            }),
+            "pods" | "jobs" => object.controller().is_some() && !change.was_deleted(),
+            _ => false,
+        }
+    }
+}
+
+/// Returns why an object is written only on request.
+fn transient(object: &Object) -> Option<&'static str> {
+    match (&object.details, object.controller()) {
+        (Details::Pod { .. }, Some(_)) => Some("its controller creates a new Pod"),
+        // Provisioners start such Pods to erase a disk.
+        (Details::Pod { runs_once: true, .. }, _) => Some("a Pod that runs once"),
+        (Details::Job { .. }, Some(controller)) if controller.kind == "CronJob" => Some("a Job of a CronJob"),
+        (Details::Job { is_finished: true, expires: true }, _) => Some("a finished Job that expires"),
+        _ => short_lived(&object.resource),
+    }
+}

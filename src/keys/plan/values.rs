@@ -1,0 +1,41 @@
+//! Decides which version of a deleted key returns.
+
+use super::Options;
+use crate::keys::filter::Change;
+use crate::keys::state::{Keys, Version};
+
+/// What happened to a key between the version that returns and its deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Later {
+    Nothing,
+    /// Its last write has this revision.
+    Written(i64),
+    /// The revisions in between are compacted.
+    Unknown,
+}
+
+impl Later {
+    pub(super) fn of(change: &Change<'_>, deleted: &Keys) -> Self {
+        let Some(old) = change.before.filter(|_| change.was_deleted()) else { return Self::Nothing };
+        match deleted.get(change.key).map(Version::restorable) {
+            Some(last) if last.has_value_of(old.restorable()) => Self::Nothing,
+            Some(last) => Self::Written(last.mod_revision),
+            None => Self::Unknown,
+        }
+    }
+}
+
+/// Puts the last versions of deleted keys into the earlier moment, if the options ask for them or only a status differs.
+pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) {
+    for (key, last) in deleted {
+        let (old, last) = (from.get(key), last.restorable());
+        let is_wanted = options.last_values || old.is_some_and(|old| old.has_intent_of(last));
+        // Such a version shows that the moment is too late.
+        if is_wanted && !old.is_some_and(Version::is_ending) {
+            let mut last = last.clone();
+            // A lease that it got afterwards may be the mistake.
+            last.lease = old.filter(|old| old.lease == 0).map_or(last.lease, |old| old.lease);
+            from.insert(key.clone(), last);
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Follows the keys from a moment on, to find the last value of each that is deleted.
+
+use std::path::Path;
+
+use super::state::{Keys, KeysError, Reader, State, Version};
+use crate::data_dir::database;
+
+/// What became of the keys of a moment.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Trail {
+    /// The keys as far as they were followed. After a gap, only those that were seen since.
+    pub(crate) end: State,
+    /// The last version of each key whose deletion was seen.
+    pub(crate) deleted: Keys,
+    /// Whether some revisions couldn't be read.
+    pub(crate) has_gap: bool,
+}
+
+impl Trail {
+    pub(crate) fn begin(from: &State) -> Self {
+        Self { end: from.clone(), ..Self::default() }
+    }
+
+    /// Goes on with the changes that a later database has, up to a revision or to its end.
+    pub(crate) fn read_on(
+        &mut self,
+        reader: Reader<'_>,
+        path: &Path,
+        until: Option<i64>,
+    ) -> Result<(), KeysError> {
+        let read = |after| {
+            reader.collect(path, after, |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
+                if until.is_none_or(|until| change.revision <= until) {
+                    let version = (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
+                    changes.push((pair.key.to_vec(), change.revision, version));
+                }
+                Ok(())
+            })
+        };
+        let (mut changes, mut has) = read(self.end.revision)?;
+        if has.compacted > self.end.revision {
+            self.skip_to(has.compacted);
+            (changes, has) = read(0)?;
+        }
+        for (key, revision, version) in changes.into_iter().rev() {
+            match version {
+                Some(version) => self.put(key, version),
+                // The version before it may be gone.
+                None if revision <= has.compacted => _ = self.end.keys.remove(&key),
+                None => self.delete(key),
+            }
+        }
+        self.end.revision = until.unwrap_or(has.last);
+        Ok(())
+    }
+
+    /// Goes on at a revision, without the changes up to it.
+    pub(super) fn skip_to(&mut self, revision: i64) {
+        if revision > self.end.revision {
+            self.end = State { keys: Keys::new(), revision };
+            self.has_gap = true;
+        }
+    }
+
+    pub(super) fn put(&mut self, key: Vec<u8>, mut version: Version) {
+        if let Some(before) = self.end.keys.remove(&key).filter(|_| version.is_ending()) {
+            version.intact = if before.is_ending() {
+                before.intact
+            } else {
+                Some(Box::new((before, version.mod_revision)))
+            };
+        }
+        self.end.keys.insert(key, version);
+    }
+
+    pub(super) fn delete(&mut self, key: Vec<u8>) {
+        match self.end.keys.remove(&key).filter(|last| !last.restorable().is_ending()) {
+            Some(last) => self.deleted.insert(key, last),
+            None => self.deleted.remove(&key),
+        };
+    }
+}

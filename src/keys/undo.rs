@@ -1,0 +1,178 @@
+//! Writes a plan to the running cluster, and checks that it lasts.
+
+use std::collections::{HashMap, HashSet};
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::Timestamp;
+use serde_json::json;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::edit::{as_update, scheduled_at};
+use super::live::Running;
+use super::object::NAMESPACES;
+use super::plan::{Need, Plan, Role, Step, Verdict};
+use super::state::{Keys, KeysError, Values, Version};
+use crate::etcd_client::kv::{Condition, KeyValue, Write};
+use crate::text::printable;
+
+/// Time in which Kubernetes' controllers notice an object.
+const NOTICED: Duration = Duration::from_secs(2);
+/// How often an object is read again whose controller has just written its status.
+const ATTEMPTS: usize = 5;
+const TOO_LARGE: &str =
+    "with its conditions, the write exceeds etcd's --max-request-bytes: pipe backup get --raw to etcdctl put";
+
+/// Writes plans.
+pub(crate) struct Undo<'a> {
+    pub(crate) running: &'a Running,
+    /// The state that the plan was made for.
+    pub(crate) live: &'a Keys,
+    pub(crate) values: &'a Values,
+    /// Gets each value before that is replaced.
+    pub(crate) saved: Option<File>,
+}
+
+/// A key that this undo has written.
+struct Written {
+    create_revision: i64,
+    /// When its dependents may follow. The garbage collector examines an owner that it hasn't seen yet. It would delete that for an
+    /// owner of its own that it remembers as deleted, and take it for gone while its CRD isn't served.
+    known_at: Option<Instant>,
+}
+
+impl Undo<'_> {
+    /// Writes one key at a time: Kubernetes' watches rely on a revision for each object. Each step gets its final verdict.
+    pub(crate) async fn write(
+        &self,
+        plan: &mut Plan<'_>,
+        progress: &dyn Fn(u64, u64),
+    ) -> Result<(), KeysError> {
+        let mut pending: HashSet<&[u8]> = plan.writes().map(|step| step.change.key).collect();
+        let count = pending.len() as u64;
+        let mut written: HashMap<&[u8], Written> = HashMap::new();
+        for step in plan.steps.iter_mut().filter(|step| step.verdict == Verdict::Write) {
+            progress(count - pending.len() as u64, count);
+            let key = step.change.key;
+            // Owners may form a cycle. Whatever the order, a PV is never written before its PVC.
+            let needs = || {
+                step.needs
+                    .iter()
+                    .filter(|need| matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key))
+            };
+            let owners = needs().filter(|need| matches!(need.role, Role::Owner(_)));
+            if let Some(time) = owners.filter_map(|need| written.get(&*need.key)?.known_at).max() {
+                sleep_until(time).await;
+            }
+            let conditions: Option<Vec<_>> = needs().map(|need| self.guard(need, &written)).collect();
+            let result = match conditions {
+                Some(conditions) => self.write_step(step, &conditions.concat()).await,
+                None => Ok(None),
+            };
+            pending.remove(key);
+            step.verdict = match result {
+                Ok(Some(revision)) => {
+                    let needs_time =
+                        step.change.object().is_some_and(|it| !it.owners.is_empty() || it.custom().is_some());
+                    let create_revision = self.live.get(key).map_or(revision, |live| live.create_revision);
+                    written.insert(
+                        key,
+                        Written { create_revision, known_at: needs_time.then(|| Instant::now() + NOTICED) },
+                    );
+                    Verdict::Done
+                }
+                Ok(None) => step.overtaken("it, or a key that it needs, was written after the plan was made"),
+                Err(KeysError::Etcd(fault)) if fault.is_too_large() => Verdict::Refused(TOO_LARGE.to_owned()),
+                Err(error) => return Err(error),
+            };
+        }
+        self.check_objects(plan, &written).await
+    }
+
+    /// Finds the objects that Kubernetes has deleted again, for a reason that the plan couldn't see.
+    async fn check_objects(
+        &self,
+        plan: &mut Plan<'_>,
+        written: &HashMap<&[u8], Written>,
+    ) -> Result<(), KeysError> {
+        let objects = plan.steps.iter_mut().filter(|step| step.change.object().is_some());
+        let objects: Vec<_> =
+            objects.filter_map(|step| Some((written.get(step.change.key)?, step))).collect();
+        if !objects.is_empty() {
+            sleep(NOTICED).await;
+        }
+        for (written, step) in objects {
+            let now =
+                self.running.endpoint.get(step.change.key).await?.map(|pair| Version::of((&pair).into()));
+            if now.is_none_or(|now| now.create_revision != written.create_revision || now.is_terminating()) {
+                step.verdict =
+                    step.overtaken("was written, and has been deleted again: see kubectl get events");
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the conditions that a needed key is still the same object. `None` if its own write has failed.
+    fn guard(&self, Need { key, role }: &Need, written: &HashMap<&[u8], Written>) -> Option<Vec<Condition>> {
+        match written.get(&**key) {
+            // The API server may delete it while its Service is missing, and then creates it again.
+            Some(_) if *role == Role::Address => return Some(Vec::new()),
+            Some(written) => return Some(vec![Condition::created_at(key, written.create_revision)]),
+            None => {}
+        }
+        let live = self.live.get(key)?;
+        // The deletion of these begins with a write. Owners have many others, to their status.
+        let is_quiet = matches!(role, Role::Claim(_))
+            || live.object.as_ref().is_some_and(|it| it.resource == NAMESPACES);
+        Some(vec![if is_quiet {
+            Condition::modified_at(key, live.mod_revision)
+        } else {
+            Condition::created_at(key, live.create_revision)
+        }])
+    }
+
+    /// Returns the revision of the write, or `None` if a condition has failed.
+    async fn write_step(&self, step: &Step<'_>, conditions: &[Condition]) -> Result<Option<i64>, KeysError> {
+        let (key, endpoint) = (step.change.key, &self.running.endpoint);
+        let write = async |present: Option<&KeyValue>| {
+            let own = Condition::modified_at(key, present.map_or(0, |pair| pair.mod_revision));
+            Ok(endpoint.write_if([conditions, &[own]].concat(), self.request(step, present)?).await?)
+        };
+        let Some(planned) = self.live.get(key) else { return write(None).await };
+        for _ in 0..ATTEMPTS {
+            let is_as_planned = |pair: &KeyValue| Version::of(pair.into()).is_still(planned);
+            let Some(present) = endpoint.get(key).await?.filter(is_as_planned) else { break };
+            self.save(&present)?;
+            if let Some(revision) = write(Some(&present)).await? {
+                return Ok(Some(revision));
+            }
+        }
+        Ok(None)
+    }
+
+    fn request(&self, step: &Step<'_>, present: Option<&KeyValue>) -> io::Result<Write> {
+        let key = step.change.key;
+        let Some(old) = step.change.before.map(Version::restorable) else { return Ok(Write::delete(key)) };
+        let value = self.values.get(old)?;
+        let value = match (old.object.as_deref().filter(|object| object.uid.is_some()), present) {
+            (Some(object), Some(present)) => as_update(object, &value, &present.value),
+            (Some(_), None) if step.skips_missed_runs() => scheduled_at(&value, Timestamp::now()),
+            _ => value,
+        };
+        Ok(Write::put(key, value))
+    }
+
+    fn save(&self, pair: &KeyValue) -> io::Result<()> {
+        let mut file =
+            self.saved.as_ref().ok_or_else(|| io::Error::other("there is no file for replaced values"))?;
+        let line = json!({
+            "key": printable(&pair.key), "keyBase64": BASE64_STANDARD.encode(&pair.key),
+            "valueBase64": BASE64_STANDARD.encode(&pair.value), "modRevision": pair.mod_revision,
+        });
+        file.write_all(format!("{line}\n").as_bytes())?;
+        file.sync_data()
+    }
+}

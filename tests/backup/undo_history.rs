@@ -1,0 +1,127 @@
+//! What `undo` learns from the history after its moment: the last values, and whether the cluster is the right one.
+
+use serde_json::{Value, json};
+
+use super::bad_luck::store_in;
+use super::cluster::Cluster;
+use super::dice::Dice;
+use super::druid::etcdctl;
+use super::exact::start_backup;
+use super::files::save;
+use super::seed::seed;
+use super::undo::{Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, run, upload};
+
+fn undo(cluster: &Cluster, line: &str) -> std::process::Output {
+    let line = format!("undo {line} --endpoints {} --yes", cluster.url(0));
+    run(cluster, &line.split_whitespace().collect::<Vec<_>>())
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn last_values_are_what_the_client_wrote_last() {
+    let mut dice = Dice(seed());
+    for minor in ["3.5", "3.7"] {
+        let cluster = Cluster::start(minor, 1);
+        let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
+        let (backup, mut pairs) = (start_backup(&cluster, &text, &[]), Pairs::new());
+        let from = (0..50).map(|_| act(&mut client, &mut dice, &mut pairs)).max().unwrap();
+        let earlier = pairs.clone();
+        (0..100).for_each(|_| _ = act(&mut client, &mut dice, &mut pairs));
+        delete(&mut client, b"/a/", b"/a0");
+        etcdctl(&cluster, &["compact", &put(&mut client, b"stays", b"").to_string()]);
+        upload(&mut client, &store);
+        // The rest is only in the cluster.
+        backup.stop();
+        put(&mut client, b"/b/last", b"not uploaded");
+        pairs.insert(b"/b/last".into(), b"not uploaded".into());
+        delete(&mut client, b"/", b"0");
+
+        let line = format!("{text} --from revision:{from} --output=json");
+        let plan: Value =
+            serde_json::from_slice(&undo(&cluster, &format!("{line} --dry-run")).stdout).unwrap();
+        assert_eq!(plan["historyComplete"], true);
+        for (key, last) in &pairs {
+            let find = |list: &str| {
+                plan[list].as_array().unwrap().iter().find(|item| bytes(&item["keyBase64"]) == *key)
+            };
+            let is_named = find("omitted").is_some() || find("keys").unwrap()["notes"] != json!([]);
+            assert_eq!(is_named, earlier.get(key) != Some(last), "{key:?}");
+        }
+        assert!(undo(&cluster, &format!("{line} --last-values")).status.success());
+        let now = contents(&mut client);
+        assert!(pairs.iter().all(|(key, value)| now.get(key) == Some(value)), "{minor}");
+        assert!(
+            items(&undo(&cluster, &format!("{line} --last-values")))
+                .iter()
+                .all(|item| item["written"] == false)
+        );
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn compacted_history_is_named_and_the_rest_is_used() {
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = empty(&cluster);
+    for key in ["early", "late", "stays"] {
+        put(&mut client, key.as_bytes(), b"100");
+    }
+    save(&cluster, "file.db");
+    put(&mut client, b"early", b"250");
+    put(&mut client, b"late", b"250");
+    etcdctl(&cluster, &["compact", "--physical", &delete(&mut client, b"early", b"").to_string()]);
+    delete(&mut client, b"late", b"");
+    let said = String::from_utf8(undo(&cluster, "file.db --last-values").stdout).unwrap();
+    assert!(said.contains("may have been written since: 1 key."), "{said}");
+    assert!(contents(&mut client).into_values().eq([b"100", b"250", b"100"]));
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn cluster_with_the_same_id_and_another_history_is_refused() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
+    let blank = save(&cluster, "blank.db");
+    let backup = start_backup(&cluster, &text, &[]);
+    let from = (0..20).map(|number| put(&mut client, &[b'p', number], b"production")).max().unwrap();
+    upload(&mut client, &store);
+    backup.stop();
+    save(&cluster, "file.db");
+    cluster.rewind(&blank);
+    cluster.until_writable();
+    let assert_refused = |words: &str| {
+        for source in [format!("{text} --from revision:{from}"), "file.db --prefix p".to_owned()] {
+            assert_fails(&undo(&cluster, &source), words);
+        }
+    };
+    assert_refused("and the cluster only");
+    (0..30).for_each(|number| _ = put(&mut client, &[b's', number], b"staging"));
+    assert_refused("only to the cluster that was backed up");
+    assert_fails(&undo(&cluster, "file.db --unchecked"), "differ in begin");
+    etcdctl(&cluster, &["compact", &delete(&mut client, b"\0", b"\0").to_string()]);
+    assert_refused("nothing shows that this is the cluster");
+    assert!(contents(&mut client).is_empty());
+    assert!(undo(&cluster, "file.db --unchecked").status.success());
+    assert_eq!(contents(&mut client).len(), 20);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn wrong_lease_is_undone_and_a_large_value_stops_no_other() {
+    let cluster = Cluster::start_with("3.6", 1, &["--max-request-bytes=20000"]);
+    let mut client = empty(&cluster);
+    let large = [b'a'; 200];
+    for (key, value) in [(&large[..], &vec![0; 19_750][..]), (b"b", b"same"), (b"c", b"small")] {
+        put(&mut client, key, value);
+    }
+    save(&cluster, "file.db");
+    let lease = client.ask("/v3/lease/grant", &json!({"TTL": 600})).unwrap()["ID"].take();
+    client.ask("/v3/kv/put", &json!({"key": "Yg==", "ignore_value": true, "lease": lease})).unwrap();
+    delete(&mut client, &large, b"");
+    delete(&mut client, b"c", b"");
+    let output = undo(&cluster, "file.db --changed --to now --output=json");
+    assert_fails(&output, "1 key can't be undone");
+    assert!(items(&output)[0]["reason"].as_str().unwrap().contains("--max-request-bytes"));
+    client.ask("/v3/lease/revoke", &json!({"ID": lease})).unwrap();
+    assert!(contents(&mut client).into_keys().eq([b"b", b"c"]));
+}

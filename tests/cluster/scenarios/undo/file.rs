@@ -1,0 +1,96 @@
+//! The commands that open the manual's page on undo, with nothing but the program and a snapshot.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::plane::{Plane, SOON, kubectl, start_controllers};
+use crate::harness::{Output, eventually};
+
+const OBJECTS: &str = "
+{apiVersion: v1, kind: List, items: [
+  {apiVersion: v1, kind: Namespace, metadata: {name: shop}},
+  {apiVersion: v1, kind: Node, metadata: {name: node}},
+  {apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: widgets.example.com}, spec: {
+    group: example.com, scope: Namespaced, names: {plural: widgets, kind: Widget, shortNames: [wg]},
+    versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}},
+  {apiVersion: example.com/v1, kind: Widget, metadata: {name: one, namespace: default}},
+  {apiVersion: example.com/v1, kind: Widget, metadata: {name: two, namespace: kube-public}}]}";
+
+#[test]
+#[ignore = "needs a test bed: tests/run smoke"]
+fn namespace_and_crd_return_from_a_snapshot_file() {
+    let plane = Plane::start("1.36");
+    let _controllers = start_controllers(plane.folder(), "1.36");
+    let run = |line: &str| kubectl(plane.folder(), line, "").ok();
+    let warden = |line: &str| Output::of(&mut plane.warden(line), "").ok();
+    eventually(SOON, "the objects exist", || {
+        kubectl(plane.folder(), "apply -f -", &format!("---{OBJECTS}")).attempt()
+    });
+    for object in [
+        "deployment web --image=web",
+        "service clusterip web --tcp=80",
+        "ingress web --rule=a/=web:80",
+        "configmap colour",
+    ] {
+        run(&format!("create {object} -n shop"));
+    }
+    let has_pod = || plane.list("/api/v1/namespaces/shop/pods").len() == 1;
+    eventually(SOON, "there is a pod", has_pod);
+    plane.settle();
+    plane.etcdctl("snapshot save snapshot.db");
+
+    for kind in [
+        "no",
+        "nodes",
+        "ingresses",
+        "ing",
+        "deployments.apps",
+        "Deployment.v1.apps",
+        "svc",
+        "ep",
+        "wg",
+        "crds",
+        "widgets.example.com",
+        "all",
+    ] {
+        let listed: Value =
+            serde_json::from_str(&warden(&format!("backup get snapshot.db --kind {kind} -o json"))).unwrap();
+        let found = listed["keys"].as_array().unwrap().iter().map(|it| it["object"]["uid"].as_str().unwrap());
+        let expected = run(&format!("get {kind} -A -o jsonpath={{.items[*].metadata.uid}}"));
+        assert_eq!(found.collect::<BTreeSet<_>>(), expected.split(' ').collect(), "{kind}");
+    }
+    let top: Value = serde_json::from_str(&warden("top snapshot.db -o json")).unwrap();
+    let maps = top["groups"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["kind"] == "ConfigMap" && it["namespace"] == "shop");
+    assert_eq!(maps.unwrap()["keys"], plane.list("/api/v1/namespaces/shop/configmaps").len());
+
+    run("label configmap colour -n shop written=later");
+    run("create secret generic later -n shop");
+    let picture = || {
+        let columns = "custom-columns=:metadata.name,:metadata.uid,:metadata.labels";
+        kubectl(
+            plane.folder(),
+            &format!("get ns,crd,deploy,rs,svc,ing,cm,secrets,sa,widgets -A -o {columns}"),
+            "",
+        )
+        .attempt()
+    };
+    let before = picture().unwrap();
+    run("delete namespace/shop crd/widgets.example.com");
+    run("create priorityclass after-the-mistake");
+    let page = include_str!("../../../../docs/keys.md").split("\n## ").next().unwrap();
+    let commands: Vec<&str> =
+        page.lines().filter_map(|line| line.trim().strip_prefix("etcd-warden ")).collect();
+    assert_eq!(commands.len(), 3);
+    for line in commands {
+        println!("{}", warden(&line.replace(" undo ", " undo --yes ")));
+    }
+    eventually(SOON, "there is a pod again", has_pod);
+    plane.settle();
+    assert_eq!(eventually(SOON, "the CRD is served", picture), before);
+    run("get priorityclass after-the-mistake");
+}

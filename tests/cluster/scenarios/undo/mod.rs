@@ -1,0 +1,8 @@
+//! `backup undo`, and what Kubernetes' controllers do next.
+
+mod file;
+mod judge;
+mod mistakes;
+mod namespace;
+mod plane;
+mod world;
