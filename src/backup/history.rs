@@ -57,6 +57,10 @@ impl History {
         self.timeline.cluster
     }
 
+    pub(crate) fn is_imported(&self) -> bool {
+        self.labels.contains(&Label::Imported)
+    }
+
     /// Returns all snapshots that have a description.
     pub(super) fn described(&self) -> impl Iterator<Item = &Full> {
         self.timeline.fulls.iter().chain(&self.unusable)
@@ -88,8 +92,8 @@ impl History {
     /// Whether it is of a cluster that began empty, after the end of another cluster's timeline that nothing has replaced.
     pub(crate) fn overshadows(&self, other: &Self) -> bool {
         // A request adds one revision at most. A restored cluster begins with a new log, and with its revisions.
-        let began_empty =
-            self.described().all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
+        let began_empty = !self.is_imported()
+            && self.described().all(|full| full.revision.unsigned_abs() <= full.at_most.saturating_add(1));
         let is_earlier = other.end().is_some() && other.end() <= self.end();
         began_empty && is_earlier && other.id.cluster != self.id.cluster && other.replaced().is_none()
     }

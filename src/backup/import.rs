@@ -48,8 +48,10 @@ pub(crate) async fn import(
         return Ok(id);
     }
     let modified = Timestamp::try_from(file.original.metadata()?.modified()?).unwrap_or(Timestamp::MAX);
-    let full = name(file.position, modified.min(Timestamp::now()), &catalog);
-    if !catalog.snapshots.is_empty() {
+    let limit = latest_date(&catalog);
+    let full = name(file.position, modified.min(limit.unwrap_or_else(Timestamp::now)), &catalog);
+    store.create(&Label::Imported.name(id), Bytes::new()).await?;
+    if limit.is_some() {
         store.create(&Label::Replaced(now_in_seconds()).name(id), Bytes::new()).await?;
     }
 
@@ -78,12 +80,15 @@ pub(crate) async fn import(
     Ok(id)
 }
 
-/// Dates a snapshot by its file. Copying makes a file look new, so the date is before the store's newest backup. It is also before
-/// all of etcd-backup-restore, whose deltas would otherwise be applied to it.
-fn name(Position { index, revision }: Position, modified: Timestamp, catalog: &Catalog) -> Full {
+/// Returns the latest date of an import, if the store has backups. Copying makes a file look new, so that is before their newest one.
+/// It is also before all of etcd-backup-restore, whose deltas would otherwise be applied to the import.
+fn latest_date(catalog: &Catalog) -> Option<Timestamp> {
     let foreign = catalog.foreign().into_iter().filter_map(|name| Some(druid::Snapshot::parse(&name)?.taken));
-    let limits = foreign.chain(catalog.histories.iter().filter_map(History::end).max());
-    let taken = limits.map(|limit| limit - SignedDuration::from_secs(1)).fold(modified, Timestamp::min);
+    let own = catalog.histories.iter().filter(|history| !history.is_imported()).filter_map(History::end);
+    foreign.chain(own.max()).min().map(|limit| limit - SignedDuration::from_secs(1))
+}
+
+fn name(Position { index, revision }: Position, taken: Timestamp, catalog: &Catalog) -> Full {
     let taken = Timestamp::from_second(taken.as_second().max(0)).unwrap_or_default();
     let mut full = Full { at_least: index, at_most: index, revision, taken };
     while catalog.snapshots.contains_key(&full.snapshot_name()) {

@@ -15,6 +15,8 @@ pub(crate) enum Label {
     TimelineOf(ClusterId),
     /// Another timeline took its place at this time, in seconds.
     Replaced(Timestamp),
+    /// It consists of a snapshot file, and its id is no cluster's.
+    Imported,
     /// Its entries of this time have no marks.
     Unmarked(Unmarked),
     /// The cluster had this hash.
@@ -27,6 +29,7 @@ impl Label {
         match self {
             Self::TimelineOf(cluster) => format!("{}/timeline-of-{cluster}", Note::directory(id)),
             Self::Replaced(at) => format!("{}/replaced-{}", Note::directory(id), at.as_second()),
+            Self::Imported => format!("{}/imported", Note::directory(id)),
             Self::Unmarked(Unmarked { from, until, before, after }) => {
                 let (from, until) = (from.as_millisecond(), until.as_millisecond());
                 format!("{OWN}/{id}/unmarked/{before}-{after}-{from}-{until}")
@@ -46,6 +49,8 @@ impl Label {
             Self::TimelineOf(cluster.parse().ok()?)
         } else if let Some(at) = path.strip_prefix("note/replaced-") {
             Self::Replaced(Timestamp::from_second(at.parse().ok()?).ok()?)
+        } else if path == "note/imported" {
+            Self::Imported
         } else if let Some(file) = path.strip_prefix("unmarked/") {
             let [before, after, from, until] = numbers(file)?;
             let time = |number| Timestamp::from_millisecond(signed(number)?).ok();
@@ -72,6 +77,7 @@ mod tests {
         for (label, name) in [
             (Label::TimelineOf(ClusterId(0xcdf6)), "warden/cdf8/note/timeline-of-cdf6"),
             (Label::Replaced(at(7)), "warden/cdf8/note/replaced-7"),
+            (Label::Imported, "warden/cdf8/note/imported"),
             (Label::Unmarked(unmarked), "warden/cdf8/unmarked/5-70-1000-9000"),
             (Label::Hash(Check { index: 812, hash }), "warden/cdf8/hash/812-640-600-77"),
         ] {

@@ -153,7 +153,7 @@ impl Retention {
             Label::Unmarked(unmarked) => unmarked.after < last_deleted,
             Label::Hash(check) => check.index <= last_deleted,
             Label::Replaced(at) => Some(*at) < history.end(),
-            Label::TimelineOf(_) => false,
+            Label::TimelineOf(_) | Label::Imported => false,
         });
         (objects, labels.copied().collect())
     }

@@ -119,6 +119,12 @@ impl SnapshotFile {
         })
     }
 
+    /// Whether it is in a data directory whose WAL has further entries.
+    pub(crate) fn is_behind_wal(&self) -> bool {
+        let data = self.original.ancestors().nth(3).filter(|_| self.original.ends_with("member/snap/db"));
+        data.and_then(|data| super::wal::end(data).ok()?).is_some_and(|end| end.last > self.position.index)
+    }
+
     /// Compares the database with its checksum, if it has one.
     pub(crate) fn verify(&self) -> Result<(), FileError> {
         if self.has_checksum { self.checksum().map(drop) } else { Ok(()) }

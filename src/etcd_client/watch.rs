@@ -36,6 +36,8 @@ pub(crate) struct Events {
     pub(crate) canceled: bool,
     #[prost(int64, tag = "5")]
     pub(crate) compact_revision: i64,
+    #[prost(string, tag = "6")]
+    pub(crate) cancel_reason: String,
     #[prost(message, repeated, tag = "11")]
     pub(crate) changes: Vec<Event>,
 }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::encoding::Replacement::{Encoded, Nothing, Number};
 use super::encoding::{Field, Node, Replacement};
 use super::object::{
-    CLAIMS, METADATA, NAMESPACES, NODES, Object, PROTOBUF, RAW, SERVICES, STATUS, VOLUMES, unwrap,
+    CLAIMS, METADATA, NAMESPACES, NODES, OWNERS, Object, PROTOBUF, RAW, SERVICES, STATUS, VOLUMES, unwrap,
 };
 
 const GENERATION: Field = (7, "generation");
@@ -50,6 +50,11 @@ pub(super) fn as_update(object: &Object, earlier: &[u8], present: &[u8]) -> Vec<
     let generation = present.get(METADATA).number(GENERATION);
     let next = if generation == 0 { Nothing } else { Number(generation.saturating_add(1)) };
     wrap(earlier, replace(object, earlier, &[(GENERATION, next)], Encoded(present.get(STATUS).bytes)))
+}
+
+pub(super) fn without_owners(value: &[u8]) -> Vec<u8> {
+    let whole = unwrap(value);
+    wrap(value, whole.with(&[(METADATA, Encoded(&whole.get(METADATA).with(&[(OWNERS, Nothing)])))]))
 }
 
 /// Returns a `CronJob` that starts no run which was due before a time.

@@ -111,6 +111,11 @@ impl<'k> Change<'k> {
         self.before.or(self.after)?.object.as_deref()
     }
 
+    /// Whether the deletion of an object has begun, and not ended.
+    pub(super) fn is_being_deleted(&self) -> bool {
+        self.before.zip(self.after).is_some_and(|(old, new)| new.is_terminating() && !old.is_terminating())
+    }
+
     /// Whether the key was deleted, also if it was created again.
     pub(super) fn was_deleted(&self) -> bool {
         self.before.is_some_and(|old| self.after.is_none_or(|new| new.create_revision != old.create_revision))

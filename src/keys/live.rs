@@ -5,6 +5,7 @@ use super::trail::Trail;
 use crate::etcd_client::watch::{Event, Events};
 use crate::etcd_client::{Endpoint, Fault};
 use crate::member::ClusterId;
+use crate::text::tail;
 
 /// Number of revisions that a watch goes back at most. etcd reads all of them again for each thousand that it sends, and blocks writes
 /// meanwhile.
@@ -51,7 +52,7 @@ impl Running {
         }
     }
 
-    /// Continues a trail up to a revision, with the changes that the cluster still has and that its user may read.
+    /// Continues a trail up to a revision, with the changes that the cluster still has.
     pub(crate) async fn follow(
         &self,
         trail: &mut Trail,
@@ -66,14 +67,13 @@ impl Running {
         'watch: while trail.end.revision < until {
             let mut watch = self.endpoint.watch_all(trail.end.revision + 1, trail.has_gap).await?;
             while trail.end.revision < until {
-                let Events { changes, canceled, compact_revision } = watch.next().await?;
-                if canceled {
-                    trail.skip_to(if compact_revision > trail.end.revision {
-                        compact_revision
-                    } else {
-                        until
-                    });
+                let Events { changes, canceled, compact_revision, cancel_reason } = watch.next().await?;
+                if compact_revision > trail.end.revision {
+                    trail.skip_to(compact_revision);
                     continue 'watch;
+                }
+                if canceled {
+                    return Err(KeysError::NoWatch(tail(&cancel_reason)));
                 }
                 for Event { is_deletion, pair, previous } in changes {
                     if pair.mod_revision > until {

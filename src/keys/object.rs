@@ -52,6 +52,7 @@ pub(super) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinit
 pub(super) const PROTOBUF: &[u8] = b"k8s\0";
 pub(super) const RAW: Field = (2, "raw");
 pub(super) const METADATA: Field = (1, "metadata");
+pub(super) const OWNERS: Field = (13, "ownerReferences");
 pub(super) const STATUS: Field = (3, "status");
 
 /// Returns the object in a value.
@@ -152,7 +153,7 @@ impl Object {
 }
 
 fn read_owners(resource: &str, whole: Node<'_>, metadata: Node<'_>) -> Vec<Owner> {
-    let references = metadata.items((13, "ownerReferences")).into_iter().map(|owner| Owner {
+    let references = metadata.items(OWNERS).into_iter().map(|owner| Owner {
         kind: owner.text((1, "kind")),
         name: owner.text((3, "name")),
         uid: owner.text((4, "uid")),

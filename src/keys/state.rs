@@ -145,6 +145,8 @@ pub(crate) enum KeysError {
     Scratch(io::Error),
     #[error("the snapshot doesn't have revision {wanted}: choose one from {} to {}", .has.compacted.max(1), .has.last)]
     Revision { wanted: i64, has: Revisions },
+    #[error("can't watch the cluster's history: {0}. --last-values needs a user who may read all keys")]
+    NoWatch(String),
     #[error("etcd doesn't stop writing to the database")]
     Busy,
 }

@@ -113,6 +113,7 @@ fn what_would_do_harm_or_not_last_is_refused() {
     refuses(&web, &[service("services/specs/other/db", "10.0.0.8", 30007)], "node port 30007");
     refuses(&web, &[object("ipaddresses/10.0.0.7", json!({"metadata": {"uid": "new"}}))], "was given away");
     refuses(&web, &[terminating("namespaces/shop")], "is being deleted");
+    refuses(&[], &[terminating("namespaces/shop")], "first give its PV the reclaim policy Retain");
     refuses(&[terminating("things/shop/a")], &[], "choose an earlier --from");
     let family = [
         plain("things/shop/a"),

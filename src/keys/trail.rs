@@ -55,7 +55,7 @@ impl Trail {
     }
 
     /// Goes on at a revision, without the changes up to it.
-    pub(super) fn skip_to(&mut self, revision: i64) {
+    pub(crate) fn skip_to(&mut self, revision: i64) {
         if revision > self.end.revision {
             self.end = State { keys: Keys::new(), revision };
             self.has_gap = true;

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 use serde_json::json;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use super::edit::{as_update, scheduled_at};
+use super::edit::{as_update, scheduled_at, without_owners};
 use super::live::Running;
 use super::object::NAMESPACES;
 use super::plan::{Need, Plan, Role, Step, Verdict};
@@ -54,6 +54,8 @@ impl Undo<'_> {
         let mut pending: HashSet<&[u8]> = plan.writes().map(|step| step.change.key).collect();
         let count = pending.len() as u64;
         let mut written: HashMap<&[u8], Written> = HashMap::new();
+        // For each adopter, when its controller knows all that it is to adopt.
+        let mut adoptable: HashMap<Vec<u8>, Instant> = HashMap::new();
         for step in plan.steps.iter_mut().filter(|step| step.verdict == Verdict::Write) {
             progress(count - pending.len() as u64, count);
             let key = step.change.key;
@@ -64,7 +66,9 @@ impl Undo<'_> {
                     .filter(|need| matches!(need.role, Role::Claim(_)) || !pending.contains(&*need.key))
             };
             let owners = needs().filter(|need| matches!(need.role, Role::Owner(_)));
-            if let Some(time) = owners.filter_map(|need| written.get(&*need.key)?.known_at).max() {
+            if let Some(time) =
+                owners.filter_map(|need| written.get(&*need.key)?.known_at).chain(adoptable.remove(key)).max()
+            {
                 sleep_until(time).await;
             }
             let conditions: Option<Vec<_>> = needs().map(|need| self.guard(need, &written)).collect();
@@ -73,6 +77,7 @@ impl Undo<'_> {
                 None => Ok(None),
             };
             pending.remove(key);
+            adoptable.extend(step.adopter().map(|adopter| (adopter.to_vec(), Instant::now() + NOTICED)));
             step.verdict = match result {
                 Ok(Some(revision)) => {
                     let needs_time =
@@ -109,7 +114,7 @@ impl Undo<'_> {
                 self.running.endpoint.get(step.change.key).await?.map(|pair| Version::of((&pair).into()));
             if now.is_none_or(|now| now.create_revision != written.create_revision || now.is_terminating()) {
                 step.verdict =
-                    step.overtaken("was written, and has been deleted again: see kubectl get events");
+                    step.overtaken("was written, and Kubernetes has deleted it again: select its owner or its ServiceAccount too");
             }
         }
         Ok(())
@@ -162,7 +167,7 @@ impl Undo<'_> {
             (Some(_), None) if step.skips_missed_runs() => scheduled_at(&value, Timestamp::now()),
             _ => value,
         };
-        Ok(Write::put(key, value))
+        Ok(Write::put(key, if step.adopter().is_some() { without_owners(&value) } else { value }))
     }
 
     fn save(&self, pair: &KeyValue) -> io::Result<()> {

@@ -5,6 +5,7 @@ use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
+use std::time::{Duration, SystemTime};
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
@@ -16,8 +17,8 @@ use super::client::{Client, number};
 use super::cluster::Cluster;
 use super::dice::Dice;
 use super::druid::etcdctl;
-use super::exact::start_backup;
-use super::program::{fail, succeed};
+use super::exact::{recovered_revision, start_backup};
+use super::program::{Backup, count_fulls, fail, succeed, until};
 use super::seed::seed;
 use super::undo::{Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, upload};
 
@@ -255,4 +256,27 @@ fn imported_snapshot_is_restored_only_on_request() {
     let output = alone(directory, &format!("backup undo old.db --yes --endpoints {}", cluster.url(0)));
     assert!(output.status.success(), "{output:?}");
     assert_eq!(contents(&mut client), expected);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn imports_keep_their_order_and_block_no_backup() {
+    let mut cluster = Cluster::start_with("3.6", 1, &["--backend-batch-interval=1h"]);
+    let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
+    let mut last = 0;
+    for (name, age) in [("older.db", 20), ("newer.db", 10)] {
+        last = put(&mut client, name.as_bytes(), b"");
+        let file = save(&cluster, name);
+        fs::File::open(&file).unwrap().set_modified(SystemTime::now() - Duration::from_secs(age)).unwrap();
+        succeed(&cluster, &["import", file.to_str().unwrap(), &text]);
+    }
+    assert_eq!(recovered_revision(&cluster, &text, &[]), last);
+    let backup = Backup::start(&cluster, 0, &text, &[]);
+    until("the cluster is backed up", || count_fulls(&store) == 3);
+    backup.stop();
+
+    put(&mut client, b"only in the WAL", b"");
+    cluster.kill(0);
+    let said = String::from_utf8(alone(cluster.directory(), "backup import data-0 ./").stderr).unwrap();
+    assert!(said.contains("the last writes can be missing"), "{said}");
 }

@@ -71,6 +71,22 @@ fn compacted_history_is_named_and_the_rest_is_used() {
     put(&mut client, b"late", b"250");
     etcdctl(&cluster, &["compact", "--physical", &delete(&mut client, b"early", b"").to_string()]);
     delete(&mut client, b"late", b"");
+    for line in [
+        "user add root:r",
+        "user add l:l",
+        "role add l",
+        "role grant-permission l readwrite l --prefix",
+        "user grant-role l l",
+        "auth enable",
+    ] {
+        etcdctl(&cluster, &line.split(' ').collect::<Vec<_>>());
+    }
+    assert_fails(
+        &undo(&cluster, "file.db --user l:l --prefix l --unchecked --last-values"),
+        "a user who may read all keys",
+    );
+    assert!(undo(&cluster, "file.db --user l:l --prefix l --unchecked --dry-run").status.success());
+    etcdctl(&cluster, &["auth", "disable", "--user=root:r"]);
     let said = String::from_utf8(undo(&cluster, "file.db --last-values").stdout).unwrap();
     assert!(said.contains("may have been written since: 1 key."), "{said}");
     assert!(contents(&mut client).into_values().eq([b"100", b"250", b"100"]));

@@ -254,7 +254,11 @@ impl Link {
     fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
         let own = catalog.select(Some(cluster));
         let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
-        let others = catalog.histories.iter().filter(is_other).filter(|history| history.replaced().is_none());
+        let others = catalog
+            .histories
+            .iter()
+            .filter(is_other)
+            .filter(|history| history.replaced().is_none() && !history.is_imported());
         let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
         let empty = Timeline::empty(cluster);
         let Some(rival) = own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())

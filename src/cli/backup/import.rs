@@ -33,7 +33,7 @@ pub(super) struct Args {
 pub(super) async fn import(args: Args) -> Result<(), Failure> {
     if args.store.file().is_some() {
         return Err(Failure::Usage(
-            "give the snapshot file first, and then the store or the Etcd".to_owned(),
+            "the second argument is a file or a data directory: give the snapshot file first, and then the store or the Etcd".to_owned(),
         ));
     }
     let scratch = Scratch::create_in(args.scratch_dir.as_deref())?;

@@ -94,6 +94,9 @@ fn describe_druid(chain: &druid::Chain) -> String {
 /// Describes the backups of a timeline. Writing to a string can't fail.
 fn describe(history: &History) -> String {
     let mut text = format!("Cluster {}. Times are UTC.\n\n", shown_timeline(history.id));
+    if history.is_imported() {
+        text.push_str("Imported from a snapshot file, so its time is an estimate.\n\n");
+    }
     if let Some(replaced) = history.replaced() {
         let _ = writeln!(text, "Replaced by a later cluster or timeline: {}\n", shown(replaced));
     }

@@ -189,8 +189,8 @@ impl StoreArgs {
             StoreName::Of(name) => name,
         };
         let with_hint = |failure: Failure| match failure {
-            Failure::Failed(why) if std::path::Path::new(name).is_dir() => {
-                Failure::Failed(format!("{why}. For the directory, write ./{name}"))
+            Failure::Failed(why) if std::path::Path::new(name).exists() => {
+                Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
             }
             other => other,
         };

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::recover::ToolsArgs;
 use super::scratch::Scratch;
-use super::{ETCD, StoreArgs, StoreName, failed};
+use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::error::RecoveryError;
 use crate::backup::moment::Moment;
 use crate::backup::recover::Prepared;
@@ -70,7 +70,14 @@ impl KeysSource {
 
 pub(super) fn open_file(path: &Path, scratch: &Scratch) -> Result<SnapshotFile, Failure> {
     let file = locate(path).ok_or_else(|| Failure::Failed(describe_missing(path)))?;
-    SnapshotFile::open(&file, &scratch.path).map_err(failed)
+    let opened = SnapshotFile::open(&file, &scratch.path).map_err(failed)?;
+    if opened.is_behind_wal() {
+        warn(&format!(
+            "the WAL goes further than {}, so the last writes can be missing: to get them, start etcd on a copy, and save its snapshot",
+            file.display()
+        ));
+    }
+    Ok(opened)
 }
 
 fn describe_missing(path: &Path) -> String {

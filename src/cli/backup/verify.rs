@@ -150,6 +150,9 @@ impl Args {
 
 /// Describes what was verified of a timeline. Writing to a string can't fail.
 fn describe(history: &History, snapshots: usize, verified: &Verified) -> String {
+    if history.is_imported() {
+        return format!("Cluster {}: restored the imported snapshot.\n", shown_timeline(history.id));
+    }
     let plural = if snapshots == 1 { "" } else { "s" };
     let mut text = format!(
         "Cluster {}: restored {snapshots} snapshot{plural}, and replayed the WAL until {} UTC.\n",

@@ -22,7 +22,7 @@ pub(super) use self::needs::{Need, Role};
 pub(crate) use self::values::{Later, choose_values};
 use super::details::Details;
 use super::filter::{Change, Filter};
-use super::object::{ADDRESSES, DEFINITIONS, ENDPOINTS, Object, SERVICES, VOLUMES};
+use super::object::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, Object, SERVICES, VOLUMES};
 use super::state::{Keys, Version};
 
 /// What is undone, next to deletions.
@@ -101,7 +101,9 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
     let States { from, to, live, deleted } = states;
     harm::check_moment(from, filter)?;
     let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
-        change.was_deleted() || if change.before.is_some() { options.changed } else { options.created }
+        change.was_deleted()
+            || change.is_being_deleted()
+            || if change.before.is_some() { options.changed } else { options.created }
     });
     let further: BTreeSet<_> = changes
         .iter()
@@ -149,6 +151,11 @@ impl<'k> Step<'k> {
     /// Returns the object that it writes.
     fn object(&self) -> Option<&'k Object> {
         self.change.before?.restorable().object.as_deref()
+    }
+
+    /// Returns the key of the owner that is going to adopt its object.
+    pub(super) fn adopter(&self) -> Option<&[u8]> {
+        self.needs.iter().find(|need| matches!(need.role, Role::Adopter(_))).map(|need| &*need.key)
     }
 
     pub(crate) const fn has_failed(&self) -> bool {
@@ -220,6 +227,16 @@ impl<'k> Step<'k> {
         };
         match live {
             Some(live) if live.has_intent_of(old) && [0, old.lease].contains(&live.lease) => Verdict::Done,
+            Some(live)
+                if live.is_terminating()
+                    && change
+                        .object()
+                        .is_some_and(|it| [NAMESPACES, CLAIMS, VOLUMES].contains(&&*it.resource)) =>
+            {
+                refused(
+                    "is being deleted: run this again when it is gone. To keep a disk, first give its PV the reclaim policy Retain",
+                )
+            }
             Some(live) if live.is_terminating() => {
                 refused("is being deleted: run this again when it is gone")
             }

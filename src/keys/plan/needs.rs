@@ -15,6 +15,14 @@ use crate::text::printable;
 pub(super) const RETAIN: &str =
     "Kubernetes could delete its disk. To keep that, create the PV yourself with the reclaim policy Retain";
 
+/// The kinds whose controllers become the owner of existing objects, each with the resource of those.
+const ADOPTIONS: [(&str, &str); 4] = [
+    ("Deployment", "replicasets"),
+    ("StatefulSet", "controllerrevisions"),
+    ("StatefulSet", CLAIMS),
+    ("DaemonSet", "controllerrevisions"),
+];
+
 /// A key that an object can't be without.
 #[derive(Clone, Debug)]
 pub(in crate::keys) struct Need {
@@ -29,6 +37,9 @@ pub(in crate::keys) enum Role {
     Place,
     /// An owner, with its UID.
     Owner(String),
+    /// An owner that is written later, and then adopts it. If that came first, its controller would begin without its rollout's
+    /// history, or with empty PVCs.
+    Adopter(String),
     /// The `IPAddress` of a Service.
     Address,
     /// The PVC of a PV, with its UID.
@@ -156,9 +167,15 @@ impl<'k> Cluster<'k> {
         let places = places.chain((object.resource == ENDPOINTS).then(|| object.namesake(SERVICES)));
         let mut needs: Vec<_> = places.filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
-            needs.extend(
-                self.owner_key(object, owner).map(|key| (key.to_vec(), Role::Owner(owner.uid.clone()))),
-            );
+            let is_adopted = object.owners.len() == 1
+                && ADOPTIONS.contains(&(&owner.kind, &object.resource))
+                && self.live_owner(object, owner).is_none()
+                && self
+                    .owner_key(object, owner)
+                    .and_then(|key| self.states.from.get(key)?.object.as_deref())
+                    .is_some_and(|it| it.custom().is_none());
+            let role = if is_adopted { Role::Adopter } else { Role::Owner };
+            needs.extend(self.owner_key(object, owner).map(|key| (key.to_vec(), role(owner.uid.clone()))));
         }
         let bound = bound_keys(object).into_iter();
         match &object.details {
@@ -215,7 +232,7 @@ impl<'k> Cluster<'k> {
             (None, None) => return Some("was already gone: choose an earlier --from"),
         };
         match (role, other.details()) {
-            (Role::Owner(uid), _)
+            (Role::Owner(uid) | Role::Adopter(uid), _)
                 if written.map_or_else(
                     || self.live_with_uid(key, uid).is_none(),
                     |it| it.uid().is_some_and(|own| own != uid),

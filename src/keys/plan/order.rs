@@ -28,8 +28,12 @@ pub(super) fn sorted(steps: Steps<'_>) -> Vec<Step<'_>> {
         steps.iter().filter_map(|(key, step)| Some((*key, first(step)?))).collect();
     for _ in 0..DEPTH_MAX {
         for (key, need) in needs().filter(|(_, need)| need.role != Role::Volume) {
-            let after = ranks.get(&*need.key).map_or(0, |rank| rank + 1);
-            ranks.entry(key).and_modify(|rank| *rank = after.max(*rank));
+            let (earlier, later) =
+                if matches!(need.role, Role::Adopter(_)) { (key, &*need.key) } else { (&*need.key, key) };
+            let after = ranks.get(earlier).map_or(0, |rank| rank + 1);
+            if let Some(rank) = ranks.get_mut(later) {
+                *rank = after.max(*rank);
+            }
         }
     }
     // An address comes just before its Service, and a PV just after its PVC: alone, a controller would act on either.

@@ -193,7 +193,7 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     let restore = imported.lines().find_map(|line| line.strip_prefix("  etcd-warden ")).unwrap();
     run(&format!("{restore} --yes"));
     main.until_ready();
-    assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok(), "blue");
+    assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok().trim(), "blue");
     main.until("BackupReady", "True", "");
     assert!(run(&format!("top main -n {namespace}")).contains("/colors/"));
 }

@@ -88,7 +88,7 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
     if read.trail.has_gap {
         print_line(&format!(
-            "Some later revisions can no longer be read, so keys that were created and deleted in them are missing. \
+            "Some later revisions are compacted or out of reach, so keys that were created and deleted in them are missing. \
              Restored as of revision {}, although they may have been written since: {}.",
             read.earlier.state.revision,
             count_keys(unknown)

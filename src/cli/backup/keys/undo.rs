@@ -26,7 +26,7 @@ use crate::keys::continuity::Discontinuity;
 use crate::keys::filter::Filter;
 use crate::keys::live::Running;
 use crate::keys::plan::{Options, States, Verdict, choose_values, plan};
-use crate::keys::state::{Keys, Reader};
+use crate::keys::state::{Keys, KeysError, Reader};
 use crate::keys::undo::Undo;
 use crate::text::escaped;
 
@@ -171,6 +171,11 @@ impl Args {
         let to = self.to.and_then(|until| until.0);
         let store = match &opened.source {
             Source::Store(store) => store,
+            Source::File(_) if to == Some(from) => {
+                return Err(Failure::Usage(
+                    "--to is the snapshot itself: leave it out, or write --to now".to_owned(),
+                ));
+            }
             Source::File(file) => {
                 file.verify().map_err(failed)?;
                 return Read::from_file(file, (from, to), reader, true);
@@ -194,7 +199,11 @@ impl Args {
             }
             Err(error) => return Err(unprepared(error, target)),
         };
-        prepared.history().map_or(Ok(()), |history| running.check_id(history.id.cluster)).map_err(failed)?;
+        prepared
+            .history()
+            .filter(|history| !history.is_imported())
+            .map_or(Ok(()), |history| running.check_id(history.id.cluster))
+            .map_err(failed)?;
         Ok(prepared)
     }
 
@@ -214,7 +223,10 @@ impl Args {
             checked => checked.map_err(failed)?,
         }
         if read.later.is_none() {
-            running.follow(&mut read.trail, reader, live.revision).await.map_err(failed)?;
+            match running.follow(&mut read.trail, reader, live.revision).await {
+                Err(KeysError::NoWatch(_)) if !self.last_values => read.trail.skip_to(live.revision),
+                followed => followed.map_err(failed)?,
+            }
         }
         Ok(live.keys)
     }

@@ -28,15 +28,18 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
         kubectl(plane.folder(), "apply -f -", &format!("---{OBJECTS}")).attempt()
     });
     for object in [
-        "deployment web --image=web",
+        "deployment web --image=web --replicas=8",
         "service clusterip web --tcp=80",
         "ingress web --rule=a/=web:80",
         "configmap colour",
     ] {
         run(&format!("create {object} -n shop"));
     }
-    let has_pod = || plane.list("/api/v1/namespaces/shop/pods").len() == 1;
-    eventually(SOON, "there is a pod", has_pod);
+    let count_pods = || plane.list("/api/v1/namespaces/shop/pods").len();
+    eventually(SOON, "there are pods", || count_pods() == 8);
+    // No pod becomes ready.
+    run("set image deployment web web=next -n shop");
+    eventually(SOON, "the rollout stalls", || count_pods() == 10);
     plane.settle();
     plane.etcdctl("snapshot save snapshot.db");
 
@@ -71,7 +74,7 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
     run("label configmap colour -n shop written=later");
     run("create secret generic later -n shop");
     let picture = || {
-        let columns = "custom-columns=:metadata.name,:metadata.uid,:metadata.labels";
+        let columns = "custom-columns=:metadata.name,:metadata.uid,:metadata.labels,:spec.replicas,:metadata.ownerReferences[*].uid";
         kubectl(
             plane.folder(),
             &format!("get ns,crd,deploy,rs,svc,ing,cm,secrets,sa,widgets -A -o {columns}"),
@@ -89,8 +92,12 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
     for line in commands {
         println!("{}", warden(&line.replace(" undo ", " undo --yes ")));
     }
-    eventually(SOON, "there is a pod again", has_pod);
+    eventually(SOON, "there are pods again", || count_pods() >= 10);
     plane.settle();
     assert_eq!(eventually(SOON, "the CRD is served", picture), before);
+    run("delete deployment web -n shop --cascade=foreground");
+    warden("backup undo snapshot.db --in-namespace shop --yes");
+    plane.settle();
+    assert_eq!(picture().unwrap(), before);
     run("get priorityclass after-the-mistake");
 }

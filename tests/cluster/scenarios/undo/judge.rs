@@ -174,6 +174,8 @@ impl Picture {
             .flat_map(owners)
             .filter(|uid| owners(object).all(|it| it != *uid))
             .collect();
+        let is_unadopted = ["replicasets", "controllerrevisions"].contains(resource)
+            && former.iter().any(|uid| self.by_uid(uid).is_some());
         let is_dropped = |uid: &&str| {
             let pair = &plane.read(key)["kvs"][0];
             let is_restored = pair["create_revision"].as_u64()
@@ -182,8 +184,10 @@ impl Picture {
                 && *resource == "configmaps"
                 && plane.etcdctl(&format!("get {key} --rev={}", pair["create_revision"])).contains(uid)
         };
-        (former.iter().any(is_dropped) || owners(object).any(|uid| self.by_uid(uid).is_none()))
-            .then(|| format!("{key} has lost an owner"))
+        (is_unadopted
+            || former.iter().any(is_dropped)
+            || owners(object).any(|uid| self.by_uid(uid).is_none()))
+        .then(|| format!("{key} has lost an owner"))
     }
 
     /// Checks that the Service has the addresses of the running pods.
