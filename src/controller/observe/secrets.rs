@@ -9,7 +9,8 @@ use zeroize::Zeroizing;
 use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{
-    Issuer, Port, Protection, SecretNames, binding_secret, ca_secret, overlapping_cas, token_secret,
+    Issuer, Port, Protection, SecretNames, Side, binding_host, binding_secret, ca_secret, overlapping_cas,
+    token_secret,
 };
 use crate::controller::render::users::{Binding, GATEWAY, wanted_users};
 use crate::controller::secret::Secret;
@@ -140,6 +141,15 @@ impl<'a> Secrets<'a> {
         }
         let client = names.client.as_ref().unwrap_or(&names.server);
         self.pair(client, names)?.check_client(now).map_err(|flaw| explained(client, flaw))
+    }
+
+    /// Says why applications with a binding would reject the certificate of the client port, although the members can use it.
+    pub(in crate::controller) fn rejected_by_bindings(self, clients: &Side) -> Option<String> {
+        let Inputs { etcd, now, .. } = self.inputs;
+        let names = clients.secrets().filter(|_| etcd.status.binding.is_some())?;
+        let flaw = self.pair(&names.server, names).ok()?.check_server(&[binding_host(etcd)], *now).err()?;
+        matches!(flaw, Flaw::OtherNames(_))
+            .then(|| format!("the Secret {} {flaw}, the host in the bindings: add that name", names.server))
     }
 
     /// Checks that members with the one Secrets and members with the others accept each other.

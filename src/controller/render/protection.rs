@@ -244,6 +244,11 @@ pub(in crate::controller) fn binding_secret(etcd: &Etcd) -> String {
     format!("{}-binding", etcd.name)
 }
 
+/// Returns the host that the bindings give to applications.
+pub(in crate::controller) fn binding_host(etcd: &Etcd) -> String {
+    format!("{}-client.{}.svc", etcd.name, etcd.namespace)
+}
+
 impl Side {
     fn at(level: Level, certificates: Option<Certificates>) -> Self {
         let level = if certificates.is_some() { level } else { Level::Plain };

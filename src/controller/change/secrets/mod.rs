@@ -18,7 +18,7 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY, Secrets};
 use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::protection::{CA_KEY, Port, overlapping_cas, token_secret};
+use crate::controller::render::protection::{CA_KEY, Port, binding_host, overlapping_cas, token_secret};
 use crate::controller::render::users::{Binding, GATEWAY};
 use crate::controller::secret::{Data, Secret};
 use crate::etcd::CLIENT_PORT;
@@ -162,10 +162,7 @@ impl Planner<'_> {
         if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
             return;
         }
-        let (host, port) = (
-            format!("{}-client.{}.svc", etcd.name, etcd.namespace),
-            etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT),
-        );
+        let (host, port) = (binding_host(etcd), etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT));
         let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
         let mut values = data([
             ("type", "etcd"),

@@ -8,6 +8,7 @@ use crate::controller::change::operation::{
 use crate::controller::change::tls::failed_handshake;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::{Level, Port};
 use crate::controller::render::users::declared;
@@ -55,6 +56,11 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
             Reason::SharedCluster,
             format!("{} while the cluster has members of others", describe(Port::Peers)),
         ),
+        _ if let Some(why) =
+            Secrets::of(observed).and_then(|it| it.rejected_by_bindings(&security.next.clients)) =>
+        {
+            finding(Reason::InvalidSecret, why)
+        }
         (None, None) if !has_quorum(observed) => {
             finding(Reason::NotReported, "no quorum shows that it works")
         }

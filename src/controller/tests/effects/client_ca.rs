@@ -72,3 +72,31 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
         }
     }
 }
+
+#[test]
+fn certificate_without_the_host_of_the_bindings_is_named() {
+    let mut spec = spec_with([]);
+    spec["security"]["tls"] = json!({});
+    let mut cluster = Cluster::at_rest(&spec);
+    let before = of_member(&cluster);
+    let own = json!({"name": "own"});
+    spec["etcd"]["clientUrlTls"] =
+        json!({"tlsCASecretRef": own, "serverTLSSecretRef": own, "clientTLSSecretRef": own});
+    cluster.world.etcd.spec = etcd(&spec).spec;
+    for (service, is_used, is_ready) in
+        [("main-client", false, false), ("main-client.shop.svc", true, true), ("main-client", true, false)]
+    {
+        let hosts = ["*.main-peer.shop.svc", service].map(str::to_owned);
+        let secret = issuers::signed("own", "own CA", hosts.into_iter(), cluster.world.now);
+        let secrets = cluster.world.secrets.get_or_insert_default();
+        secrets.retain(|secret| secret.name != "own");
+        secrets.push(secret);
+        for _ in 0..12 {
+            cluster.world.pass(1200);
+            cluster.step();
+        }
+        let (status, _, message) = cluster.world.condition("TLSReady");
+        assert_eq!((of_member(&cluster) != before, status == "True"), (is_used, is_ready), "{message}");
+        assert_eq!(message.contains("isn't valid for main-client.shop.svc"), !is_ready, "{message}");
+    }
+}

@@ -32,8 +32,11 @@ pub(in crate::controller) fn signed(
 
 /// Returns the Secrets that the values of the spec name.
 pub(super) fn secrets_of_user(now: Timestamp) -> Vec<Secret> {
-    let hosts =
-        || (0..7).map(|ordinal| format!("main-{ordinal}.main-peer.shop.svc")).chain(["a.example".to_owned()]);
+    let hosts = || {
+        (0..7)
+            .map(|ordinal| format!("main-{ordinal}.main-peer.shop.svc"))
+            .chain(["a.example", "main-client.shop.svc"].map(str::to_owned))
+    };
     let first = ["ca", "server", "renewed", "client"].map(|name| signed(name, "first", hosts(), now));
     let second = ["other-ca", "other"].map(|name| signed(name, "second", hosts(), now));
     let passwords =

@@ -53,9 +53,11 @@ impl Kubernetes {
         pod.peer_secret().and_then(|name| self.secrets.iter().find(|secret| secret.name == name))
     }
 
-    /// Stores a Secret with a certificate for peers, of the present CA of cert-manager.
+    /// Stores a Secret with a certificate for both ports, of the present CA of cert-manager.
     pub(super) fn sign(&mut self, name: &str) {
-        let hosts = (0..7).map(|ordinal| format!("main-{ordinal}.main-peer.shop.svc"));
+        let hosts = (0..7)
+            .map(|ordinal| format!("main-{ordinal}.main-peer.shop.svc"))
+            .chain(["main-client.shop.svc".to_owned()]);
         Rc::make_mut(&mut self.secrets).retain(|stored| stored.name != name);
         self.write_secret(&signed(name, &format!("model {}", self.issuer), hosts, BEGIN));
     }
