@@ -122,6 +122,13 @@ impl Catalog {
         foreign.into_keys().collect()
     }
 
+    /// Returns the names of the snapshots and deltas that etcd-backup-restore may have built on: also ours, but no imported one.
+    pub(super) fn not_imported(&self) -> Vec<String> {
+        let imports = self.histories.iter().filter(|history| history.is_imported());
+        let imported: Vec<String> = imports.flat_map(History::described).map(Full::snapshot_name).collect();
+        self.snapshots.keys().filter(|name| !imported.contains(name)).cloned().collect()
+    }
+
     /// Returns a catalog of objects with these names.
     #[cfg(test)]
     pub(crate) fn of_names(names: impl IntoIterator<Item = String>) -> Self {

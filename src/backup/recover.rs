@@ -12,7 +12,7 @@ use super::error::RecoveryError;
 use super::history::History;
 use super::marks::{index_at, time_of};
 use super::moment::Moment;
-use super::object::{Full, Part, SNAPSHOTS};
+use super::object::{Full, Part};
 use super::plan::{Plan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
 use super::store::{Prefetch, Store, StoreError};
@@ -243,7 +243,7 @@ impl Prepared {
                         Err(RecoveryError::Replay(
                             damage @ (ReplayError::Snapshot(_) | ReplayError::Database(_)),
                         )) => {
-                            let names = store.names(SNAPSHOTS).await?;
+                            let names = Catalog::read(store).await?.not_imported();
                             let Some(longer) = druid::bypass(names, chain, self.target) else {
                                 return Err(RecoveryError::Full {
                                     cause: Box::new(damage),

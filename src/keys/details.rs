@@ -33,8 +33,10 @@ pub(super) enum Details {
         runs_once: bool,
         is_finished: bool,
     },
-    /// A StatefulSet that deletes the PVCs of pods with other ordinals.
-    PruningSet {
+    /// A StatefulSet, with the names of its PVC templates. If it prunes, it deletes the PVCs of pods with other ordinals.
+    Set {
+        templates: Vec<String>,
+        prunes: bool,
         ordinals: std::ops::Range<u64>,
     },
     /// A CRD. `names` has its singular, short names and categories.
@@ -75,12 +77,18 @@ impl Details {
                 runs_once: ["Never", "OnFailure"].contains(&spec().text((3, "restartPolicy")).as_str()),
                 is_finished: is_in(["Succeeded", "Failed"]),
             },
-            "statefulsets"
-                if spec().get((10, "persistentVolumeClaimRetentionPolicy")).text((2, "whenScaled"))
-                    == "Delete" =>
-            {
+            "statefulsets" => {
                 let start = spec().get((11, "ordinals")).number((1, "start"));
-                Self::PruningSet { ordinals: start..start.saturating_add(spec().number((1, "replicas"))) }
+                Self::Set {
+                    templates: spec()
+                        .items((4, "volumeClaimTemplates"))
+                        .iter()
+                        .map(|it| it.get(METADATA).text((1, "name")))
+                        .collect(),
+                    prunes: spec().get((10, "persistentVolumeClaimRetentionPolicy")).text((2, "whenScaled"))
+                        == "Delete",
+                    ordinals: start..start.saturating_add(spec().number((1, "replicas"))),
+                }
             }
             DEFINITIONS => {
                 let names = spec().get((3, "names"));

@@ -1,7 +1,7 @@
 //! Selects keys, and compares two moments.
 
 use super::details::Details;
-use super::kinds::split;
+use super::kinds::{is_built_in, split};
 use super::object::{NAMESPACES, Object};
 use super::state::{Keys, Version};
 
@@ -56,7 +56,12 @@ impl Filter {
 
     /// Adds the custom resources that its kinds mean by a short name or a category.
     pub(crate) fn resolve(mut self, states: &[&Keys]) -> Self {
-        let words: Vec<String> = self.kinds.iter().map(|word| word.to_ascii_lowercase()).collect();
+        let words: Vec<String> = self
+            .kinds
+            .iter()
+            .map(|word| word.to_ascii_lowercase())
+            .filter(|word| !is_built_in(word))
+            .collect();
         for object in states.iter().flat_map(|keys| keys.values()).filter_map(|it| it.object.as_deref()) {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant =

@@ -13,7 +13,7 @@ use super::usage::{Grouping, Tally};
 use crate::data_dir::snapshot::SnapshotFile;
 
 /// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice, and one is deleted.
-const SNAPSHOT: &[u8] = include_bytes!("../../tests/backup/stores/kubernetes.db.gz");
+const SNAPSHOT: &[u8] = include_bytes!("../../tests/backup/kubernetes.db.gz");
 const PAGE: usize = 4096;
 
 /// Returns the keys, and whether the checksum is right.
@@ -33,7 +33,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     trail.read_on(reader, &file.database, None)?;
     let none = Keys::new();
     plan(
-        States { from: &keys, to: &none, live: &none, deleted: &trail.deleted },
+        States { from: &keys, to: &none, live: &none, trail: &trail },
         &Filter::default(),
         &Options::default(),
     )?;
@@ -70,7 +70,7 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
         (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
         match read(&content) {
             Ok((keys, is_verified)) => {
-                assert!(!is_verified || keys == expected || content.len() % PAGE == 0, "seed {seed}")
+                assert!(!is_verified || keys == expected || content.len() % PAGE == 0, "seed {seed}");
             }
             Err(_) => rejected += 1,
         }

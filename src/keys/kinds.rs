@@ -22,6 +22,9 @@ const BUILT_IN: &[(&str, &[&str])] = &[
     ("priorityclasses", &["pc"]),
     ("replicasets", &["rs", "all"]),
     ("resourcequotas", &["quota"]),
+    ("rolebindings", &[]),
+    ("roles", &[]),
+    ("secrets", &[]),
     ("serviceaccounts", &["sa"]),
     ("statefulsets", &["sts", "all"]),
     ("storageclasses", &["sc"]),
@@ -47,13 +50,27 @@ impl Object {
         let is_named = self.kind.eq_ignore_ascii_case(name)
             || names.any(|known| known == name || is_plural(known, name));
         match self.custom() {
-            Some((own, _)) => own == word || (is_named && own.starts_with(group)),
+            Some((own, _)) => {
+                own == word
+                    || (is_named
+                        && own.starts_with(group)
+                        && (self.resource == DEFINITIONS || !is_built_in(&word)))
+            }
             // An opaque value doesn't name its group.
             None => {
                 is_named && (self.group.starts_with(group) || (self.uid.is_none() && !group.contains('.')))
             }
         }
     }
+}
+
+/// Whether a word names a built-in kind, which kubectl prefers to a custom one.
+pub(super) fn is_built_in(word: &str) -> bool {
+    let names = BUILT_IN
+        .iter()
+        .flat_map(|(resource, names)| resource.rsplit('/').take(1).chain(names.iter().copied()));
+    let mut names = names.filter(|name| !["all", "controllers", "minions", "specs"].contains(name));
+    names.any(|name| name == word || is_plural(name, word))
 }
 
 /// Returns the name and the group in a word.

@@ -60,12 +60,11 @@ impl Running {
         until: i64,
     ) -> Result<(), KeysError> {
         trail.skip_to(until - WATCHED_MAX);
-        // Some releases send nothing for a deletion at the compacted revision, so a watch must not begin there.
-        if trail.end.revision < until && self.endpoint.is_compacted(trail.end.revision).await {
-            trail.skip_to(trail.end.revision + 1);
-        }
         'watch: while trail.end.revision < until {
-            let mut watch = self.endpoint.watch_all(trail.end.revision + 1, trail.has_gap).await?;
+            // Some releases send nothing for a deletion at the compacted revision. A watch from before it is answered with that revision.
+            let is_compacted = self.endpoint.is_compacted(trail.end.revision).await;
+            let mut watch =
+                self.endpoint.watch_all(trail.end.revision + i64::from(!is_compacted), trail.has_gap).await?;
             while trail.end.revision < until {
                 let Events { changes, canceled, compact_revision, cancel_reason } = watch.next().await?;
                 if compact_revision > trail.end.revision {

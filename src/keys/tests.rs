@@ -2,8 +2,9 @@ use serde_json::{Value, json};
 
 use super::filter::Filter;
 use super::object::Object;
-use super::plan::{Options, States, Verdict, plan};
-use super::state::{Keys, Pair, Version};
+use super::plan::{Options, States, Verdict, choose_values, plan};
+use super::state::{Keys, Pair, State, Version};
+use super::trail::Trail;
 use crate::text::printable;
 
 fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
@@ -57,9 +58,8 @@ fn planned(
     options: &Options,
 ) -> Vec<String> {
     let (from, live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
-    let deleted = Keys::new();
-    let plan =
-        plan(States { from: &from, to: &live, live: &live, deleted: &deleted }, filter, options).unwrap();
+    let trail = Trail::default();
+    let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options).unwrap();
     let lines = plan.steps.iter().map(|step| {
         let key = printable(step.change.key).replace("/registry/", "");
         match &step.verdict {
@@ -156,6 +156,16 @@ fn volume_returns_only_after_its_own_claim() {
         assert!(planned(&from, &[doomed], &volumes, &options)[0].contains("is being deleted"));
     }
     refuses(&[claim.clone(), volume("Delete", "Released")], &[], "was already being deleted");
+    refuses(&from, &[volume("Delete", "Released")], "is about to lose its disk");
+    let set = object(
+        "statefulsets/shop/db",
+        json!({"spec": {"replicas": 1, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]}}),
+    );
+    refuses(
+        &[set, terminating("persistentvolumeclaims/shop/data-db-0")],
+        &[],
+        "data-db-0, which isn't brought back",
+    );
     refuses(&[claim], &[], "persistentvolumes/disk, which was already gone");
     assert_eq!(planned(&[volume("Retain", "Released")], &[], &volumes, &options), ["persistentvolumes/disk"]);
 }
@@ -199,6 +209,22 @@ fn reverted_object_keeps_its_status_and_exact_numbers() {
 }
 
 #[test]
+fn last_value_is_no_successor_and_no_hidden_deletion() {
+    let keys = Keys::from([plain(CLAIM), pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:intact", 2)]);
+    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2 });
+    trail.delete(plain(CLAIM).0);
+    let mut marked = pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:terminating", 2);
+    marked.1.mod_revision = 8;
+    for (key, version) in [marked, object(CLAIM, json!({"metadata": {"uid": "new"}}))] {
+        trail.put(key.clone(), version);
+        trail.delete(key);
+    }
+    let mut chosen = keys.clone();
+    choose_values(&mut chosen, &trail.deleted, &Options { last_values: true, ..Options::default() });
+    assert_eq!(chosen, keys);
+}
+
+#[test]
 fn encrypted_object_needs_a_key_that_is_in_use() {
     let sealed = |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
     let from = [sealed("secrets/shop/a", "old")];
@@ -238,7 +264,7 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
     let (key, mut namespace) = terminating("namespaces/shop");
     namespace.intact = Some(Box::new((plain("namespaces/shop").1, 41)));
     let (from, none) = (Keys::from([(key, namespace), plain("things/shop/a")]), Keys::new());
-    let states = States { from: &from, to: &none, live: &none, deleted: &none };
+    let states = States { from: &from, to: &none, live: &none, trail: &Trail::default() };
     let error = plan(states, &shop(), &Options::default()).unwrap_err().to_string();
     assert!(error.ends_with("use --from revision:40"), "{error}");
     let unfiltered = plan(states, &Filter::default(), &Options::default()).unwrap();
@@ -264,6 +290,8 @@ fn kind_and_namespace_of_an_encrypted_value_come_from_its_key() {
             (namespace, "a", Some("kms:v2:vault"))
         );
     }
+    let custom = Object::read(b"/registry/a.example/nodes/a", b"k8s:enc:kms:v2:vault:").unwrap();
+    assert!(custom.is_called("nodes.a.example") && !custom.is_called("nodes") && !custom.is_called("Node"));
     assert_eq!(Object::read(b"/orders/a/b", br#"{"kind": "x"}"#), None);
 }
 

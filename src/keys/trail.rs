@@ -1,5 +1,6 @@
 //! Follows the keys from a moment on, to find the last value of each that is deleted.
 
+use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
 use super::state::{Keys, KeysError, Reader, State, Version};
@@ -12,13 +13,21 @@ pub(crate) struct Trail {
     pub(crate) end: State,
     /// The last version of each key whose deletion was seen.
     pub(crate) deleted: Keys,
+    /// The objects whose successor of the same name was deleted, too. That is mostly an empty one, which a controller has created.
+    pub(super) replaced: HashSet<Vec<u8>>,
+    /// The UID and the `create_revision` of each object at the beginning.
+    originals: HashMap<Vec<u8>, (Option<String>, i64)>,
     /// Whether some revisions couldn't be read.
     pub(crate) has_gap: bool,
 }
 
 impl Trail {
     pub(crate) fn begin(from: &State) -> Self {
-        Self { end: from.clone(), ..Self::default() }
+        let identity =
+            |version: &Version| Some((version.object.as_ref()?.uid.clone(), version.create_revision));
+        let originals =
+            from.keys.iter().filter_map(|(key, version)| Some((key.clone(), identity(version)?))).collect();
+        Self { end: from.clone(), originals, ..Self::default() }
     }
 
     /// Goes on with the changes that a later database has, up to a revision or to its end.
@@ -74,9 +83,15 @@ impl Trail {
     }
 
     pub(super) fn delete(&mut self, key: Vec<u8>) {
-        match self.end.keys.remove(&key).filter(|last| !last.restorable().is_ending()) {
-            Some(last) => self.deleted.insert(key, last),
-            None => self.deleted.remove(&key),
-        };
+        let last = self.end.keys.remove(&key);
+        let is_successor =
+            last.as_ref().zip(self.originals.get(&key)).is_some_and(|(last, (uid, created))| {
+                last.create_revision != *created && (uid.is_none() || uid.as_deref() != last.uid())
+            });
+        match last.filter(|last| !last.restorable().is_ending()) {
+            _ if is_successor => _ = self.replaced.insert(key),
+            Some(last) => _ = self.deleted.insert(key, last),
+            None => _ = self.deleted.remove(&key),
+        }
     }
 }

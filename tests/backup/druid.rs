@@ -206,6 +206,7 @@ fn damaged_object_is_bypassed_or_the_advice_works() {
             "{output:?}"
         );
     };
+    assert!(run(&cluster, &["import", "full.db", &text]).status.success());
     // An upload that failed.
     fs::write(folder.join(format!("Full-00000000-{middle:08}-{later}.gz")), "").unwrap();
     assert_reaches_last(exported("bypassed.db", &[]));

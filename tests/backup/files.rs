@@ -44,8 +44,11 @@ fn top(directory: &Path, line: &str) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"))
 }
 
-/// Returns each key of a revision, with the revision of its version and its value. `None` if that is compacted.
-fn read_at(client: &mut Client, revision: i64) -> Option<BTreeMap<Vec<u8>, (i64, Vec<u8>)>> {
+/// For each key, the revision of its version and its value.
+type Versions = BTreeMap<Vec<u8>, (i64, Vec<u8>)>;
+
+/// Returns the keys of a revision. `None` if that is compacted.
+fn read_at(client: &mut Client, revision: i64) -> Option<Versions> {
     let answer = client
         .ask("/v3/kv/range", &json!({"key": "AA==", "range_end": "AA==", "revision": revision}))
         .ok()?;
@@ -161,9 +164,9 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
     let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
     put(&mut client, b"colour", b"a value to damage");
     let (expected, whole) = (contents(&mut client), fs::read(save(&cluster, "file.db")).unwrap());
-    assert_fails(&alone(directory, "backup get data-0"), "is in use by etcd");
+    assert_fails(&alone(directory, "backup get ./data-0"), "is in use by etcd");
     cluster.terminate(0);
-    assert_eq!(get(directory, "data-0"), expected);
+    assert_eq!(get(directory, "./data-0"), expected);
     let bare = &whole[..whole.len() - 32];
     for content in [whole.clone(), bare.to_vec(), gzip(&whole), gzip(bare), zip(&[b"{}", &whole])] {
         fs::write(directory.join("on-demand-1"), &content).unwrap();
@@ -237,6 +240,7 @@ fn imported_snapshot_is_restored_only_on_request() {
     assert_eq!(succeed(&cluster, &["import", &copy, &text]), said);
     let verified = succeed(&cluster, &["verify", &text, "--scratch-dir", directory.to_str().unwrap()]);
     assert!(verified.contains(&format!("can be recovered: revision {newest}.")), "{verified}");
+    assert_eq!(recovered_revision(&cluster, &text, &["--revision", &(newest - 8).to_string()]), newest - 8);
     let line = said.lines().find_map(|line| line.strip_prefix("  etcd-warden backup ")).unwrap();
     let line = line.replace(
         "DIRECTORY",
@@ -247,7 +251,7 @@ fn imported_snapshot_is_restored_only_on_request() {
         ),
     );
     succeed(&cluster, &line.split(' ').collect::<Vec<_>>());
-    assert_eq!(get(directory, "restored"), expected);
+    assert_eq!(get(directory, "./restored"), expected);
     cluster.replace_by(&directory.join("restored"));
     assert_eq!(contents(&mut client), expected);
 

@@ -62,7 +62,7 @@ fn stores_of_earlier_releases_are_recovered_and_continued() {
         cluster.replace_by(Path::new(&data));
         assert_contains(&cluster, &directory.join("expected.json"));
         assert_eq!(
-            super::files::get(&directory, "data"),
+            super::files::get(&directory, "./data"),
             super::undo::contents(&mut Client::new(cluster.client(0)))
         );
 

@@ -265,7 +265,7 @@ fn undo_asks_saves_and_refuses_another_cluster() {
     };
     let (before, url) = (contents(&mut client), cluster.url(0));
     assert_fails(&undo(&other.url(0), &["--yes"]), "only to the cluster that was backed up");
-    assert_fails(&undo(&url, &["--yes"]), "user name is empty");
+    assert_fails(&undo(&url, &["--yes"]), "user name is empty (give a --user");
     assert_fails(&undo(&url, &["--user", &user]), "add --yes");
     assert_fails(&undo(&url, &["--user", &user, "--yes", "--prefix", "dleted"]), "check the spelling");
     assert_fails(&undo(&url, &["--user", &user, "--yes", "-n", "shop"]), "write --in-namespace shop");

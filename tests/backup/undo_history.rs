@@ -8,6 +8,7 @@ use super::dice::Dice;
 use super::druid::etcdctl;
 use super::exact::start_backup;
 use super::files::save;
+use super::program::{Backup, count_fulls, until};
 use super::seed::seed;
 use super::undo::{Pairs, act, assert_fails, bytes, contents, delete, empty, items, put, run, upload};
 
@@ -140,4 +141,34 @@ fn wrong_lease_is_undone_and_a_large_value_stops_no_other() {
     assert!(items(&output)[0]["reason"].as_str().unwrap().contains("--max-request-bytes"));
     client.ask("/v3/lease/revoke", &json!({"ID": lease})).unwrap();
     assert!(contents(&mut client).into_keys().eq([b"b", b"c"]));
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn index_after_a_restore_is_that_of_the_running_cluster() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let ((store, text), mut client) = (store_in(&cluster), empty(&cluster));
+    let backup = start_backup(&cluster, &text, &[]);
+    (0..50).for_each(|_| _ = put(&mut client, b"key", b"former"));
+    backup.stop();
+    assert!(
+        run(
+            &cluster,
+            &["restore", &text, "new", "--name=m0", "--initial-advertise-peer-urls", &cluster.peer_url(0)]
+        )
+        .status
+        .success()
+    );
+    cluster.recover_in_place(&cluster.directory().join("new"));
+    cluster.until_writable();
+    let backup = Backup::start(&cluster, 0, &text, &[]);
+    until("the new cluster is backed up", || {
+        count_fulls(&store) == 2 && backup.log().contains("uploads the log")
+    });
+    (0..20).for_each(|_| _ = put(&mut client, b"key", b"present"));
+    delete(&mut client, b"key", b"");
+    backup.stop();
+    assert_fails(&run(&cluster, &["get", &text, "--before=20"]), "Choose one");
+    assert!(undo(&cluster, &format!("{text} --from before:20")).status.success());
+    assert_eq!(contents(&mut client)[&b"key"[..]], b"present");
 }

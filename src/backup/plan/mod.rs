@@ -33,7 +33,9 @@ pub(crate) enum Plan<'c> {
 /// Plans the recovery of a moment. With `of_druid`, only etcd-druid's backups count.
 pub(crate) fn plan(catalog: &Catalog, moment: Moment, of_druid: bool) -> Result<Plan<'_>, Refusal> {
     let Moment { target, cluster } = moment;
-    let histories = catalog.select(cluster);
+    let mut histories = catalog.select(cluster);
+    histories
+        .retain(|history| !history.is_imported() || cluster.is_some() || catalog.not_imported().is_empty());
     let Some(newest) = histories.last().filter(|_| !of_druid) else {
         return match cluster {
             Some(cluster) => Err(no_backup(catalog, format!(" of cluster {cluster}"))),
@@ -207,8 +209,7 @@ fn find_end(history: &History) -> Result<u64, Refusal> {
 
 /// Plans a recovery from the backups of etcd-backup-restore.
 fn plan_druid(catalog: &Catalog, target: Target) -> Result<Plan<'_>, Refusal> {
-    // It also writes deltas on top of a snapshot that etcd-warden has taken.
-    let names: Vec<String> = catalog.snapshots.keys().cloned().collect();
+    let names = catalog.not_imported();
     let which = match target {
         _ if names.is_empty() => return Err(no_backup(catalog, String::new())),
         Target::Latest => String::new(),

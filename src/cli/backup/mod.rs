@@ -163,6 +163,10 @@ pub(super) struct StoreAccess {
 }
 
 impl StoreArgs {
+    fn may_be_etcd(&self) -> bool {
+        matches!(&self.store, StoreName::Of(name) if is_rfc1123_label(name))
+    }
+
     /// Returns the snapshot file or the database, if the argument names one.
     fn file(&self) -> Option<PathBuf> {
         match &self.store {
@@ -171,14 +175,14 @@ impl StoreArgs {
             }
             StoreName::At(_) => None,
             // The working directory may have any file with the name of an Etcd.
-            StoreName::Of(name) => locate(name.as_ref()).filter(|file| {
-                !is_rfc1123_label(name) || (self.cluster.namespace().is_none() && is_recognized(file))
+            StoreName::Of(name) => locate(name.as_ref()).filter(|_| {
+                !self.may_be_etcd() || (self.cluster.namespace().is_none() && is_recognized(name.as_ref()))
             }),
         }
     }
 
     async fn open(&self) -> Result<Store, Failure> {
-        if let Some(file) = self.file() {
+        if let Some(file) = self.file().filter(|_| !self.may_be_etcd()) {
             return Err(Failure::Usage(format!(
                 "{} is a file, and this command needs a store: backup import puts a snapshot into one",
                 file.display()

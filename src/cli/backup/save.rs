@@ -90,6 +90,9 @@ pub(super) async fn fetch(
             "{faults}. If no etcd starts, etcd-warden recover goes on from a member's volume"
         )));
     };
+    if !faults.is_empty() {
+        warn(&format!("some members weren't compared with {name}: {faults}"));
+    }
     if status.leader == 0 {
         warn(&format!("{name} has no quorum, so its snapshot can lack the last writes"));
     }

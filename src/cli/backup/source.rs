@@ -56,7 +56,15 @@ impl KeysSource {
 
     pub(super) async fn open(&self, scratch: &Scratch) -> Result<Source, Failure> {
         match &self.store.store {
-            _ if let Some(file) = self.store.file() => open_file(&file, scratch).map(Source::File),
+            _ if let Some(file) = self.store.file() => {
+                if self.store.may_be_etcd() {
+                    warn(&format!(
+                        "{0} is read as the file ./{0}: for an Etcd of that name, add --namespace",
+                        file.display()
+                    ));
+                }
+                open_file(&file, scratch).map(Source::File)
+            }
             StoreName::Of(path)
             | StoreName::At(Location { provider: Provider::Directory, container: path, .. })
                 if self.etcd().is_none() && !Path::new(path).is_dir() =>

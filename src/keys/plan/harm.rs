@@ -150,7 +150,7 @@ impl Cluster<'_> {
             Details::Volume { claim: None, is_retained: false, .. } if step.later != Later::Nothing => {
                 "it was unbound, and may have been used since"
             }
-            Details::PruningSet { ordinals } => {
+            Details::Set { ordinals, prunes: true, .. } => {
                 let start = format!("{}/{}-", object.namespace, object.name);
                 let ordinal = |pod: &Object| pod.name.get(object.name.len() + 1..)?.parse::<u64>().ok();
                 let mut pods = self.live_objects(object, "pods", &start).map(|(_, pod)| pod);
@@ -168,7 +168,7 @@ impl Cluster<'_> {
 
     fn repeated_work(&self, step: &Step<'_>, object: &Object) -> Option<String> {
         let last =
-            self.states.deleted.get(step.change.key).filter(|last| last.uid() == object.uid.as_deref());
+            self.states.trail.deleted.get(step.change.key).filter(|last| last.uid() == object.uid.as_deref());
         let why = match last {
             _ if object.uid.is_none() && ["jobs", "cronjobs"].contains(&&*object.resource) => {
                 "it is encrypted, and may have finished"

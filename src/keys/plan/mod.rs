@@ -24,6 +24,7 @@ use super::details::Details;
 use super::filter::{Change, Filter};
 use super::object::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, Object, SERVICES, VOLUMES};
 use super::state::{Keys, Version};
+use super::trail::Trail;
 
 /// What is undone, next to deletions.
 #[derive(Clone, Debug, Default)]
@@ -70,6 +71,7 @@ pub(crate) struct Step<'k> {
     pub(crate) change: Change<'k>,
     pub(crate) verdict: Verdict,
     pub(crate) later: Later,
+    was_replaced: bool,
     pub(super) needs: Vec<Need>,
 }
 
@@ -92,13 +94,13 @@ pub(crate) struct States<'k> {
     pub(crate) from: &'k Keys,
     pub(crate) to: &'k Keys,
     pub(crate) live: &'k Keys,
-    /// The last versions of keys that were deleted between `from` and `to`, as far as they are known.
-    pub(crate) deleted: &'k Keys,
+    /// What happened between `from` and `to`, as far as that is known.
+    pub(crate) trail: &'k Trail,
 }
 
 /// Plans the way back from `to` to `from`.
 pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -> Result<Plan<'k>, TooLate> {
-    let States { from, to, live, deleted } = states;
+    let States { from, to, live, trail: Trail { deleted, replaced, .. } } = states;
     harm::check_moment(from, filter)?;
     let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
         change.was_deleted()
@@ -118,8 +120,13 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
     let cluster = Cluster::of(states, options);
     let mut steps = Steps::new();
     for change in changes {
-        let mut step =
-            Step { change, verdict: Verdict::Write, later: Later::of(&change, deleted), needs: Vec::new() };
+        let mut step = Step {
+            change,
+            verdict: Verdict::Write,
+            later: Later::of(&change, deleted),
+            was_replaced: replaced.contains(change.key),
+            needs: Vec::new(),
+        };
         step.verdict = match cluster.left_out(&change) {
             Some(why) => Verdict::LeftOut(why),
             None => step.judge_key(live.get(change.key), options),
@@ -195,6 +202,14 @@ impl<'k> Step<'k> {
             (
                 old.is_ending(),
                 "was already being deleted at that moment: what it owned may need an earlier one",
+            ),
+            (
+                self.was_replaced,
+                "a later object of this name was deleted, too: to restore that one, choose a later moment",
+            ),
+            (
+                self.later == Later::Hidden,
+                "returns without its later writes, which are encrypted and may have begun its deletion",
             ),
             (self.skips_missed_runs(), "skips the runs that were due until now"),
             (
@@ -276,7 +291,7 @@ impl<'k> Plan<'k> {
             ),
             (
                 objects().any(|object| object.uid.is_none()),
-                "An encrypted object doesn't show its owners or a pending deletion: check that it stays.",
+                "An encrypted object doesn't show its owners or a pending deletion: check that it stays. One with a finalizer may stay only without --last-values.",
             ),
         ];
         limits.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()

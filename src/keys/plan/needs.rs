@@ -1,6 +1,7 @@
 //! Finds the objects that an object can't be without, and checks that each is there or is written.
 
 use std::collections::{HashMap, HashSet};
+use std::ops::Range;
 
 use super::skipped::{DERIVED, is_replaceable};
 use super::{Options, States, Steps, Verdict};
@@ -33,7 +34,7 @@ pub(in crate::keys) struct Need {
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::keys) enum Role {
-    /// Its namespace, CRD, node or Service. Any of that name will do.
+    /// Its namespace, CRD, node or Service, or a PVC of a StatefulSet. Any of that name will do.
     Place,
     /// An owner, with its UID.
     Owner(String),
@@ -186,12 +187,36 @@ impl<'k> Cluster<'k> {
             Details::Volume { claim: Some((name, uid)), is_retained: false, .. } => {
                 needs.push((object.key_of(CLAIMS, name), Role::Claim(uid.clone())));
             }
+            Details::Set { templates, ordinals, .. }
+                if !self.states.live.contains_key(&object.namesake(&object.resource)) =>
+            {
+                let claims =
+                    templates.iter().flat_map(|template| self.former_claims(object, template, ordinals));
+                needs.extend(claims.map(|key| (key, Role::Place)));
+            }
             Details::Pod { node, .. } if !node.is_empty() => {
                 needs.push((object.key_of(NODES, node), Role::Place));
             }
             _ => {}
         }
         needs.into_iter().map(|(key, role)| Need { key, role }).collect()
+    }
+
+    /// Returns the PVCs that a StatefulSet would replace by empty ones, except those that can only be written after it.
+    fn former_claims(&self, set: &Object, template: &str, ordinals: &Range<u64>) -> Vec<Vec<u8>> {
+        let prefix = set.key_of(CLAIMS, &format!("{}/{template}-{}-", set.namespace, set.name));
+        let found = self
+            .states
+            .from
+            .range(prefix.clone()..)
+            .map_while(|(key, it)| Some((key, key.strip_prefix(&*prefix)?, it)));
+        let used = found.filter_map(|(key, ordinal, version)| {
+            let owners = &version.restorable().object.as_ref()?.owners;
+            let comes_first = owners.len() <= 1 && owners.iter().all(|owner| owner.kind != "Pod");
+            (comes_first && ordinals.contains(&str::from_utf8(ordinal).ok()?.parse().ok()?))
+                .then(|| key.clone())
+        });
+        used.collect()
     }
 
     /// Returns the writes that lack what they need, each with its verdict.
@@ -249,6 +274,9 @@ impl<'k> Cluster<'k> {
             (Role::Claim(uid), _) if other.uid() != Some(uid) => Some("has another UID"),
             (Role::Claim(_), Details::Claim { volume }) if !["", &object.name].contains(&&**volume) => {
                 Some("is bound to another PV")
+            }
+            (Role::Volume, _) if other.is_ending() => {
+                Some("is about to lose its disk: give it the reclaim policy Retain now, and run this again")
             }
             (Role::Volume, Details::Volume { claim: Some((_, uid)), .. })
                 if Some(uid) != object.uid.as_ref() =>

@@ -10,6 +10,8 @@ pub(crate) enum Later {
     Nothing,
     /// Its last write has this revision.
     Written(i64),
+    /// Its last write is encrypted, and may be the one that began its deletion.
+    Hidden,
     /// The revisions in between are compacted.
     Unknown,
 }
@@ -19,6 +21,7 @@ impl Later {
         let Some(old) = change.before.filter(|_| change.was_deleted()) else { return Self::Nothing };
         match deleted.get(change.key).map(Version::restorable) {
             Some(last) if last.has_value_of(old.restorable()) => Self::Nothing,
+            Some(last) if may_hide_deletion(last) => Self::Hidden,
             Some(last) => Self::Written(last.mod_revision),
             None => Self::Unknown,
         }
@@ -29,7 +32,8 @@ impl Later {
 pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) {
     for (key, last) in deleted {
         let (old, last) = (from.get(key), last.restorable());
-        let is_wanted = options.last_values || old.is_some_and(|old| old.has_intent_of(last));
+        let is_wanted = (options.last_values && !may_hide_deletion(last))
+            || old.is_some_and(|old| old.has_intent_of(last));
         // Such a version shows that the moment is too late.
         if is_wanted && !old.is_some_and(Version::is_ending) {
             let mut last = last.clone();
@@ -38,4 +42,13 @@ pub(crate) fn choose_values(from: &mut Keys, deleted: &Keys, options: &Options) 
             from.insert(key.clone(), last);
         }
     }
+}
+
+/// Whether an opaque object may have a `deletionTimestamp`. Secrets and `ConfigMaps` rarely have finalizers, and take nothing with them.
+fn may_hide_deletion(last: &Version) -> bool {
+    let is_opaque = last
+        .object
+        .as_ref()
+        .is_some_and(|it| it.uid.is_none() && !["secrets", "configmaps"].contains(&&*it.resource));
+    is_opaque && last.mod_revision != last.create_revision
 }

@@ -9,7 +9,8 @@ use crate::keys::plan::{Later, Plan, Step, Verdict};
 use crate::member::ClusterId;
 use crate::text::printable;
 
-const OMITTED: &str = "was created after that moment, and then deleted: --last-values restores it";
+const OMITTED: &str =
+    "was created after that moment, and then deleted: --last-values or a later moment restores it";
 
 /// Returns what becomes of a key, and why.
 fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {

@@ -112,7 +112,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let filter = read.resolve(&filter)?;
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
-    let states = States { from: &read.earlier.state.keys, to, live: &live, deleted: &read.trail.deleted };
+    let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
     let mut plan = plan(states, &filter, &options).map_err(failed)?;
     let planned: Vec<Verdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
     if !is_json {
