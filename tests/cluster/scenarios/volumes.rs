@@ -196,6 +196,16 @@ fn snapshot_saved_without_a_quorum_is_imported_and_restored() {
     assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok().trim(), "blue");
     main.until("BackupReady", "True", "");
     assert!(run(&format!("top main -n {namespace}")).contains("/colors/"));
+
+    etcdctl(&main, &["put", "/colors/sky", "grey"]).ok();
+    main.delete();
+    main.until_gone();
+    let (annotation, moment) = imported.lines().last().unwrap().trim().split_once(": ").unwrap();
+    json_patch::merge(&mut spec, &json!({"replicas": 1, "volumeClaimTemplate": "again", "backup": backup}));
+    let metadata = json!({"name": "main", "annotations": {annotation: moment}});
+    shop.apply(&json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec}).to_string());
+    main.until_ready();
+    assert_eq!(etcdctl(&main, &["get", "/colors/sky", "--print-value-only"]).ok().trim(), "blue");
 }
 
 #[track_caller]
