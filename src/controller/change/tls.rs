@@ -97,8 +97,8 @@ impl Switch<'_> {
     /// yet, have nothing to lose. On the client port, bindings that work must keep working.
     fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), String> {
         if let (Port::Clients, Some((secrets, _))) = (self.port, self.secrets) {
-            let works = self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
-            return secrets.rejected_by_bindings(wanted).filter(|_| works).map_or(Ok(()), Err);
+            let works = || self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
+            return secrets.rejected_by_bindings(wanted).filter(|_| works()).map_or(Ok(()), Err);
         }
         let differs = present
             .certificates
