@@ -8,7 +8,7 @@ use object_store::{Error, ObjectStoreExt as _, PutMode, WriteMultipart};
 use rustix::io::Errno;
 use tokio::time::sleep;
 
-use super::{SILENCE, Store, StoreError, within};
+use super::{Provider, SILENCE, Store, StoreError, within};
 use crate::backup::cipher::Sealer;
 use crate::text::causes;
 
@@ -43,6 +43,7 @@ impl Store {
     async fn put(&self, name: &str, content: Bytes) -> Result<bool, StoreError> {
         self.must_exist()?;
         let (path, time) = (self.path(name), time_to_send(content.len()));
+        let is_directory = self.location.provider == Provider::Directory;
         let mut conflicts = 0;
         let error = loop {
             let is_conditional = !self.rejects_conditions.load(Ordering::Relaxed);
@@ -61,7 +62,8 @@ impl Store {
                 // Backblaze B2 and Alibaba OSS have no conditional writes. The client's error has the status only as text.
                 Err(error)
                     if is_conditional
-                        && (is_not_implemented(&causes(&error)) || lacks_hard_links(&error)) =>
+                        && (is_not_implemented(&causes(&error))
+                            || (is_directory && lacks_hard_links(&error))) =>
                 {
                     self.rejects_conditions.store(true, Ordering::Relaxed);
                 }
