@@ -156,7 +156,7 @@ impl Fault {
         self.says("request is too large") || self.says("message larger than max")
     }
 
-    pub(super) fn says(&self, words: &str) -> bool {
+    pub(crate) fn says(&self, words: &str) -> bool {
         self.message.contains(words)
     }
 

@@ -13,10 +13,12 @@ use super::endpoint::bounded;
 use super::{Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::pb::etcdserverpb::ResponseHeader;
-use crate::pb::walpb::{DeleteRange, Put};
+use crate::pb::walpb::{DeleteRange, Empty, LeaseGrant, Put};
 
 /// Number of keys in a page. With values of etcd's default maximum, that is 192 MiB.
 const PAGE: i64 = 128;
+/// Part of the error for a revision that etcd has dropped.
+pub(crate) const COMPACTED: &str = "has been compacted";
 /// A page may come through a slow tunnel.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -140,7 +142,16 @@ impl Endpoint {
 
     /// Reads one key.
     pub(crate) async fn get(&self, key: &[u8]) -> Result<Option<KeyValue>, Fault> {
-        Ok(self.range(RangeRequest { key: key.to_vec(), ..RangeRequest::default() }).await?.pairs.pop())
+        self.get_at(key, 0).await
+    }
+
+    /// Reads a key at a revision. 0 is the present one.
+    pub(crate) async fn get_at(&self, key: &[u8], revision: i64) -> Result<Option<KeyValue>, Fault> {
+        Ok(self
+            .range(RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() })
+            .await?
+            .pairs
+            .pop())
     }
 
     /// Reads the first keys with a prefix, from a key on.
@@ -153,7 +164,7 @@ impl Endpoint {
     pub(crate) async fn page_at(&self, prefix: &[u8], revision: i64) -> Result<Option<Page>, Fault> {
         let (key, range_end) = prefix_range(prefix, prefix);
         match self.range(RangeRequest { key, range_end, limit: PAGE, revision }).await {
-            Err(fault) if fault.says("has been compacted") => Ok(None),
+            Err(fault) if fault.says(COMPACTED) => Ok(None),
             page => page.map(Some),
         }
     }
@@ -168,6 +179,13 @@ impl Endpoint {
         let answer: TxnResponse =
             self.unary("/etcdserverpb.KV/Txn", TxnRequest { compare, success: vec![write] }).await?;
         Ok(answer.succeeded.then_some(answer.header.revision))
+    }
+
+    /// Creates a lease without keys.
+    pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), Fault> {
+        self.unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrant { ttl: seconds, id: 0 })
+            .await
+            .map(|Empty {}| ())
     }
 
     async fn range(&self, request: RangeRequest) -> Result<Page, Fault> {

@@ -3,7 +3,7 @@
 use super::live::Running;
 use super::state::{Keys, State, Version};
 use super::trail::Trail;
-use crate::etcd_client::kv::KeyValue;
+use crate::etcd_client::kv::{COMPACTED, KeyValue};
 use crate::etcd_client::{Fault, Kind};
 use crate::member::ClusterId;
 use crate::text::printable;
@@ -19,8 +19,8 @@ pub(crate) enum Discontinuity {
     )]
     Other(String),
     #[error(
-        "nothing shows that this is the cluster that was backed up: it has no key of the backup, and has compacted that revision. \
-         Check --endpoints, and then add --unchecked"
+        "nothing shows that this is the cluster that was backed up: no key of the backup was found in it or in its history. \
+         Check --endpoints and --from, and then add --unchecked"
     )]
     Unproven,
     #[error("{}", .0.to_person())]
@@ -40,15 +40,15 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
                 && (!is_untouched || (then.mod_revision == now.mod_revision && then.has_value_of(now)))
         };
         if !earlier.keys.get(key).is_some_and(agrees) {
-            return Err(format!(
-                "the cluster and the backup differ in {} at revision {}",
-                printable(key),
-                earlier.revision
-            ));
+            return Err(describe_difference(key, earlier.revision));
         }
         is_proven |= is_untouched;
     }
     Ok(is_proven)
+}
+
+fn describe_difference(key: &[u8], revision: i64) -> String {
+    format!("the cluster and the backup differ in {} at revision {revision}", printable(key))
 }
 
 impl Running {
@@ -78,7 +78,28 @@ impl Running {
             Err(Discontinuity::Other(_)) if to.is_none() => *trail = Trail::begin(from),
             Err(error) => return Err(error),
         }
-        is_proven.then_some(()).ok_or(Discontinuity::Unproven)
+        if is_proven {
+            return Ok(());
+        }
+        let at_moment = from.keys.iter().map(|(key, version)| (key, version, from.revision));
+        let deleted = trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));
+        for (key, version, revision) in at_moment.take(SAMPLE).chain(deleted.take(SAMPLE)) {
+            if self.remembers(key, version, revision).await? {
+                return Ok(());
+            }
+        }
+        Err(Discontinuity::Unproven)
+    }
+
+    /// Checks a key at an earlier revision. Returns `false` if that can't be read.
+    async fn remembers(&self, key: &[u8], version: &Version, revision: i64) -> Result<bool, Discontinuity> {
+        let found = match self.endpoint.get_at(key, revision).await {
+            Err(fault) if fault.kind == Kind::Authentication || fault.says(COMPACTED) => return Ok(false),
+            found => found?.as_ref().map(|pair| Version::of(pair.into())),
+        };
+        let is_same =
+            found.is_some_and(|it| it.mod_revision == version.mod_revision && it.has_value_of(version));
+        is_same.then_some(true).ok_or_else(|| Discontinuity::Other(describe_difference(key, revision)))
     }
 
     async fn once_had(&self, moment: &State, live: &State, prefix: &[u8]) -> Result<bool, Discontinuity> {

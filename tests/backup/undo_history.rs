@@ -124,6 +124,24 @@ fn cluster_with_the_same_id_and_another_history_is_refused() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
+fn emptied_cluster_is_recognized_by_its_history() {
+    let cluster = Cluster::start("3.6", 1);
+    let mut client = empty(&cluster);
+    let blank = delete(&mut client, b"\0", b"\0");
+    put(&mut client, b"/orders/17", b"paid");
+    save(&cluster, "before.db");
+    delete(&mut client, b"\0", b"\0");
+    save(&cluster, "after.db");
+
+    let mistyped = undo(&cluster, "before.db --prefix /oders/");
+    assert!(!String::from_utf8_lossy(&mistyped.stderr).contains("--unchecked"), "{mistyped:?}");
+    assert!(contents(&mut client).is_empty());
+    let undone = undo(&cluster, &format!("after.db --from revision:{blank} --last-values"));
+    assert!(contents(&mut client).into_values().eq([b"paid"]), "{undone:?}");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
 fn wrong_lease_is_undone_and_a_large_value_stops_no_other() {
     let cluster = Cluster::start_with("3.6", 1, &["--max-request-bytes=20000"]);
     let mut client = empty(&cluster);
