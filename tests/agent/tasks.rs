@@ -54,6 +54,28 @@ fn leader(shop: &Shop) -> u32 {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
+async fn compaction_lets_every_idle_member_defragment() {
+    for minor in ["3.5", "3.7"] {
+        let binary = etcd(minor);
+        let mut shop = Shop::open(3, &binary).await;
+        shop.form().await;
+        for _ in 0..30 {
+            shop.etcdctl(&shop.client_url(0), &["put", "k", &"v".repeat(120_000)]);
+        }
+        assert!(!carried_out(&shop, 0, json!({"compact": {}})).await.failed);
+        let deadline = Instant::now() + SOON;
+        loop {
+            let result = carried_out(&shop, 1, Task::Defragment { seconds: 60 }).await;
+            if result.message.contains("its database had") {
+                break;
+            }
+            assert!(Instant::now() < deadline, "{minor}: {result:?}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_full_cluster_accepts_writes_again_once_all_databases_are_defragmented() {
     for minor in ["3.5", "3.6", "3.7"] {
         let binary = etcd(minor);

@@ -5,8 +5,10 @@ use std::time::Duration;
 
 use super::Done;
 use crate::etcd_client::Endpoint;
+use crate::etcd_client::kv::COMPACTED;
 
 const TIME: Duration = Duration::from_mins(15);
+const LEASE_SECONDS: i64 = 2;
 
 pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done {
     // After a linearizable read, the member has applied all that is committed.
@@ -17,11 +19,15 @@ pub(super) async fn compact(own: Endpoint, revision: Option<NonZeroU64>) -> Done
     if revision > current {
         return Err(format!("the cluster is only at revision {current}: nothing was changed"));
     }
-    match own.compact(revision, TIME).await.map_err(|fault| fault.to_string()) {
+    let compacted = own.compact(revision, TIME).await;
+    // The other members count the freed pages as used until their next write, so in an idle cluster they wouldn't defragment.
+    // A lease writes now and when it expires, and changes no key. A full database rejects it, and is always defragmented.
+    let _ = own.grant_lease(LEASE_SECONDS).await;
+    match compacted.map_err(|fault| fault.to_string()) {
         Ok(()) => Ok(format!(
             "the history before revision {revision} is dropped; defragment to give the space back"
         )),
-        Err(fault) if fault.contains("has been compacted") => {
+        Err(fault) if fault.contains(COMPACTED) => {
             Ok(format!("the history before revision {revision} was dropped already"))
         }
         Err(fault) => Err(fault),
