@@ -13,3 +13,8 @@ pub mod database;
 pub mod follower;
 pub(crate) mod snapshot;
 pub mod wal;
+
+/// Returns the name of the directory, next to etcd's, in which an agent keeps the data of a cluster that was replaced.
+pub(crate) fn former_name(cluster: crate::member::ClusterId) -> String {
+    format!("former-{cluster}")
+}

@@ -361,7 +361,15 @@ async fn two_clusters_never_share_a_place() {
     // It takes the place of one that has ended.
     backup.stop();
     until("the second one begins", || clusters() == 2);
-    other.stop();
+    // A lost node notes no end. The member that is recovered has set the data of that cluster aside.
+    drop(other);
+    let third = Cluster::start("3.6", 1);
+    let recovered = Backup::start(&third, 0, &text, &[]);
+    until("the third one is rejected", || recovered.log().contains("a prefix of its own"));
+    let lost = second.endpoint(0).list(None).await.unwrap().cluster;
+    fs::create_dir(third.directory().join(format!("former-{lost}"))).unwrap();
+    until("the third one begins", || clusters() == 3);
+    recovered.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use super::record::{RecordState, sync_parent};
 use super::{RECOVERY, Volume};
 use crate::agent::decide::facts::{Data, Facts};
+use crate::data_dir::former_name;
 use crate::member::ClusterId;
 
 /// What has to be moved before a member can belong to the recorded cluster.
@@ -57,7 +58,7 @@ impl Volume {
     }
 
     pub(in crate::agent) fn former(&self, cluster: ClusterId) -> Self {
-        Self::new(&self.root.join(format!("former-{cluster}")))
+        Self::new(&self.root.join(former_name(cluster)))
     }
 
     /// Makes a move. If it is interrupted, the same one is decided again.

@@ -20,6 +20,7 @@ use crate::backup::recover::mark_of;
 use crate::backup::snapshot::now_in_seconds;
 use crate::backup::timeline::{Target, Timeline};
 use crate::data_dir::follower::FollowError;
+use crate::data_dir::former_name;
 use crate::data_dir::wal::{self, WalError};
 use crate::member::{ClusterId, MemberId};
 use crate::pb::backuppb::{Header, Mark};
@@ -254,11 +255,13 @@ impl Link {
     fn check_rival(&self, catalog: &Catalog, cluster: ClusterId) -> Result<(), ShipError> {
         let own = catalog.select(Some(cluster));
         let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
-        let others = catalog
-            .histories
-            .iter()
-            .filter(is_other)
-            .filter(|history| history.replaced().is_none() && !history.is_imported());
+        // A cluster that has lost its nodes notes no end in the store.
+        let is_former =
+            |history: &History| self.shipper.data.with_file_name(former_name(history.id.cluster)).exists();
+        let others =
+            catalog.histories.iter().filter(is_other).filter(|history| {
+                history.replaced().is_none() && !history.is_imported() && !is_former(history)
+            });
         let others: Vec<Timeline> = others.map(|history| history.timeline.clone()).collect();
         let empty = Timeline::empty(cluster);
         let Some(rival) = own.first().map_or(&empty, |own| &own.timeline).rival(&others, Timestamp::now())

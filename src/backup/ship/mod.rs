@@ -151,8 +151,8 @@ pub enum ShipError {
     Task(#[from] JoinError),
     /// Another cluster is backed up to the same place.
     #[error(
-        "{store} has the backups of cluster {rival}, which goes on: a recovery could take one cluster for the other. Give cluster \
-         {cluster} a prefix of its own. If {rival} has stopped, this one begins six minutes after its last upload"
+        "{store} has recent backups of cluster {rival}. If that has stopped, this backup begins six minutes after its last upload. \
+         If it goes on, give cluster {cluster} a prefix of its own, or a recovery could take one cluster for the other"
     )]
     Shared {
         /// The store.
