@@ -6,13 +6,13 @@ use crate::controller::render::{CONTAINER, COPY_AGENT};
 
 const REMOVED: &str = "(removed)";
 
-/// The containers whose arguments and logs are known.
-pub(super) const OWN_CONTAINERS: [&str; 6] =
-    [CONTAINER, COPY_AGENT, "backup-restore", "verify", "controller", "server"];
+/// The containers whose arguments and output are known: in the pods of an Etcd, and in those of the installation.
+pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, "backup-restore", "verify"];
+pub(super) const OF_INSTALLATION: &[&str] = &["controller", "server"];
 
 /// The domains of the annotations that keep their values.
-const KNOWN_DOMAINS: [&str; 5] =
-    ["etcd-warden.dev", "druid.gardener.cloud", "prometheus.io", "pv.kubernetes.io", "volume.kubernetes.io"];
+const KNOWN_DOMAINS: [&str; 4] =
+    ["etcd-warden.dev", "druid.gardener.cloud", "pv.kubernetes.io", "volume.kubernetes.io"];
 
 /// The last words of the fields in etcd's log that keep their text. Others, such as `request`, can quote keys and tokens.
 const KNOWN_FIELDS: [&str; 27] = [
@@ -45,22 +45,30 @@ const KNOWN_FIELDS: [&str; 27] = [
     "version",
 ];
 
-/// Removes the free text that people put into Kubernetes objects, at any depth.
-pub(super) fn object(value: &mut Value) {
+/// Removes the free text that people and sidecars put into Kubernetes objects, at any depth. `own` are the known containers.
+pub(super) fn object(value: &mut Value, own: &[&str]) {
     match value {
-        Value::Array(items) => items.iter_mut().for_each(object),
+        Value::String(text) => *text = until_request(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| object(item, own)),
         Value::Object(fields) => {
             fields.remove("managedFields");
+            // An event about a container can quote the output of its probe.
+            let about = fields
+                .get("involvedObject")
+                .and_then(|it| it.get("fieldPath")?.as_str()?.split(['{', '}']).nth(1));
+            if about.is_some_and(|container| !own.contains(&container)) {
+                keep_only(fields, |key| key != "message");
+            }
             for (name, value) in fields {
-                field(name, value);
-                object(value);
+                field(name, value, own);
+                object(value, own);
             }
         }
         _ => {}
     }
 }
 
-fn field(name: &str, value: &mut Value) {
+fn field(name: &str, value: &mut Value, own: &[&str]) {
     match (name, value) {
         ("annotations", Value::Object(all)) => {
             keep_only(all, |key| {
@@ -75,10 +83,20 @@ fn field(name: &str, value: &mut Value) {
                 keep_only(variable, |key| is_flag || key != "value");
             }
         }
-        ("containers" | "initContainers" | "ephemeralContainers", Value::Array(all)) => {
+        (
+            "containers"
+            | "initContainers"
+            | "ephemeralContainers"
+            | "containerStatuses"
+            | "initContainerStatuses"
+            | "ephemeralContainerStatuses",
+            Value::Array(all),
+        ) => {
             for container in all.iter_mut().filter_map(Value::as_object_mut) {
-                let is_own = OWN_CONTAINERS.contains(&name_of(container));
-                keep_only(container, |key| is_own || ["name", "image", "resources", "ports"].contains(&key));
+                let is_own = own.contains(&name_of(container));
+                keep_only(container, |key| {
+                    is_own || ["name", "image", "resources", "ports", "ready", "restartCount"].contains(&key)
+                });
             }
         }
         _ => {}
@@ -96,7 +114,7 @@ fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
 /// Cleans the log of a member's container, which has the lines of etcd-warden and those of etcd.
 pub(super) fn member_log(log: &str) -> String {
     let clean = |line: &str| match serde_json::from_str::<Map<String, Value>>(line) {
-        Ok(fields) if is_own_line(&fields) => line.to_owned(),
+        Ok(fields) if is_own_line(&fields) => until_request(line),
         Ok(mut fields) => {
             for (key, value) in &mut fields {
                 let is_known =
@@ -119,6 +137,15 @@ fn is_own_line(fields: &Map<String, Value>) -> bool {
     fields.contains_key("timestamp") && fields.contains_key("level")
 }
 
+/// Cuts a message that quotes etcd where it shows a request, as in `put:<key:"…"`. The quotation marks may be escaped.
+pub(super) fn until_request(text: &str) -> String {
+    let mut colons = text.match_indices(':').map(|(at, _)| text.split_at(at));
+    let field = colons.find(|(name, rest)| {
+        name.ends_with(char::is_alphabetic) && rest.trim_start_matches([':', '\\']).starts_with('"')
+    });
+    field.map_or_else(|| text.to_owned(), |(start, _)| format!("{start} {REMOVED}"))
+}
+
 /// Cuts a text at the first field with a quoted value, as Protocol Buffers and JSON print it.
 fn until_quoted_field(text: &str) -> String {
     let first = [":\"", "\": "]
@@ -130,15 +157,17 @@ fn until_quoted_field(text: &str) -> String {
 
 /// Removes the lines about other Etcds from the log of a controller or a server, and audit records, which contain manifests.
 pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
-    let is_kept = |line: &&str| match serde_json::from_str::<Map<String, Value>>(line) {
-        Ok(fields) => {
-            let is = |key: &str, wanted: &str| fields.get(key).is_none_or(|value| value == wanted);
-            is_own_line(&fields) && is("namespace", namespace) && is("name", name)
+    let wanted = [("namespace", namespace), ("name", name)];
+    let is_kept = |line: &&str| {
+        if let Ok(fields) = serde_json::from_str::<Map<String, Value>>(line) {
+            return is_own_line(&fields)
+                && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own));
         }
         // Text, such as a panic. A piece of an audit record has quoted names.
-        Err(_) => !line.contains("\":"),
+        let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
+        !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
     };
-    log.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect()
+    log.lines().filter(is_kept).map(|line| until_request(line) + "\n").collect()
 }
 
 /// Removes user, password and query from each URL.
@@ -151,10 +180,11 @@ pub(super) fn urls(text: &str) -> String {
         clean.push_str("://");
         // An image's digest follows an @, too.
         let url = match url.rsplit_once('@').filter(|(_, host)| !host.starts_with("sha256:")) {
+            Some((start, _)) if start.contains(['?', '#']) => REMOVED.to_owned(),
             Some((_, host)) => format!("{REMOVED}@{host}"),
             None => url.to_owned(),
         };
-        match url.split_once('?') {
+        match url.split_once(['?', '#']) {
             Some((path, _)) => clean.extend([path, "?", REMOVED]),
             None => clean.push_str(&url),
         }
@@ -177,17 +207,22 @@ mod tests {
     fn free_text_of_objects_is_removed() {
         let mut pod = json!({
             "metadata": {"annotations": {"kubectl.kubernetes.io/last-applied-configuration": "PLANTED", "etcd-warden.dev/lead": "KEPT"}},
+            "status": {
+                "containerStatuses": [{"name": "server", "state": {"terminated": {"message": "PLANTED"}}}],
+                "conditions": [{"message": r#"image "a": KEPT, put:<key:\"PLANTED\">"#}],
+            },
+            "event": {"involvedObject": {"fieldPath": "spec.containers{server}"}, "message": "PLANTED"},
             "spec": {
                 "containers": [
                     {"name": "etcd", "args": ["KEPT"], "env": [{"name": "KEPT", "value": "PLANTED"}]},
-                    {"name": "sidecar", "image": "KEPT", "args": ["PLANTED"]},
+                    {"name": "server", "image": "KEPT", "args": ["PLANTED"]},
                 ],
                 "ephemeralContainers": [{"name": "debug", "command": ["etcdctl", "--user=root:PLANTED"]}],
                 "volumes": [{"csi": {"volumeAttributes": {"token": "PLANTED"}}}],
             },
         });
-        object(&mut pod);
-        assert_clean(&pod.to_string(), 4);
+        object(&mut pod, OF_ETCD);
+        assert_clean(&pod.to_string(), 5);
     }
 
     #[test]
@@ -196,7 +231,7 @@ mod tests {
 {"level":"panic","error":"KEPT put:<key:\"PLANTED\" value:\"PLANTED\">"}
 2026-01-01 warn KEPT {"token": "PLANTED"}
 {"level":"warn","request":"PLANTED, cut o
-{"timestamp":"2026-01-01","level":"INFO","step":"KEPT"}"#;
+{"timestamp":"2026-01-01","level":"INFO","step":"KEPT","said":"value:\"PLANTED\""}"#;
         assert_clean(&member_log(log), 5);
     }
 
@@ -206,6 +241,7 @@ mod tests {
 {"timestamp":"1","level":"INFO","namespace":"bank","name":"main","message":"PLANTED"}
 {"time":"1","decision":"rejected","manifest":{"env":"PLANTED"}}
 ue":"PLANTED"}}
+INFO PLANTED namespace=bank name=main
 thread 'main' panicked: KEPT"#;
         assert_clean(&shared_log(log, "shop", "main"), 2);
     }
@@ -213,7 +249,9 @@ thread 'main' panicked: KEPT"#;
     #[test]
     fn credentials_in_urls_are_removed() {
         assert_clean(
-            &urls("at http://me:PLANTED/@PLANTED@KEPT:80/KEPT?sig=PLANTED \"s3://KEPT\" KEPT@example"),
+            &urls(
+                "at http://me:PLANTED/@PLANTED@KEPT:80/KEPT?sig=PLANTED \"s3://KEPT\" KEPT@example http://h/?a@b&PLANTED",
+            ),
             4,
         );
     }

@@ -8,14 +8,14 @@ use futures_util::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::api::core::v1::{Event, LimitRange, PersistentVolumeClaim, Pod, ResourceQuota};
+use k8s_openapi::api::core::v1::{Event, LimitRange, Node, PersistentVolumeClaim, Pod, ResourceQuota};
 use kube::api::{ListParams, LogParams};
 use kube::core::{ApiResource, DynamicObject};
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 use zip::write::SimpleFileOptions;
 
-use super::redact::{self, OWN_CONTAINERS};
+use super::redact::{self, OF_ETCD, OF_INSTALLATION};
 use super::{Named, RemoteError};
 use crate::controller::render::{selector, verification_name};
 use crate::controller::{Kind, TASKS, ops_tasks};
@@ -39,18 +39,29 @@ impl<'a> Report<'a> {
     pub(crate) async fn collect(named: &'a Named, home: &str, version: &str) -> Result<Self, RemoteError> {
         let mut report =
             Self { named, files: BTreeMap::new(), names: BTreeSet::new(), missing: BTreeSet::new() };
-        report.add_objects("objects/etcd", &[named.read().await?]);
+        report.add_objects("objects/etcd", &[named.read().await?], OF_ETCD);
         let summary = report.note(named.summary().await);
         let lines = summary.iter().flat_map(|summary| summary.lines(Ages::At(Timestamp::now())));
-        report.add_text("status.txt".to_owned(), &lines.map(|line| line.text + "\n").collect::<String>());
-        let mut pods = report.collect_objects().await;
-        pods.extend(report.collect_installation(home).await);
-        report.collect_logs(&pods).await;
+        report.add_text(
+            "status.txt".to_owned(),
+            &lines.map(|line| redact::until_request(&line.text) + "\n").collect::<String>(),
+        );
+        let pods = report.collect_objects().await;
+        report.collect_logs(&pods, OF_ETCD, redact::member_log).await;
+        let shared = report.collect_installation(home).await;
+        report
+            .collect_logs(&shared, OF_INSTALLATION, |log| {
+                redact::shared_log(log, &named.namespace, &named.name)
+            })
+            .await;
 
         let server = Target::all("get", "version").call(named.cluster.client.apiserver_version()).await;
         let members = summary.iter().flat_map(|summary| &summary.overview.members);
-        let images =
-            pods.iter().flat_map(containers).filter_map(|container| container.get("image")?.as_str());
+        let images = pods
+            .iter()
+            .chain(&shared)
+            .flat_map(containers)
+            .filter_map(|container| container.get("image")?.as_str());
         let versions = json!({
             "command": version,
             "kubernetes": report.note(server).map(|server| server.git_version),
@@ -80,26 +91,62 @@ impl<'a> Report<'a> {
         let verification = format!("app.kubernetes.io/name={}", verification_name(name));
         let rendered = Kind::ALL.map(|kind| (kind.resource(), kind.api_resource(), own.as_str()));
         let others = [
-            ("persistentvolumeclaims", ApiResource::erase::<PersistentVolumeClaim>(&()), own.as_str()),
-            ("cronjobs.batch", ApiResource::erase::<CronJob>(&()), &verification),
+            ("cronjobs.batch", ApiResource::erase::<CronJob>(&()), verification.as_str()),
             ("resourcequotas", ApiResource::erase::<ResourceQuota>(&()), ""),
             ("limitranges", ApiResource::erase::<LimitRange>(&()), ""),
         ];
         for (title, resource, labels) in rendered.into_iter().chain(others) {
             let objects = self.list(namespace, title, &resource, labels).await;
-            self.add_objects(&format!("objects/{}", resource.plural), &objects);
+            self.add_objects(&format!("objects/{}", resource.plural), &objects, OF_ETCD);
         }
         let mut tasks = self.list(namespace, TASKS, &ops_tasks(), "").await;
         tasks.retain(|task| text_at(task, "/spec/etcdName") == name);
-        self.add_objects("objects/etcdopstasks", &tasks);
+        self.add_objects("objects/etcdopstasks", &tasks, OF_ETCD);
         let mut pods = self.list_pods(namespace, &own).await;
+        if pods.is_empty() {
+            self.missing.insert(format!(
+                "no pod has the labels {own}: the Etcd is hibernated, is etcd-druid's, or has no pods yet"
+            ));
+        }
         pods.extend(self.list_pods(namespace, &verification).await);
-        self.add_objects("objects/pods", &pods);
+        self.add_objects("objects/pods", &pods, OF_ETCD);
+        self.collect_claims(&pods).await;
+        self.collect_nodes(&pods).await;
         let mut events = self.list(namespace, "events", &ApiResource::erase::<Event>(&()), "").await;
         events.retain(|event| self.names.contains(text_at(event, "/involvedObject/name")));
         events.sort_by_key(DynamicObject::creation_timestamp);
-        self.add_objects("events", &events);
+        self.add_objects("events", &events, OF_ETCD);
         pods
+    }
+
+    /// Adds the Etcd's PVCs. Those that a person has created have no labels.
+    async fn collect_claims(&mut self, pods: &[DynamicObject]) {
+        let Named { namespace, name, .. } = self.named;
+        let volumes = pods.iter().filter_map(|pod| pod.data.pointer("/spec/volumes")?.as_array()).flatten();
+        let mounted: BTreeSet<&str> = volumes
+            .filter_map(|volume| volume.pointer("/persistentVolumeClaim/claimName")?.as_str())
+            .collect();
+        let resource = ApiResource::erase::<PersistentVolumeClaim>(&());
+        let mut claims = self.list(namespace, "persistentvolumeclaims", &resource, "").await;
+        claims.retain(|claim| {
+            claim.labels().get("app.kubernetes.io/part-of") == Some(name)
+                || mounted.contains(claim.name_any().as_str())
+        });
+        self.add_objects("objects/persistentvolumeclaims", &claims, OF_ETCD);
+    }
+
+    /// Adds the taints and conditions of the pods' nodes.
+    async fn collect_nodes(&mut self, pods: &[DynamicObject]) {
+        let api: Api<Node> = Api::all(self.named.cluster.client.clone());
+        let names: BTreeSet<&str> =
+            pods.iter().filter_map(|pod| pod.data.pointer("/spec/nodeName")?.as_str()).collect();
+        for name in names {
+            let read = Target::all("get", "nodes").call(api.get(name)).await;
+            if let Some(Node { spec, status, .. }) = self.note(read) {
+                let state = json!({"taints": spec.and_then(|it| it.taints), "conditions": status.and_then(|it| it.conditions)});
+                self.add_text(format!("nodes/{name}.json"), &format!("{state:#}\n"));
+            }
+        }
     }
 
     /// Adds etcd-warden's own objects. Returns its pods.
@@ -107,9 +154,9 @@ impl<'a> Report<'a> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
         let deployments =
             self.list(home, "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
-        self.add_objects("installation/deployments", &deployments);
+        self.add_objects("installation/deployments", &deployments, OF_INSTALLATION);
         let pods = self.list_pods(home, LABEL).await;
-        self.add_objects("installation/pods", &pods);
+        self.add_objects("installation/pods", &pods, OF_INSTALLATION);
         if pods.is_empty() {
             self.missing.insert(format!(
                 "no pod of etcd-warden was found in the namespace {home}: check --controller-namespace"
@@ -118,10 +165,12 @@ impl<'a> Report<'a> {
         pods
     }
 
-    /// Reads all logs at once, since each request to a lost node takes until its timeout.
-    async fn collect_logs(&mut self, pods: &[DynamicObject]) {
+    /// Reads all logs at once, since each request to a lost node takes until its timeout. A sidecar may log anything.
+    async fn collect_logs(&mut self, pods: &[DynamicObject], own: &[&str], clean: impl Fn(&str) -> String) {
         let named = self.named;
-        let wanted = pods.iter().flat_map(|pod| runs(pod).map(move |run| (pod, run)));
+        let wanted = pods.iter().flat_map(|pod| {
+            runs(pod).filter(|(container, _)| own.contains(container)).map(move |run| (pod, run))
+        });
         let reads = wanted.map(async |(pod, (container, previous))| {
             let (namespace, name) = (pod.namespace().unwrap_or_default(), pod.name_any());
             let api: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &namespace);
@@ -134,11 +183,6 @@ impl<'a> Report<'a> {
             let log = Target::in_namespace("get", "pods/log", &namespace, &name)
                 .call(api.logs(&name, &params))
                 .await?;
-            let log = if ["controller", "server"].contains(&container) {
-                redact::shared_log(&log, &named.namespace, &named.name)
-            } else {
-                redact::member_log(&log)
-            };
             Ok::<_, RemoteError>((
                 format!("logs/{name}/{container}{}.log", if previous { ".previous" } else { "" }),
                 log,
@@ -146,7 +190,7 @@ impl<'a> Report<'a> {
         });
         for read in join_all(reads).await {
             if let Some((file, log)) = self.note(read) {
-                self.add_text(file, &log);
+                self.add_text(file, &clean(&log));
             }
         }
     }
@@ -177,11 +221,11 @@ impl<'a> Report<'a> {
         read.map_err(|error| self.missing.insert(error.into().to_string())).ok()
     }
 
-    fn add_objects(&mut self, file: &str, objects: &[DynamicObject]) {
+    fn add_objects(&mut self, file: &str, objects: &[DynamicObject], own: &[&str]) {
         self.names.extend(objects.iter().map(DynamicObject::name_any));
         if !objects.is_empty() {
             let mut all = json!(objects);
-            redact::object(&mut all);
+            redact::object(&mut all, own);
             self.add_text(format!("{file}.json"), &format!("{all:#}\n"));
         }
     }
@@ -203,10 +247,10 @@ fn containers(pod: &DynamicObject) -> impl Iterator<Item = &Value> {
     lists.into_iter().filter_map(|list| pod.data.pointer(list)?.as_array()).flatten()
 }
 
-/// Lists the logs that a pod has: each with its container, and whether it is that of the previous run. A sidecar may log anything.
+/// Lists the logs that a pod has: each with its container, and whether it is that of the previous run.
 fn runs(pod: &DynamicObject) -> impl Iterator<Item = (&str, bool)> {
     containers(pod).flat_map(|status| {
-        let name = status.get("name").and_then(Value::as_str).filter(|name| OWN_CONTAINERS.contains(name));
+        let name = status.get("name").and_then(Value::as_str);
         let present = status.pointer("/state/waiting").is_none().then_some(false);
         let previous = status.pointer("/lastState/terminated").map(|_| true);
         present.into_iter().chain(previous).filter_map(move |previous| Some((name?, previous)))
