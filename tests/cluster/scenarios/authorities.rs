@@ -16,7 +16,7 @@ const TRUSTED: [&str; 2] = ["/var/etcd/ssl/peer/ca/ca.crt", "/var/etcd/ssl/ca/ca
 
 /// Follows the documented order: both authorities are trusted, then the new one signs, then it alone is trusted.
 #[test]
-#[ignore = "needs a test bed: tests/run smoke"]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn a_changed_authority_restarts_members_one_by_one_the_leader_last_and_loses_no_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();

@@ -37,7 +37,7 @@ fn events(shop: &Namespace<'_>, reason: &str) -> Vec<String> {
 
 /// The leader goes too, and the controllers are killed meanwhile. Members that come back find the volumes that they left.
 #[test]
-#[ignore = "needs a test bed: tests/run smoke"]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn five_members_become_three_and_one_and_three_again_while_clients_write() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();

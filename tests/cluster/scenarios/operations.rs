@@ -53,7 +53,7 @@ pub(super) fn refused(etcd: &Etcd<'_>, arguments: &[&str]) -> String {
 
 /// `OPERATIONS=50` sets their number. The long form spreads them over four clusters.
 #[test]
-#[ignore = "needs a test bed: tests/run smoke"]
+#[ignore = "needs a test bed: tests/run scenarios"]
 fn operations_in_random_order_outlive_kills_and_lose_nothing() {
     // The kills would delay other scenarios.
     let installed = &Installed::start_with_controller();
