@@ -114,7 +114,8 @@ fn measure(
     let is_met = failed <= usize::from(elections > 0) && lost == 0 && ratio <= RATIO_MAX;
     if !is_met {
         let log = shop.kubectl(&["logs", "clients", &format!("--since={}s", began.elapsed().as_secs())]).ok();
-        std::fs::write(format!("{}/clients-{}-{change}.log", env!("CARGO_TARGET_TMPDIR"), shop.name), log)
+        let now = jiff::Timestamp::now().strftime("%Y%m%d-%H%M");
+        std::fs::write(format!("{}/clients-{now}-{scheme}-{change}.log", env!("CARGO_TARGET_TMPDIR")), log)
             .unwrap();
     }
     (pause, is_met)
