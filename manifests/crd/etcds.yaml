@@ -348,9 +348,7 @@ spec:
                         type: integer
                     type: object
                   store:
-                    description: >-
-                      Where to write backups. Without it, there are none. Changing it can restart
-                      members or stop or move backups.
+                    description: "Where to write backups. Default: no backups. Changing it can restart members or stop or move backups."
                     properties:
                       container:
                         description: "Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ - Changing it can restart members or stop or move backups."
@@ -420,7 +418,7 @@ spec:
                         description: Secret with the certificate of the CA.
                         properties:
                           dataKey:
-                            description: Key of the certificate in the Secret. Without it, ca.crt.
+                            description: "Key of the certificate in the Secret. Default: ca.crt."
                             type: string
                           name:
                             description: Name of the Secret.
@@ -655,7 +653,7 @@ spec:
                         description: Secret with the certificate of the CA.
                         properties:
                           dataKey:
-                            description: Key of the certificate in the Secret. Without it, ca.crt.
+                            description: "Key of the certificate in the Secret. Default: ca.crt."
                             type: string
                           name:
                             description: Name of the Secret.
@@ -751,7 +749,7 @@ spec:
                         description: Secret with the certificate of the CA.
                         properties:
                           dataKey:
-                            description: Key of the certificate in the Secret. Without it, ca.crt.
+                            description: "Key of the certificate in the Secret. Default: ca.crt."
                             type: string
                           name:
                             description: Name of the Secret.

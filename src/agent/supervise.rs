@@ -177,7 +177,7 @@ impl Agent {
         let is_damaged = why == WaitReason::DataLost && self.ends >= ENDS_MAX && run.joins.is_none();
         let remedy = if is_damaged && matches!(facts.data, Data::Log { .. }) {
             format!(
-                ". While the other members have a quorum, delete the claim of pod {} and the pod: the member joins again",
+                ". While the other members have a quorum, delete the PVC of pod {} and the pod: the member joins again",
                 facts.pod()
             )
         } else {

@@ -4,9 +4,13 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 use clap::Command;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// The flags with a value that kubectl also takes before its command.
 const GLOBAL: [&str; 4] = ["-n", "--namespace", "--context", "--kubeconfig"];
+
+/// The commands that ignore those flags, which an alias in a shell puts before every command.
+const OFFLINE: [&str; 3] = ["explain", "help", "version"];
 
 /// Whether kubectl runs the program as its plugin.
 pub(super) fn is_plugin(arguments: &[OsString]) -> bool {
@@ -43,7 +47,23 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
             }
         }
     }
+    if names.get(1).is_some_and(|name| OFFLINE.iter().any(|offline| name == offline)) {
+        flags.clear();
+    }
     Some(names.into_iter().chain(flags).chain(rest).cloned().collect())
+}
+
+/// Suggests the whole name for a command that was given without its group, such as `undo` for `backup undo`.
+pub(super) fn suggest_group(mut error: clap::Error, root: &Command) -> clap::Error {
+    let unknown =
+        error.get(ContextKind::InvalidSubcommand).filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
+    let name = unknown.map(ToString::to_string).unwrap_or_default();
+    let groups = root.get_subcommands().filter(|group| group.find_subcommand(&name).is_some());
+    let meant: Vec<String> = groups.map(|group| format!("{group} {name}")).collect();
+    if !meant.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(meant));
+    }
+    error
 }
 
 /// Inserts `serve` if the arguments name no command: if there are none, or if they begin with a flag.
@@ -85,12 +105,19 @@ mod tests {
     }
 
     #[test]
+    fn command_without_its_group_is_suggested() {
+        let error = crate::cli::parse(arguments("it undo main")).unwrap_err().to_string();
+        assert!(error.contains("'backup undo'"), "{error}");
+    }
+
+    #[test]
     fn global_flags_may_precede_the_command() {
         for (given, meant) in [
             ("it -n shop status main", "it status -n shop main"),
             ("it -n backup --context=a defrag main", "it defrag -n backup --context=a main"),
             ("it --kubeconfig k backup -nshop list main", "it backup list --kubeconfig k -nshop main"),
             ("it -n shop etcdctl main -- get -n", "it etcdctl -n shop main -- get -n"),
+            ("it -n shop explain NoSpace", "it explain NoSpace"),
             ("it -n shop stauts main", "it stauts -n shop main"),
         ] {
             assert_eq!(normalize(&command(), arguments(given)), arguments(meant));

@@ -224,7 +224,9 @@ fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
     let arguments = arguments::normalize(&command, arguments);
     let matches = command.clone().try_get_matches_from(&arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
-    parsed.map_err(|error| environment::with_variable(error, &command, &arguments))
+    parsed.map_err(|error| {
+        environment::with_variable(arguments::suggest_group(error, &command), &command, &arguments)
+    })
 }
 
 fn with_variables(command: clap::Command) -> clap::Command {
@@ -340,7 +342,7 @@ mod tests {
         for line in [
             "status -A",
             "status -o yaml",
-            "-n shop status etcd/main",
+            "-n shop status etcd.druid.gardener.cloud/main",
             "version",
             "lint -o json .",
             "restore main -y -o json",

@@ -60,9 +60,10 @@ impl Selection {
 
 /// Parses the name of an Etcd, also as `kubectl get -o name` prints it.
 pub(super) fn etcd_name(text: &str) -> Result<String, String> {
-    let is_kind = |kind: &str| matches!(kind.to_lowercase().split('.').next(), Some("etcd" | "etcds"));
     match text.split_once('/') {
-        Some((kind, name)) if is_kind(kind) => etcd_name(name),
+        Some(("etcd.druid.gardener.cloud", name)) => etcd_name(name),
+        // That is a kind, and a common name of a namespace.
+        Some(("etcd", name)) => Err(format!("write only {name}, and its namespace after -n")),
         Some((namespace, name)) => Err(format!("write the namespace as a flag: {name} -n {namespace}")),
         None if text.is_empty() => Err("name an Etcd: etcd-warden status -A lists them".to_owned()),
         None => Ok(text.to_owned()),

@@ -71,7 +71,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
         name: ALLOW_QUORUM_LOSS,
         values: SWITCH,
         effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rules.md#hibernate-or-delete-a-joined-etcd), and remove \
-                 its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller reads it too, and \
+                 its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller then \
                  stops waiting for members that can't leave.",
         needs_controller: false,
         accepts: is_switch,

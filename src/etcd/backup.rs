@@ -23,7 +23,7 @@ resource! {
         /// TLS for the backup process. The default is plain HTTP.
         #[effect(Ignored("the backup process has no port"))]
         "tls" => tls: Tls<'a>?,
-        /// Where to write backups. Without it, there are none.
+        /// Where to write backups. Default: no backups.
         #[effect(Restart, BackupsInterrupted)]
         #[validate(nested)]
         "store" => store: Store<'a>?,

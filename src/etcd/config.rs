@@ -245,7 +245,7 @@ impl Schema for CaSecretRef {
         with_property::<Text<'_>>(
             OwnedSecretRef::schema(),
             "dataKey",
-            "Key of the certificate in the Secret. Without it, ca.crt.",
+            "Key of the certificate in the Secret. Default: ca.crt.",
         )
     }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::controller::{self, Etcd, Pod, ReportState};
-use crate::member::{Listed, Progress, Role, Waiting, quorum};
+use crate::member::{Listed, Progress, Role, WaitReason, Waiting, quorum};
 
 /// One member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -20,7 +20,7 @@ pub struct Member {
     /// Its role in the cluster, if that is known.
     pub role: Option<Role>,
     /// Whether it votes and answers linearizable reads. For a member outside of this Etcd, only `Some(false)` is known:
-    /// a member of this Etcd doesn't reach it, or finds it unhealthy.
+    /// a member of this Etcd doesn't reach it, or finds it unhealthy. `None` also if its report may be out of date.
     pub ready: Option<bool>,
     /// Its version of etcd.
     pub etcd_version: Option<String>,
@@ -137,17 +137,31 @@ fn own(etcd: &Etcd, pods: &[Pod], ordinal: u32) -> Member {
     let report = pod.and_then(Pod::report);
     let recorded = etcd.status.members.iter().find(|member| member.name == name);
     let id = report.and_then(|report| report.id).map(|id| id.to_string());
+    let doubt = pod.and_then(|pod| describe_doubt(pod, pods));
     Member {
         of: Of::Own,
         id: id.or_else(|| recorded.and_then(|recorded| recorded.id.clone())),
         role: pod.and_then(|pod| pod.role_among(pods)),
-        ready: Some(pod.is_some_and(Pod::proves_quorum)),
+        ready: doubt.is_none().then(|| pod.is_some_and(Pod::proves_quorum)),
         etcd_version: report.and_then(|report| report.etcd_version.clone()),
-        trouble: trouble(etcd, ordinal, pod),
+        trouble: trouble(etcd, ordinal, pod).or(doubt),
         waiting: report.and_then(|report| report.waiting.clone()),
         progress: report.and_then(|report| report.progress),
         name,
     }
+}
+
+/// A pod whose node has lost power stays ready for most of a minute, with its last report. A member that runs notices within
+/// seconds that another has no quorum.
+fn describe_doubt(pod: &Pod, pods: &[Pod]) -> Option<String> {
+    let seen = &pod.report().filter(|_| pod.proves_quorum())?.members;
+    let is_seen_healthy = |id| seen.iter().any(|listed| listed.id == id && !listed.unhealthy);
+    let other = pods
+        .iter()
+        .filter(|other| other.is_voter() && !other.is_leaving() && !other.is_terminating)
+        .filter(|other| other.wait_reason() == Some(WaitReason::Unhealthy))
+        .find(|other| other.report().and_then(|report| report.id).is_some_and(is_seen_healthy))?;
+    Some(format!("{} may be down: it hasn't noticed that {} has no quorum", pod.name, other.name))
 }
 
 /// Explains a problem that the agent can't report.

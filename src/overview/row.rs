@@ -86,12 +86,16 @@ impl Row {
                 .filter(|_| phase == "Joining")
                 .fold(phase.clone(), |phase, join| format!("{phase}, {join}")),
             ready: format!("{ready}/{}", etcd.spec.replicas),
-            problem: shortened(
-                &problem.filter(|_| level != Level::Hibernated).unwrap_or_default(),
-                PROBLEM_MAX,
-            ),
+            problem: abridge(&problem.filter(|_| level != Level::Hibernated).unwrap_or_default()),
         }
     }
+}
+
+/// Keeps the sentences and clauses that fit into a row.
+fn abridge(problem: &str) -> String {
+    let ends = [". ", "; "].into_iter().flat_map(|mark| problem.match_indices(mark)).map(|(at, _)| at);
+    let end = ends.chain([problem.len()]).filter(|end| *end <= PROBLEM_MAX).max();
+    shortened(end.and_then(|end| problem.get(..end)).unwrap_or(problem), PROBLEM_MAX)
 }
 
 /// Formats rows for a person.
@@ -108,4 +112,17 @@ pub(crate) fn table(rows: &[Row]) -> Vec<Line> {
         Level::Healthy | Level::Hibernated => Mark::Plain,
     });
     [Mark::Title].into_iter().chain(marks).zip(texts).map(|(mark, text)| Line { mark, text }).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_problem_ends_with_a_whole_clause() {
+        let long = "ü".repeat(300);
+        assert_eq!(abridge("no quorum; main-0 waits"), "no quorum; main-0 waits");
+        assert_eq!(abridge(&format!("no quorum; main-0 waits. {long}")), "no quorum; main-0 waits");
+        assert_eq!(abridge(&long).chars().count(), PROBLEM_MAX);
+    }
 }

@@ -167,6 +167,20 @@ fn quorum_is_shown_only_if_proved() {
 }
 
 #[test]
+fn report_from_before_an_outage_proves_no_quorum() {
+    let waiting =
+        Waiting { why: WaitReason::Unhealthy, message: "no leader".to_owned(), since: STARTED.to_owned() };
+    let survivor = Report { waiting: Some(waiting), ..report(0, Role::Voter) };
+    for has_noticed in [false, true] {
+        let mut other = report(1, Role::Leader);
+        other.members[0].unhealthy = has_noticed;
+        let overview = Overview::of(&joining(), &[pod(0, &survivor, true), pod(1, &other, true)], None);
+        assert_eq!(overview.votes.unwrap().prove_quorum(), has_noticed);
+        assert_eq!(shown(&overview, Ages::Without).contains("c2-1 may be down"), !has_noticed);
+    }
+}
+
+#[test]
 fn advice_names_what_will_do_harm() {
     let mut report = report(0, Role::Leader);
     report.quota_used = Some(85);
@@ -174,7 +188,8 @@ fn advice_names_what_will_do_harm() {
     let mut etcd = joining();
     etcd.status.join = Some("joined".to_owned());
     let text = shown(&Overview::of(&etcd, &[pod(0, &report, true)], None), Ages::Without);
-    for expected in ["of c2-0 expires at 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"] {
+    for expected in ["of c2-0 is valid until 2027-01-01T00:00:00Z (/tls.crt)", "c2-0 uses 85 % of its quota"]
+    {
         assert!(text.contains(expected), "{expected}: {text}");
     }
     for only_later in ["there are no backups", "an odd number"] {

@@ -17,6 +17,9 @@ const TEXT_MAX: usize = 600;
 /// The condition that only repeats what the lines of the members show.
 const OF_MEMBERS: &str = "AllMembersReady";
 
+/// The recommendations that come before all else, each with its section of `docs/troubleshooting.md`.
+const DISASTERS: [(&str, &str); 2] = [("QuorumLost", "two-nodes-are-lost"), ("NodeLost", "one-node-is-lost")];
+
 /// One line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
@@ -99,7 +102,13 @@ fn clean(text: &str) -> String {
 fn head(overview: &Overview) -> Vec<Line> {
     let phase = overview.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
     let join = overview.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
-    let title = format!("Etcd {}/{}: {phase}{join}", overview.namespace, overview.name);
+    let is_false = |kind: &str| overview.conditions.iter().any(|it| it.kind == kind && it.status == "False");
+    let outage = match phase.as_str() {
+        "Running" if is_false("Ready") => ", but down",
+        "Running" if is_false("Writable") => ", but rejects writes",
+        _ => "",
+    };
+    let title = format!("Etcd {}/{}: {phase}{join}{outage}", overview.namespace, overview.name);
     let mut lines = vec![line(Mark::Title, title)];
     if overview.phase.is_none() {
         lines.push(line(
@@ -303,18 +312,21 @@ fn advice(
     recommendations: &[Recommendation],
     about_disaster: bool,
 ) -> impl Iterator<Item = Line> {
-    let is_about_disaster = |at: usize| {
-        recommendations.get(at).is_some_and(|it| ["QuorumLost", "NodeLost"].contains(&it.kind.as_str()))
+    let section = move |at: usize| {
+        let kind = &recommendations.get(at)?.kind;
+        DISASTERS.iter().find(|(disaster, _)| disaster == kind).map(|(_, section)| section)
     };
     overview
         .advice
         .iter()
         .enumerate()
-        .filter(move |(at, _)| is_about_disaster(*at) == about_disaster)
-        .flat_map(|(at, text)| {
+        .filter(move |(at, _)| section(*at).is_some() == about_disaster)
+        .flat_map(move |(at, text)| {
             let command =
                 recommendations.get(at).map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
-            std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command)
+            let steps =
+                section(at).map(|it| line(Mark::Plain, format!("  all steps: docs/troubleshooting.md#{it}")));
+            std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command).chain(steps)
         })
 }
 

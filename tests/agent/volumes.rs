@@ -44,8 +44,8 @@ async fn swapped_claims_stop_both_and_are_named() {
     for ordinal in [1, 2] {
         shop.start(ordinal);
     }
-    shop.until_waiting(1, WaitReason::ForeignData, &["claim of pod main-1", "main-2"]).await;
-    shop.until_waiting(2, WaitReason::ForeignData, &["claim of pod main-2", "main-1"]).await;
+    shop.until_waiting(1, WaitReason::ForeignData, &["PVC of pod main-1", "main-2"]).await;
+    shop.until_waiting(2, WaitReason::ForeignData, &["PVC of pod main-2", "main-1"]).await;
     for ordinal in [1, 2] {
         shop.end(ordinal, Signal::TERM);
     }
@@ -125,7 +125,7 @@ async fn restored_claims_of_all_members_have_a_working_remedy() {
         shop.start(ordinal);
     }
     for ordinal in 0..3 {
-        let words = ["put back to an older state", "kubectl delete etcd main -n shop", "keeps the claims"];
+        let words = ["put back to an older state", "kubectl delete etcd main -n shop", "keeps the PVCs"];
         shop.until_waiting(ordinal, WaitReason::RolledBack, &words).await;
     }
     // Follows the advice: a new object with the same claims.

@@ -355,7 +355,7 @@ tests:
         summary: The backups of the Etcd shop/main aren't verified.
         runbook: docs/troubleshooting.md#backups-fail
         description: >-
-          The last verification has failed, so the backup may be corrupt; or none has succeeded for eight days.
+          The last verification has failed, so the backup may be corrupt; or the last success is eight days old.
           etcd-warden status main -n shop says which.
 - name: autoscaling is at its bound, and an upgrade has stalled
   interval: 1m

@@ -65,10 +65,10 @@ fn by_definition(entry: &Entry) -> String {
     let structural = if by.structural { "; also in the structural one" } else { "" };
     let enforced = format!("{}{structural}", means.join(" and "));
     if let ([], Some(why)) = (means.as_slice(), entry.beyond_crd) {
-        return format!("- In the [custom resource definition](crd.md): not enforced: {why}\n");
+        return format!("- In the [CRD](crd.md): not enforced: {why}\n");
     }
     let unseen = entry.beyond_crd.map(|why| format!(", but {why}")).unwrap_or_default();
-    format!("- In the [custom resource definition](crd.md): {enforced}{unseen}\n")
+    format!("- In the [CRD](crd.md): {enforced}{unseen}\n")
 }
 
 #[test]

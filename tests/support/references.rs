@@ -4,7 +4,7 @@ use std::fmt::Write;
 use std::fs;
 use std::process::Command;
 
-use etcd_warden::etcd::{ANNOTATIONS, OwnedCondition};
+use etcd_warden::etcd::{ALLOW_QUORUM_LOSS, ANNOTATIONS, OwnedCondition};
 use serde_json::Value;
 
 use super::generated::{blesses, check_part, path};
@@ -152,9 +152,10 @@ fn every_alert_is_documented_with_its_steps() {
         let after = rule["for"].as_str().map(|time| format!(", after {time}")).unwrap_or_default();
         let _ = write!(
             page,
-            "## {}\n\n**{summary}** {description}{steps}\n\nSeverity: {}{after}.\n\n",
+            "## {}\n\n**{summary}** {description}{steps}\n\nSeverity: {}{after}: `{}`\n\n",
             text(&rule["alert"]),
-            text(&rule["labels"]["severity"])
+            text(&rule["labels"]["severity"]),
+            text(&rule["expr"])
         );
     }
     check_part("docs/alerts.md", "alerts", &page);
@@ -166,6 +167,8 @@ fn every_annotation_is_documented() {
     for annotation in ANNOTATIONS {
         let by = if annotation.needs_controller {
             "etcd-warden's controller; etcd-druid ignores it"
+        } else if annotation.name == ALLOW_QUORUM_LOSS {
+            "the admission server, and by etcd-warden's controller"
         } else {
             "the admission server"
         };

@@ -208,7 +208,7 @@ spec:
         summary: The backups of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} aren't verified.
         runbook: docs/troubleshooting.md#backups-fail
         description: >-
-          The last verification has failed, so the backup may be corrupt; or none has succeeded for eight days.
+          The last verification has failed, so the backup may be corrupt; or the last success is eight days old.
           etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }} says which.
     - alert: EtcdWardenAutoscalingLimited
       expr: max by (namespace, etcd) (etcd_warden_etcd_problem{job="etcd-warden",problem="autoscaling_limited"}) > 0

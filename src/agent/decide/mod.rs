@@ -146,7 +146,7 @@ fn find(live: &Live, id: MemberId) -> Option<&Member> {
 
 /// Returns text that names the pod's `PersistentVolumeClaim`, for messages.
 fn claim(facts: &Facts) -> String {
-    format!("the claim of pod {}", facts.pod())
+    format!("the PVC of pod {}", facts.pod())
 }
 
 fn leave(facts: &Facts) -> Option<Step> {
@@ -199,7 +199,7 @@ fn left(facts: &Facts, id: MemberId) -> Step {
         _ => {
             let message = format!(
                 "{} is that of member {id}, which left its cluster with an earlier Etcd of this name: if nobody needs its \
-                 data, delete the claim and the pod",
+                 data, delete the PVC and the pod",
                 claim(facts)
             );
             wait(WaitReason::Removed, message)
@@ -257,7 +257,7 @@ fn rollback_remedy(facts: &Facts) -> String {
         let member::Owner { name, namespace, .. } = &facts.config.owner;
         return format!(
             "so are all volumes of this Etcd, as after a restore. To go on with what they hold, delete the Etcd and create \
-             it again from its manifest: kubectl delete etcd {name} -n {namespace} keeps the claims. What was written later \
+             it again from its manifest: kubectl delete etcd {name} -n {namespace} keeps the PVCs. What was written later \
              is lost then. If other Etcds share the cluster, do that only if all their volumes were restored too"
         );
     }
@@ -284,12 +284,12 @@ fn another_members_data(facts: &Facts) -> Option<Step> {
     let is_removed = own_cluster(facts).is_some_and(|(_, live)| find(live, member).is_none());
     let message = if is_removed {
         format!(
-            "{claim} holds the data of {other}, whose member {member} was removed from the cluster: delete the claim and \
+            "{claim} holds the data of {other}, whose member {member} was removed from the cluster: delete the PVC and \
              the pod, and a new member joins"
         )
     } else {
         format!(
-            "{claim} holds the data of {other} (member {member}): give each pod its own claim again; nothing was changed"
+            "{claim} holds the data of {other} (member {member}): give each pod its own PVC again; nothing was changed"
         )
     };
     Some(wait(WaitReason::ForeignData, message))
@@ -363,10 +363,10 @@ fn another_clusters_data(facts: &Facts) -> Option<Step> {
     // A restored Etcd begins with one replica, so only the first pod can have restored data.
     let may_be_restored = facts.config.source.is_none() && facts.ordinal == 0;
     let restored =
-        "; if it was restored, delete the Etcd, keep the claim, and create it again with one replica";
+        "; if it was restored, delete the Etcd, keep the PVC, and create it again with one replica";
     let message = format!(
         "{} holds data of member {member} of cluster {cluster}, and this is cluster {other}: if nobody needs that data, \
-         delete the claim and the pod{}; nothing was changed",
+         delete the PVC and the pod{}; nothing was changed",
         claim(facts),
         if may_be_restored { restored } else { "" }
     );
@@ -397,7 +397,7 @@ fn former_cluster(facts: &Facts) -> Option<Step> {
     let unknown: Vec<&str> =
         view.siblings.iter().filter(|pod| pod.volume.is_none()).map(|pod| pod.pod.as_str()).collect();
     let next = if unknown.is_empty() {
-        ": if that cluster had another number of members, create the Etcd again with that, over its claims; if their volumes \
+        ": if that cluster had another number of members, create the Etcd again with that, over its PVCs; if their volumes \
          are lost, restore a backup"
             .to_owned()
     } else {
@@ -474,7 +474,7 @@ fn unreadable(facts: &Facts) -> Option<Step> {
         (Data::None, RecordState::Unreadable(fault)) if facts.live().is_none() => {
             let message = format!(
                 "{} has no data, and its record can't be read ({fault}), so it may have been a member's: to begin with an \
-                 empty volume, delete the claim and the pod",
+                 empty volume, delete the PVC and the pod",
                 claim(facts)
             );
             return Some(wait(WaitReason::DataLost, message));
@@ -484,7 +484,7 @@ fn unreadable(facts: &Facts) -> Option<Step> {
     };
     let message = format!(
         "{} holds what can't be read ({fault}), and nothing was changed. While the other members have a quorum, delete the \
-         claim and the pod: the member joins again",
+         PVC and the pod: the member joins again",
         claim(facts)
     );
     Some(wait(WaitReason::DataLost, message))

@@ -118,7 +118,7 @@ fn member_that_left_joins_once_it_is_wanted_again() {
 fn member_that_was_removed_as_planned_has_left() {
     let mut facts = restarted();
     facts.cluster = Ok(live(vec![others(1), others(2)]));
-    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["delete the claim"]);
+    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["delete the PVC"]);
     facts.config.remaining = Some(0);
     decides(&facts, "removed_as_planned", &Step::Leave(OWN));
     // It was wanted again before the pod came back.
@@ -187,17 +187,12 @@ fn claim_of_member_that_left_joins_once_it_is_unlisted() {
     facts.config.owner.uid = "uid-2".to_owned();
     decides(&facts, "leave", &Step::Forget);
     facts.cluster.as_mut().unwrap().members.push(own_voter());
-    waits(
-        &facts,
-        "leave",
-        WaitReason::Removed,
-        &["claim of pod main-0", "an earlier Etcd", "delete the claim"],
-    );
+    waits(&facts, "leave", WaitReason::Removed, &["PVC of pod main-0", "an earlier Etcd", "delete the PVC"]);
     facts.cluster = unseen();
     waits(&facts, "leave", WaitReason::Unreachable, &["rejected"]);
     // Without a source, there is no cluster to ask.
     facts.config.source = None;
-    waits(&facts, "leave", WaitReason::Removed, &["an earlier Etcd", "delete the claim"]);
+    waits(&facts, "leave", WaitReason::Removed, &["an earlier Etcd", "delete the PVC"]);
 }
 
 #[test]
@@ -264,7 +259,7 @@ fn rolled_back_volume_without_quorum_waits() {
     let mut facts = Facts { cluster: unseen(), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
     controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
-    let words = ["claim of pod main-0", "3 times", "4 times in all", "must not vote"];
+    let words = ["PVC of pod main-0", "3 times", "4 times in all", "must not vote"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
     let mut facts = Facts { cluster: Ok(live(vec![own_voter()])), ..restarted() };
     controller_view(&mut facts).starts_seen = seen(4);
@@ -277,7 +272,7 @@ fn rollback_of_all_volumes_explains_recovery() {
     controller_view(&mut facts).starts_seen = seen(4);
     controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), Some(Volume::Empty)]);
     controller_view(&mut facts).siblings[0].why = Some(WaitReason::RolledBack);
-    let words = ["all volumes of this Etcd", "kubectl delete etcd main -n shop", "keeps the claims"];
+    let words = ["all volumes of this Etcd", "kubectl delete etcd main -n shop", "keeps the PVCs"];
     waits(&facts, "rolled_back", WaitReason::RolledBack, &words);
 }
 
@@ -353,7 +348,7 @@ fn swapped_claim_of_removed_member_can_be_deleted() {
     foreign.pod = "main-1".to_owned();
     let record = RecordState::Record(Box::new(foreign));
     let facts = Facts { record, cluster: Ok(live(vec![others(1)])), ..restarted() };
-    let words = ["main-1", "was removed", "delete the claim and the pod"];
+    let words = ["main-1", "was removed", "delete the PVC and the pod"];
     waits(&facts, "another_members_data", WaitReason::ForeignData, &words);
 }
 
@@ -445,7 +440,7 @@ fn data_with_removed_member_id_is_set_aside() {
 #[test]
 fn member_removed_by_hand_stays_down() {
     let facts = Facts { cluster: Ok(live(vec![others(1), others(2)])), ..restarted() };
-    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["a0", "claim of pod main-0"]);
+    waits(&facts, "removed_by_somebody", WaitReason::Removed, &["a0", "PVC of pod main-0"]);
 }
 
 #[test]
@@ -550,7 +545,7 @@ fn damaged_data_of_learner_is_set_aside() {
 #[test]
 fn damaged_data_of_voter_waits_for_a_person() {
     let facts = Facts { data: Data::Unreadable("crc".to_owned()), ..restarted() };
-    waits(&facts, "unreadable", WaitReason::DataLost, &["crc", "delete the claim"]);
+    waits(&facts, "unreadable", WaitReason::DataLost, &["crc", "delete the PVC"]);
     let mut facts = Facts { data: Data::None, record: RecordState::Unreadable("half".to_owned()), ..facts };
     controller_view(&mut facts).formed = Some(CLUSTER);
     decides(&facts, "own_entry_voter", &Step::RemoveOwn(OWN));
@@ -740,7 +735,7 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
     controller_view(&mut facts).formed = Some(CLUSTER);
     waits(&facts, "unreachable", WaitReason::Unreachable, &["rejected"]);
     controller_view(&mut facts).starts_seen = seen(4);
-    let words = ["rejected; the claim of pod main-0 is empty, where member a0 was", "restore a backup"];
+    let words = ["rejected; the PVC of pod main-0 is empty, where member a0 was", "restore a backup"];
     waits(&facts, "unreachable", WaitReason::DataLost, &words);
     // The member's own record shows that it gave up its entry to join again.
     facts.record = running();

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Skipped, Window};
 use crate::cli::Failure;
-use crate::telemetry;
+use crate::telemetry::warn;
 use crate::text::{in_shell, quoted};
 
 /// Maximum number of skipped lines that are named one by one. Further ones are only counted.
@@ -251,11 +251,6 @@ fn report_skipped(line: &Skipped, skipped: &mut u64) {
     if *skipped <= NAMED_MAX {
         warn(&format!("{line}: skipped"));
     }
-}
-
-/// Prints a warning on standard error, because standard output is for the requested data.
-pub(super) fn warn(text: &str) {
-    telemetry::write(format!("warning: {text}\n").as_bytes());
 }
 
 #[cfg(test)]

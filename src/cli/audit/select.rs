@@ -16,7 +16,7 @@ use crate::cli::ids::TextParser;
 use crate::lint::{OWN, find, without_brackets};
 use crate::rules::{RULES, WARNINGS};
 
-use super::reader::warn;
+use crate::telemetry::warn;
 use crate::text::in_shell;
 
 /// Help heading of these flags.

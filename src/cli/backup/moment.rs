@@ -98,9 +98,14 @@ fn one_cluster(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Optio
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::time::parse_any(text, Timestamp::now())).ok_or_else(|| {
-        format!("{}. Or write before:INDEX, revision:NUMBER or latest", time(text).err().unwrap_or_default())
-    })
+    Moment::parse_with(text, |text| crate::time::parse_any(text, Timestamp::now()))
+        .filter(|moment| !matches!(moment.target, Target::Revision(..0)))
+        .ok_or_else(|| {
+            format!(
+                "{}. Or write before:INDEX, revision:NUMBER or latest",
+                time(text).err().unwrap_or_default()
+            )
+        })
 }
 
 fn earlier(text: &str) -> Result<Moment, String> {
@@ -149,6 +154,7 @@ mod tests {
 
     #[test]
     fn bare_number_and_two_clusters_are_rejected() {
+        assert!(moment("revision:-1").is_err());
         assert!(moment("81").unwrap_err().contains("before:INDEX"));
         assert!(parse::<MomentArgs>(&["--at=latest of 1f", "--cluster=2f"]).moment().is_err());
         assert!(parse::<IntervalArgs>(&["--from=before:1 of 1f", "--to=latest of 2f"]).cluster().is_err());

@@ -38,10 +38,9 @@ pub(super) fn list(entries: &[Entry], width: usize) -> String {
 pub(super) fn reasons(reasons: &[Explanation], width: usize) -> String {
     let explain = |reason: &Explanation| {
         let mut text = String::new();
-        let place = match (reason.conditions.join(", "), reason.status) {
-            (conditions, _) if conditions.is_empty() => "why a member waits".to_owned(),
-            (conditions, Some(status)) => format!("{conditions}: {status}"),
-            (conditions, None) => conditions,
+        let place = match reason.status {
+            Some(status) => format!("{}: {status}", reason.conditions.join(", ")),
+            None => "why a member waits".to_owned(),
         };
         push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
         push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");

@@ -289,8 +289,15 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
         )));
     }
     let claim = claim_name(&etcd, &format!("{}-{}", etcd.name, etcd.ordinal(member).unwrap_or_default()));
+    let down: Vec<&str> =
+        etcd.status.members.iter().filter(|it| it.status != "Ready").map(|it| it.name.as_str()).collect();
+    let slip = down.first().filter(|_| !down.contains(&member));
+    let slip = slip.map(|other| {
+        format!("Check the name: {member} is ready, and {} isn't.\n", crate::text::escaped(other))
+    });
     let warning = format!(
-        "The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the cluster.\n",
+        "{}The PVC {}/{claim} is deleted with all that it contains, once {member} is out of the cluster.\n",
+        slip.unwrap_or_default(),
         etcd.namespace
     );
     submit::submit_confirmed(&named, &etcd, flags, &request, &warning).await

@@ -86,7 +86,10 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     if !lost_nodes.is_empty() {
         let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
         lines.push(format!("Nothing was changed: {fence}"));
-        lines.push("Then run this command again.".to_owned());
+        lines.push(
+            "Once the node has that taint, its pods end within about a minute. Then run this command again."
+                .to_owned(),
+        );
         return Err(Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n")));
     }
     lines.push(format!("  the backup: {}", backup(&named, &etcd).await));

@@ -197,7 +197,7 @@ fn is_idle(report: &Report) -> bool {
 fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
     let waits = observed.waits(|pod| match &pod.claim {
         _ if !awaits_permit(pod) => Some(not_ready(pod)),
-        None => Some(format!("the claim of {} is not seen yet", pod.name)),
+        None => Some(format!("the PVC of {} is not seen yet", pod.name)),
         Some(_) => None,
     });
     let wanted = |pod: &&Pod| pod.ordinal < observed.target.pods;
@@ -222,7 +222,7 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
     let (name, namespace) = (&etcd.name, &etcd.namespace);
     (may_bootstrap(observed) && has_begun(observed) && lacks_quorum).then(|| {
         format!(
-            "the claims of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
+            "the PVCs of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
              stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \
              {namespace} -l {}, and create the Etcd again",
             missing.join(", "),

@@ -169,7 +169,7 @@ fn foreign(observed: &Observed, live: &LiveObject) -> Problem {
     let label = |key: &str| labels?.get(key)?.as_str();
     let remedy = if (label(MANAGED_BY), label(PART_OF)) == (Some(MANAGER), Some(&observed.etcd.name)) {
         format!(
-            "it belonged to an earlier Etcd of this name. Delete all that is left of that one; its claims, and so its data, \
+            "it belonged to an earlier Etcd of this name. Delete all that is left of that one; its PVCs, and so its data, \
              stay: kubectl delete statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
              -l {} -n {namespace}",
             selector(&observed.etcd.name)

@@ -29,7 +29,7 @@ impl Explanation {
         Self { id: format!("{reason:?}"), conditions: Vec::new(), status: None, summary, steps }
     }
 
-    pub(super) fn of(self, conditions: &'static str, status: Option<&'static str>) -> Self {
-        Self { conditions: conditions.split(' ').collect(), status, ..self }
+    pub(super) fn of(self, conditions: &'static str, status: &'static str) -> Self {
+        Self { conditions: conditions.split(' ').collect(), status: Some(status), ..self }
     }
 }

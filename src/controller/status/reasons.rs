@@ -23,7 +23,10 @@ fn explain_takeover(state: State) -> Explanation {
         State::HandBackWaits => "The cluster can't be handed back yet, and the controller still runs it.",
         State::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
-    Explanation::new(state, summary, "migrate.md#take-over-from-etcd-druid").of(TAKEN_OVER, None)
+    Explanation::new(state, summary, "migrate.md#take-over-from-etcd-druid").of(
+        TAKEN_OVER,
+        if matches!(state, State::Complete | State::HandBackWaits) { "True" } else { "False" },
+    )
 }
 
 #[rustfmt::skip]
@@ -38,13 +41,13 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::SourceMismatch => ("migrate.md#move-any-cluster",
             "The spec and the source's member list differ, or the endpoints lead to another cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If the source has a member too many, remove that instead."),
         WaitReason::Unhealthy => (MEMBER,
-            "Voters are down or have only just connected, an alarm is raised, or a promotion would endanger the quorum. Repair the voter or clear the alarm that the message names."),
+            "Voters are down or have only just connected, an alarm is raised, or a promotion would endanger the quorum. Repair the voter that the message names. For NOSPACE in a source, compact and defragment it, and run `etcdctl alarm disarm`."),
         WaitReason::OtherLearner => ("",
             "Another member is joining, and a cluster takes one learner at a time. If no pod or machine runs that learner, remove it with `etcdctl member remove`."),
         WaitReason::CatchingUp => ("",
             "etcd is starting, or copies the data. Gigabytes over a slow line can take an hour. A join that fails starts again by itself."),
         WaitReason::Version => ("operate.md#upgrade-etcd",
-            "The image's etcd doesn't fit the cluster. Use the cluster's minor, or the next one. During a join the image can't be lowered: delete the Etcd and create it again."),
+            "The image's etcd doesn't fit the cluster. Use the cluster's minor, or the next one. During a join you can only raise the image: if it is too new, cancel the move, or upgrade the source first."),
         WaitReason::Space => ("tune.md#larger-volumes-other-cpu-and-memory",
             "The quota or the volume is smaller than the database, or the volume is full. Raise `spec.etcd.quota` or `spec.storageCapacity`."),
         WaitReason::Collision => ("",

@@ -166,10 +166,7 @@ fn known_data_fault(of: Evidence<'_>) -> Found {
 fn certificate_expires(of: Evidence<'_>) -> Found {
     let expiring = of.inputs.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
-    let evidence = format!(
-        "the one of {} expires at {} ({}), and two thirds of its time are over",
-        pod.name, first.at, first.file
-    );
+    let evidence = format!("the one of {} is valid until {} ({})", pod.name, first.at, first.file);
     let own = [
         of.etcd.spec.etcd.peer_url_tls.as_ref().map(|tls| &tls.secrets),
         of.etcd.spec.etcd.client_url_tls.as_ref(),
@@ -238,7 +235,7 @@ fn voters_on_one_node(of: Evidence<'_>) -> Found {
     Some([
         "spread the members over nodes, and give one whose volume is bound to its node a new volume"
             .to_owned(),
-        format!("{} run on {node}, and the quorum is lost with it", pods.join(", ")),
+        format!("{} run on {node}, so a failure of that node would cost the quorum", pods.join(", ")),
         of.patch(&json!({"schedulingConstraints": {"topologySpreadConstraints": all}})),
     ])
 }

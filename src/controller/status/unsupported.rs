@@ -133,7 +133,7 @@ pub(super) fn unsupported_sizes(observed: &Observed, growth: &GrowthPlan<'_>) ->
         let (name, requested) = (&pod.name, &claim.requested);
         is_larger.then(|| match &claim.capacity {
             Some(capacity) if claim.is_growing() => format!(
-                "{field}: the volume of {name} has {capacity}, and its claim goes on requesting {requested}, which Kubernetes \
+                "{field}: the volume of {name} has {capacity}, and its PVC goes on requesting {requested}, which Kubernetes \
                  lets be lowered only to more than {capacity}"
             ),
             _ => format!("{field}: the volume of {name} stays {requested}: volumes can't shrink without spec.replaceVolumes"),

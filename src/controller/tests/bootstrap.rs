@@ -203,7 +203,7 @@ fn members_lost_with_their_disks_block_new_cluster() {
     assert!(given(&steps).iter().all(|(pod, token)| pod == "main-2" && token == "5d1c/1"), "{steps:?}");
     assert_eq!(world.etcd.status.bootstrap_attempt, Some(1));
     let message = world.condition("Ready").2;
-    assert!(message.contains("the claims of main-0, main-1 were replaced"), "{message}");
+    assert!(message.contains("the PVCs of main-0, main-1 were replaced"), "{message}");
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn attempt_is_valid_only_for_its_volumes() {
     assert_eq!(world.decide().status.bootstrap_attempt, Some(2), "its member may have voted by the first");
     world.pods[1].claim = None;
     assert_eq!(given(&world.settle()), []);
-    assert!(world.condition("Ready").2.contains("the claim of main-1 is not seen yet"));
+    assert!(world.condition("Ready").2.contains("the PVC of main-1 is not seen yet"));
 }
 
 /// The claims were replaced before the members had a quorum.
@@ -237,7 +237,7 @@ fn bootstrap_without_quorum_names_how_to_restart() {
     }
     assert_eq!(given(&world.settle()), [], "nobody knows who has followed it");
     let message = ready_message(&world);
-    assert!(message.contains("the claims of main-1, main-2 were replaced"), "{message}");
+    assert!(message.contains("the PVCs of main-1, main-2 were replaced"), "{message}");
     assert!(message.contains("kubectl delete pvc -n shop -l app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main,"), "{message}");
     assert_eq!(world.etcd.status.phase.as_deref(), Some("Bootstrapping"));
     world.record("9");

@@ -30,9 +30,13 @@ pub(super) fn follow(main: &Etcd<'_>, commands: &str) -> String {
 fn fill(main: &Etcd<'_>) {
     let script = "v=v; for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16; do v=$v$v; done
         while etcdctl put /cache/$i $v >/dev/null; do i=$((i + 1)); done";
-    let full = main.script(0, script);
-    assert!(full.stderr.contains("database space exceeded"), "{full:?}");
-    main.until("Writable", "False", "Defragmentation has freed too little");
+    // The controller's own defragmentation may free enough.
+    eventually(SOON, "the database stays full", || {
+        let full = main.script(0, script);
+        full.stderr.contains("database space exceeded")
+            && main.condition("Writable").1.contains("were last defragmented")
+            && etcdctl(main, &["alarm", "list"]).ok().contains("NOSPACE")
+    });
 }
 
 fn until_metric(installed: &Installed, series: &str) {
@@ -62,7 +66,12 @@ fn deleted_prefix_and_full_database_are_repaired() {
     etcdctl(&main, &["put", "/orders/17", "paid"]).ok();
     etcdctl(&main, &["del", "--prefix", "/orders/"]).ok();
     let log = "etcd-warden backup log main -n shop --around now --key /orders/";
-    eventually(SOON, "the backup has the moment", || Shell::new(&shop, IMAGE_3_6).run(log).attempt());
+    eventually(SOON, "the backup has the deletion", || {
+        Shell::new(&shop, IMAGE_3_6).run(log).stdout.contains("delete all keys")
+    });
+    assert!(
+        follow(&main, &format!("etcd-warden backup list main -n shop\n{log}")).contains("put /orders/17")
+    );
     follow(&main, &Shell::block("Keys were deleted", 0).replace("10m", &before));
 
     for remedy in [1, 2] {
@@ -198,6 +207,8 @@ fn report_has_no_planted_secret() {
         "ClusterRecorded",
         "ready to serve client requests",
         "statefulsets.json",
+        "persistentvolumeclaims.json",
+        "KubeletReady",
         "backup-restore.log",
         "controller.log",
     ] {

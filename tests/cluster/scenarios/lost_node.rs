@@ -74,6 +74,11 @@ fn a_lost_node_leads_back_to_all_members() {
     ])
     .ok();
 
+    let early = eventually(SOON, "the survivor notices", || {
+        let shown = two.shown();
+        command(&shown, "main-0 waits").map(|_| shown)
+    });
+    assert!(early.contains("no member here proves"), "{early}");
     one.until("AllMembersReady", "False", "node node-2");
     let shown = one.shown();
     println!("{shown}");
@@ -83,12 +88,17 @@ fn a_lost_node_leads_back_to_all_members() {
     let replace = Shell::block("One node is lost", 0);
     assert!(Shell::new(one.shop, IMAGE_3_6).run(replace).rejected().contains("--yes"));
     until_named(one, replace);
+    let mistyped = replace.replace("main-2", "main-1 --dry-run");
+    assert!(follow(one, &mistyped).contains("main-1 is ready, and main-2 isn't"));
     follow(one, replace);
 
     let step = |number| Shell::block("Two nodes are lost", number).replace("NODE", "node-2");
     let survivor = two.pod_uid(0);
     until_named(two, step(1).trim().lines().last().unwrap());
-    assert!(follow(two, Shell::block("First steps", 0)).contains("of main-0 in main.db"));
+    let shown = follow(two, Shell::block("First steps", 0));
+    for part in ["Running, but down", "#two-nodes-are-lost", "of main-0 in main.db"] {
+        assert!(shown.contains(part), "{part}");
+    }
     let taint = command(&Shell::new(two.shop, IMAGE_3_6).run(&step(1)).rejected(), "kubectl taint").unwrap();
     assert_eq!((taint.trim(), two.pod_uid(0)), (step(0).lines().next().unwrap().trim(), survivor));
     for number in 0..3 {

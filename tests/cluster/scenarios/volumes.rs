@@ -44,9 +44,9 @@ fn swapped_and_lost_volumes_are_told_and_no_second_cluster_is_formed() {
 
     volumes[1].swap(&volumes[2]);
     main.restart_pods(&[1, 2]);
-    main.until("AllMembersReady", "False", "main-1: the claim of pod main-1 holds the data of main-2");
-    main.until("AllMembersReady", "False", "main-2: the claim of pod main-2 holds the data of main-1");
-    main.until("Ready", "False", "give each pod its own claim again; nothing was changed [ForeignData]");
+    main.until("AllMembersReady", "False", "main-1: the PVC of pod main-1 holds the data of main-2");
+    main.until("AllMembersReady", "False", "main-2: the PVC of pod main-2 holds the data of main-1");
+    main.until("Ready", "False", "give each pod its own PVC again; nothing was changed [ForeignData]");
     volumes[1].swap(&volumes[2]);
     main.replace_pods(&[1, 2]);
     goes_on(&main, &formed);

@@ -45,7 +45,7 @@ impl Kind for ReplaceMember {
             )
         } else if self.new_volume {
             format!(
-                "{member} is removed from the cluster, and joins again once you have deleted its claim and its pod"
+                "{member} is removed from the cluster, and joins again once you have deleted its PVC and its pod"
             )
         } else {
             format!(

@@ -35,11 +35,11 @@ pub(super) struct ReplaceVolumes {}
 
 impl Kind for ReplaceVolumes {
     fn describe(&self) -> String {
-        "a spare member joins, each member moves to a new volume and its former claim is deleted, and the spare one leaves".to_owned()
+        "a spare member joins, each member moves to a new volume and its former PVC is deleted, and the spare one leaves".to_owned()
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        let message = "spec.replaceVolumes isn't set, which allows the deletion of claims";
+        let message = "spec.replaceVolumes isn't set, which allows the deletion of PVCs";
         etcd.spec.replace_volumes.then_some(()).ok_or_else(|| Fault::new(NOT_READY, message.to_owned()))
     }
 
@@ -94,10 +94,7 @@ fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<
     observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
         let claim = &observed.misfit(&pod.name).filter(|misfit| misfit.claim.capacity.is_none())?.claim;
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
-        Some(Next::Enter(
-            stay(format!("the claim {} has no volume, and is created again", claim.name)),
-            write,
-        ))
+        Some(Next::Enter(stay(format!("the PVC {} has no volume, and is created again", claim.name)), write))
     })
 }
 
@@ -175,7 +172,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     if let Some((pod, claim)) = pod.filter(is_former).and_then(|pod| Some((pod, pod.claim.as_ref()?))) {
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
         return Some(Next::Enter(
-            joins(format!("{member} is out of the cluster, and its claim is deleted")),
+            joins(format!("{member} is out of the cluster, and its PVC is deleted")),
             write,
         ));
     }
@@ -197,7 +194,7 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
         let stage = Entry::new(
             Stage::Retire,
             operation.member.clone(),
-            "the spare member's claim is deleted".to_owned(),
+            "the spare member's PVC is deleted".to_owned(),
         );
         Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
     })

@@ -203,7 +203,10 @@ fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
                 format!("The members defragment their databases: {}", last.message)
             }
             Some(last) if last.is(State::Succeeded) => {
-                format!("Defragmentation has freed too little. {advice}")
+                format!(
+                    "The members were last defragmented at {}. {advice}",
+                    last.ended_at.as_ref().unwrap_or(&last.requested_at)
+                )
             }
             Some(last) => format!("Defragmentation has failed: {}. {advice}", last.message),
             None => advice,

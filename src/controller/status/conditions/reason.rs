@@ -15,7 +15,7 @@ macro_rules! reasons {
             }
 
             pub(in crate::controller::status) fn explain(self) -> Explanation {
-                match self { $(Self::$reason => Explanation::new(self, $summary, $page).of($conditions, Some($status)),)+ }
+                match self { $(Self::$reason => Explanation::new(self, $summary, $page).of($conditions, $status),)+ }
             }
         }
     };
@@ -41,7 +41,7 @@ reasons! {
     NoAlarm: "True", "Writable", "",
         "A quorum answers, and no alarm is raised.";
     NoSpace: "False", "Writable", FULL,
-        "The database has reached its quota, and etcd rejects writes. Raise `spec.etcd.quota`, or delete keys.";
+        "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.";
     MembersDiffer: "False", "Writable", "troubleshooting.md#members-have-different-data",
         "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.";
     NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN,
@@ -101,7 +101,7 @@ reasons! {
     VerificationFailed: "False", "BackupVerified", BACKUP,
         "The last verification has failed, so the backup may be corrupt. Read the log of its job.";
     BackupVerifiedLongAgo: "False", "BackupVerified", BACKUP,
-        "No verification has succeeded for eight days.";
+        "The last successful verification is over eight days old.";
     Scheduled: "True", "VerificationScheduled", "",
         "The CronJob for `spec.backup.verificationSchedule` exists.";
     NotScheduled: "False", "VerificationScheduled", "back-up.md#verify-backups",

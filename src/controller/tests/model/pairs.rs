@@ -265,7 +265,7 @@ fn delete_claim_on_advice(world: &mut World) -> bool {
     let site = &mut world.sites[0];
     let is_asked = site.tasks.iter().any(|task| task["spec"]["config"]["replaceMember"]["newVolume"] == true);
     let waiting = site.pods.get(&0).and_then(|pod| pod.report.as_ref()?.1.waiting.as_ref());
-    let is_advised = is_asked && waiting.is_some_and(|waiting| waiting.message.contains("delete the claim"));
+    let is_advised = is_asked && waiting.is_some_and(|waiting| waiting.message.contains("delete the PVC"));
     if is_advised {
         site.claims.remove(&0);
         site.delete_pod(0);

@@ -53,14 +53,14 @@ fn follow(world: &mut World, site: usize, pod: &Pod) -> bool {
         for cluster in world.clusters.keys().copied().collect::<Vec<_>>() {
             let _ = world.remove(cluster, id, false);
         }
-    } else if message.contains("delete the claim") {
+    } else if message.contains("delete the PVC") {
         world.event(format!("a person deletes pod and claim, since {message}"));
         world.sites[site].claims.remove(&pod.ordinal);
         world.sites[site].delete_pod(pod.ordinal);
     } else if let Some((_, rest)) = message.split_once("holds the data of ") {
         let other =
             rest.split_whitespace().next().and_then(|name| name.rsplit_once('-')?.1.parse().ok()).unwrap();
-        world.event(format!("a person gives each pod its own claim, since {message}"));
+        world.event(format!("a person gives each pod its own PVC, since {message}"));
         world.sites[site].swap(pod.ordinal, other);
     } else {
         return false;
