@@ -74,6 +74,6 @@ async fn a_killed_etcd_is_not_blamed_on_its_data() {
         shop.signal(0, true, Signal::KILL);
         let message =
             shop.until_waiting(0, WaitReason::EtcdCrashLooping, &["signal 9", "limits.memory"]).await;
-        assert!(!message.contains("claim"), "{message}");
+        assert!(!message.contains("PVC"), "{message}");
     }
 }
