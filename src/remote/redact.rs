@@ -114,7 +114,7 @@ fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
 /// Cleans the log of a member's container, which has the lines of etcd-warden and those of etcd.
 pub(super) fn member_log(log: &str) -> String {
     let clean = |line: &str| match serde_json::from_str::<Map<String, Value>>(line) {
-        Ok(fields) if is_own_line(&fields) => until_request(line),
+        Ok(fields) if is_own_line(&fields) => clean_own_line(line),
         Ok(mut fields) => {
             for (key, value) in &mut fields {
                 let is_known =
@@ -135,6 +135,13 @@ pub(super) fn member_log(log: &str) -> String {
 
 fn is_own_line(fields: &Map<String, Value>) -> bool {
     fields.contains_key("timestamp") && fields.contains_key("level")
+}
+
+/// Cleans a line of etcd-warden's log. JSON stays valid, so that `jq` can read the file.
+fn clean_own_line(line: &str) -> String {
+    let Ok(mut fields) = serde_json::from_str::<Value>(line) else { return until_request(line) };
+    object(&mut fields, &[]);
+    fields.to_string()
 }
 
 /// Cuts a message that quotes etcd where it shows a request, as in `put:<key:"…"`. The quotation marks may be escaped.
@@ -167,7 +174,7 @@ pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
         let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
         !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
     };
-    log.lines().filter(is_kept).map(|line| until_request(line) + "\n").collect()
+    log.lines().filter(is_kept).map(|line| clean_own_line(line) + "\n").collect()
 }
 
 /// Removes user, password and query from each URL.
@@ -233,6 +240,14 @@ mod tests {
 {"level":"warn","request":"PLANTED, cut o
 {"timestamp":"2026-01-01","level":"INFO","step":"KEPT","said":"value:\"PLANTED\""}"#;
         assert_clean(&member_log(log), 5);
+    }
+
+    #[test]
+    fn own_line_that_quotes_a_request_stays_json() {
+        let log = r#"{"timestamp":"1","level":"WARN","said":"KEPT put:<key:\"PLANTED\">","step":"KEPT"}"#;
+        for clean in [member_log(log), shared_log(log, "shop", "main")] {
+            assert_clean(&serde_json::from_str::<Value>(&clean).unwrap().to_string(), 2);
+        }
     }
 
     #[test]

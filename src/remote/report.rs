@@ -6,6 +6,9 @@ use std::io::Write as _;
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{Event, LimitRange, Node, PersistentVolumeClaim, Pod, ResourceQuota};
@@ -17,7 +20,7 @@ use zip::write::SimpleFileOptions;
 
 use super::redact::{self, OF_ETCD, OF_INSTALLATION};
 use super::{Named, RemoteError};
-use crate::controller::render::{selector, verification_name};
+use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, selector, verification_name};
 use crate::controller::{Kind, TASKS, ops_tasks};
 use crate::kubernetes::Target;
 use crate::overview::Ages;
@@ -48,6 +51,7 @@ impl<'a> Report<'a> {
         );
         let pods = report.collect_objects().await;
         report.collect_logs(&pods, OF_ETCD, redact::member_log).await;
+        report.collect_webhooks().await;
         let shared = report.collect_installation(home).await;
         report
             .collect_logs(&shared, OF_INSTALLATION, |log| {
@@ -129,7 +133,8 @@ impl<'a> Report<'a> {
         let resource = ApiResource::erase::<PersistentVolumeClaim>(&());
         let mut claims = self.list(namespace, "persistentvolumeclaims", &resource, "").await;
         claims.retain(|claim| {
-            claim.labels().get("app.kubernetes.io/part-of") == Some(name)
+            let label = |key: &str| claim.labels().get(key).map(String::as_str);
+            label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID))
                 || mounted.contains(claim.name_any().as_str())
         });
         self.add_objects("objects/persistentvolumeclaims", &claims, OF_ETCD);
@@ -145,6 +150,21 @@ impl<'a> Report<'a> {
             if let Some(Node { spec, status, .. }) = self.note(read) {
                 let state = json!({"taints": spec.and_then(|it| it.taints), "conditions": status.and_then(|it| it.conditions)});
                 self.add_text(format!("nodes/{name}.json"), &format!("{state:#}\n"));
+            }
+        }
+    }
+
+    /// Adds the admission server's webhook configurations.
+    async fn collect_webhooks(&mut self) {
+        let params = ListParams::default().labels(&format!("{PART_OF}={MANAGER}"));
+        for (title, resource) in [
+            ("mutatingwebhookconfigurations", ApiResource::erase::<MutatingWebhookConfiguration>(&())),
+            ("validatingwebhookconfigurations", ApiResource::erase::<ValidatingWebhookConfiguration>(&())),
+        ] {
+            let api: Api<DynamicObject> = Api::all_with(self.named.cluster.client.clone(), &resource);
+            let listed = Target::all("list", title).call(api.list(&params)).await;
+            if let Some(list) = self.note(listed) {
+                self.add_objects(&format!("installation/{title}"), &list.items, OF_INSTALLATION);
             }
         }
     }

@@ -63,7 +63,7 @@ pub(crate) use volumes::PROGRAM_DIRECTORY;
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
 pub const MANAGER: &str = "etcd-warden";
 /// Its value on etcd-druid's objects.
-pub(super) const DRUID: &str = "etcd-druid";
+pub(crate) const DRUID: &str = "etcd-druid";
 /// Label with the name of the program that manages an object.
 pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 /// Label with the name of the Etcd that an object belongs to.

@@ -182,6 +182,12 @@ fn report_has_no_planted_secret() {
     etcdctl(&main, &["user", "add", "jane:planted-password"]).ok();
     etcdctl(&main, &["put", "/planted-key", "planted-value", "--lease=1"]).rejected();
     assert!(shop.kubectl(&["logs", "main-0"]).ok().contains("planted-key"), "etcd logs requests");
+    let foreign = json!({
+        "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+        "metadata": {"name": "planted", "labels": {"app.kubernetes.io/part-of": "main"}},
+        "spec": {"accessModes": ["ReadWriteOnce"], "storageClassName": "", "resources": {"requests": {"storage": "1Gi"}}},
+    });
+    shop.apply(&foreign.to_string());
 
     let folder = tempfile::tempdir().unwrap();
     let said =
@@ -209,6 +215,8 @@ fn report_has_no_planted_secret() {
         "statefulsets.json",
         "persistentvolumeclaims.json",
         "KubeletReady",
+        "\"name\": \"mutate.etcd-warden.dev\"",
+        "\"name\": \"validate.etcd-warden.dev\"",
         "backup-restore.log",
         "controller.log",
     ] {
