@@ -61,9 +61,11 @@ impl Selection {
 /// Parses the name of an Etcd, also as `kubectl get -o name` prints it.
 pub(super) fn etcd_name(text: &str) -> Result<String, String> {
     match text.split_once('/') {
-        Some(("etcd.druid.gardener.cloud", name)) => etcd_name(name),
+        Some(("etcd.druid.gardener.cloud" | "etcds.druid.gardener.cloud", name)) => etcd_name(name),
         // That is a kind, and a common name of a namespace.
-        Some(("etcd", name)) => Err(format!("write only {name}, and its namespace after -n")),
+        Some(("etcd" | "etcds" | "Etcd", name)) => {
+            Err(format!("write only {name}, and its namespace after -n"))
+        }
         Some((namespace, name)) => Err(format!("write the namespace as a flag: {name} -n {namespace}")),
         None if text.is_empty() => Err("name an Etcd: etcd-warden status -A lists them".to_owned()),
         None => Ok(text.to_owned()),
@@ -132,5 +134,19 @@ pub(super) fn failed(error: CallError) -> Failure {
 impl From<RemoteError> for Failure {
     fn from(error: RemoteError) -> Self {
         Self::Failed(error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kind_before_a_name_is_not_taken_for_a_namespace() {
+        for kind in ["etcd", "etcds"] {
+            assert_eq!(etcd_name(&format!("{kind}.druid.gardener.cloud/main")).unwrap(), "main");
+            assert!(etcd_name(&format!("{kind}/main")).unwrap_err().starts_with("write only main"));
+        }
+        assert!(etcd_name("shop/main").unwrap_err().ends_with("main -n shop"));
     }
 }
