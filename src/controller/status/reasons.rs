@@ -4,6 +4,7 @@ use strum::IntoEnumIterator as _;
 
 use super::conditions::Reason;
 use super::explanation::{CERTIFICATE, DISK, Explanation, MEMBER};
+use super::takeover::condition_status;
 use crate::controller::change::takeover::{State, TAKEN_OVER};
 use crate::member::WaitReason;
 
@@ -23,10 +24,8 @@ fn explain_takeover(state: State) -> Explanation {
         State::HandBackWaits => "The cluster can't be handed back yet, and the controller still runs it.",
         State::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
-    Explanation::new(state, summary, "migrate.md#take-over-from-etcd-druid").of(
-        TAKEN_OVER,
-        if matches!(state, State::Complete | State::HandBackWaits) { "True" } else { "False" },
-    )
+    Explanation::new(state, summary, "migrate.md#take-over-from-etcd-druid")
+        .of(TAKEN_OVER, condition_status(state))
 }
 
 #[rustfmt::skip]

@@ -18,6 +18,11 @@ pub(in crate::controller) const fn takeover_phase(state: State) -> Option<Phase>
     }
 }
 
+/// Returns the status of the condition `TakenOver` in a state.
+pub(super) const fn condition_status(state: State) -> &'static str {
+    if takeover_phase(state).is_none() { "True" } else { "False" }
+}
+
 pub(in crate::controller) fn takeover_status(observed: &Observed, plan: &Plan, state: State) -> OwnedStatus {
     let (before, mut status, phase) = (&observed.etcd.status, plan.status.clone(), takeover_phase(state));
     let written = |kind, status, message| {
@@ -36,7 +41,7 @@ pub(in crate::controller) fn takeover_status(observed: &Observed, plan: &Plan, s
             (Some(false), Some("Unknown".to_owned()), Vec::new());
     }
     let message = plan.progress(Mechanism::Takeover).message().unwrap_or_default();
-    let own = written(TAKEN_OVER, if phase.is_none() { "True" } else { "False" }, message);
+    let own = written(TAKEN_OVER, condition_status(state), message);
     match status.conditions.iter_mut().find(|condition| condition.kind == TAKEN_OVER) {
         Some(present) => *present = own,
         None => status.conditions.push(own),
