@@ -100,10 +100,10 @@ impl<'a> Report<'a> {
             ("limitranges", ApiResource::erase::<LimitRange>(&()), ""),
         ];
         for (title, resource, labels) in rendered.into_iter().chain(others) {
-            let objects = self.list(namespace, title, &resource, labels).await;
+            let objects = self.list(Some(namespace), title, &resource, labels).await;
             self.add_objects(&format!("objects/{}", resource.plural), &objects, OF_ETCD);
         }
-        let mut tasks = self.list(namespace, TASKS, &ops_tasks(), "").await;
+        let mut tasks = self.list(Some(namespace), TASKS, &ops_tasks(), "").await;
         tasks.retain(|task| text_at(task, "/spec/etcdName") == name);
         self.add_objects("objects/etcdopstasks", &tasks, OF_ETCD);
         let mut pods = self.list_pods(namespace, &own).await;
@@ -116,7 +116,7 @@ impl<'a> Report<'a> {
         self.add_objects("objects/pods", &pods, OF_ETCD);
         self.collect_claims(&pods).await;
         self.collect_nodes(&pods).await;
-        let mut events = self.list(namespace, "events", &ApiResource::erase::<Event>(&()), "").await;
+        let mut events = self.list(Some(namespace), "events", &ApiResource::erase::<Event>(&()), "").await;
         events.retain(|event| self.names.contains(text_at(event, "/involvedObject/name")));
         events.sort_by_key(DynamicObject::creation_timestamp);
         self.add_objects("events", &events, OF_ETCD);
@@ -131,7 +131,7 @@ impl<'a> Report<'a> {
             .filter_map(|volume| volume.pointer("/persistentVolumeClaim/claimName")?.as_str())
             .collect();
         let resource = ApiResource::erase::<PersistentVolumeClaim>(&());
-        let mut claims = self.list(namespace, "persistentvolumeclaims", &resource, "").await;
+        let mut claims = self.list(Some(namespace), "persistentvolumeclaims", &resource, "").await;
         claims.retain(|claim| {
             let label = |key: &str| claim.labels().get(key).map(String::as_str);
             label(PART_OF) == Some(name.as_str()) && matches!(label(MANAGED_BY), Some(MANAGER | DRUID))
@@ -156,16 +156,13 @@ impl<'a> Report<'a> {
 
     /// Adds the admission server's webhook configurations.
     async fn collect_webhooks(&mut self) {
-        let params = ListParams::default().labels(&format!("{PART_OF}={MANAGER}"));
+        let label = format!("{PART_OF}={MANAGER}");
         for (title, resource) in [
             ("mutatingwebhookconfigurations", ApiResource::erase::<MutatingWebhookConfiguration>(&())),
             ("validatingwebhookconfigurations", ApiResource::erase::<ValidatingWebhookConfiguration>(&())),
         ] {
-            let api: Api<DynamicObject> = Api::all_with(self.named.cluster.client.clone(), &resource);
-            let listed = Target::all("list", title).call(api.list(&params)).await;
-            if let Some(list) = self.note(listed) {
-                self.add_objects(&format!("installation/{title}"), &list.items, OF_INSTALLATION);
-            }
+            let objects = self.list(None, title, &resource, &label).await;
+            self.add_objects(&format!("installation/{title}"), &objects, OF_INSTALLATION);
         }
     }
 
@@ -173,7 +170,7 @@ impl<'a> Report<'a> {
     async fn collect_installation(&mut self, home: &str) -> Vec<DynamicObject> {
         const LABEL: &str = "app.kubernetes.io/name=etcd-warden";
         let deployments =
-            self.list(home, "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
+            self.list(Some(home), "deployments.apps", &ApiResource::erase::<Deployment>(&()), LABEL).await;
         self.add_objects("installation/deployments", &deployments, OF_INSTALLATION);
         let pods = self.list_pods(home, LABEL).await;
         self.add_objects("installation/pods", &pods, OF_INSTALLATION);
@@ -216,23 +213,26 @@ impl<'a> Report<'a> {
     }
 
     async fn list_pods(&mut self, namespace: &str, labels: &str) -> Vec<DynamicObject> {
-        self.list(namespace, "pods", &ApiResource::erase::<Pod>(&()), labels).await
+        self.list(Some(namespace), "pods", &ApiResource::erase::<Pod>(&()), labels).await
     }
 
     async fn list(
         &mut self,
-        namespace: &str,
+        namespace: Option<&str>,
         title: &'static str,
         resource: &ApiResource,
         labels: &str,
     ) -> Vec<DynamicObject> {
-        let api: Api<DynamicObject> =
-            Api::namespaced_with(self.named.cluster.client.clone(), namespace, resource);
+        let client = self.named.cluster.client.clone();
+        let api: Api<DynamicObject> = match namespace {
+            Some(namespace) => Api::namespaced_with(client, namespace, resource),
+            None => Api::all_with(client, resource),
+        };
         let params = ListParams {
             label_selector: (!labels.is_empty()).then(|| labels.to_owned()),
             ..ListParams::default()
         };
-        let target = Target { namespace: Some(namespace.to_owned()), ..Target::all("list", title) };
+        let target = Target { namespace: namespace.map(str::to_owned), ..Target::all("list", title) };
         let listed = target.call(api.list(&params)).await;
         self.note(listed).map(|list| list.items).unwrap_or_default()
     }
