@@ -6,31 +6,72 @@ use super::departure::{Helpless, helpless};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
-use crate::controller::observe::source_set::{REPLACED_BY, place};
+use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, place};
 use crate::controller::plan::{Cost, Mechanism, MergePatch, Plan, Priority, Progress, Proposal, Write};
 use crate::etcd::OwnedSourceMember;
+use crate::member::Role;
+
+/// A transfer of leadership to this Etcd. A leader that stops makes its own at the moment when its clients connect to other
+/// members, and a login that fails then ends the client's watches.
+pub(super) struct Transfer {
+    /// The id of its operation.
+    pub(super) id: String,
+    pub(super) to: String,
+}
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+    let set = match next_to_stop(observed) {
+        Ok(set) => set,
+        Err(progress) => return progress,
+    };
+    let (member, replicas) = (&set.member, json!({"spec": {"replicas": set.ordinal}}));
+    let patch = MergePatch::of(Resource::Object(Kind::StatefulSet), &set.object, replicas);
+    let proposal = Proposal {
+        preface: format!("{member} isn't stopped yet: "),
+        ..Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure)
+    };
+    // The transfer only spares clients, so one that has failed delays nothing.
+    let has_ended = |transfer: &Transfer| {
+        plan.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
+    };
+    if let Some(Transfer { to, .. }) = transfer(observed).filter(|transfer| !has_ended(transfer)) {
+        let waits = Progress::Waits(format!("{to} takes over leadership before {member} stops"));
+        return plan.check(observed, &proposal).err().unwrap_or(waits);
+    }
+    plan.propose(Mechanism::SourceStop, proposal, format!("{member} is being stopped"))
+}
+
+/// Returns the transfer that precedes the next stop, unless a member of this Etcd leads.
+pub(super) fn transfer(observed: &Observed) -> Option<Transfer> {
+    let (etcd, set) = (&observed.etcd, next_to_stop(observed).ok()?);
+    observed.pods.iter().all(|pod| pod.role() != Some(Role::Leader)).then(|| Transfer {
+        id: format!("before {} stops, generation {}", set.member, etcd.generation),
+        to: etcd.member(0),
+    })
+}
+
+/// Returns the StatefulSet of the member that stops next. The error says why none does.
+fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
+    if observed.source_sets.is_empty() {
+        return Err(Progress::Done);
+    }
     if let Some(why) = stopped_too_early(observed) {
-        return Progress::Stalled(why);
+        return Err(Progress::Stalled(why));
     }
     let helpless = helpless(observed).unwrap_or_default();
     let is_asked = |helpless: &Helpless| {
         observed.pods.iter().any(|pod| pod.eviction_requested == Some(helpless.request.member))
     };
     let running = helpless.first().filter(|first| !first.is_dead && !helpless.iter().any(is_asked));
-    let Some(set) = running.and_then(|first| observed.source_set(&first.request.name)) else {
-        return Progress::Done;
-    };
+    let set = running.and_then(|first| observed.source_set(&first.request.name)).ok_or(Progress::Done)?;
     let (etcd, member, title) = (&observed.etcd, &set.member, set.title());
     let is_later = |other: &&OwnedSourceMember| {
         place(other).is_some_and(|(namespace, name, ordinal)| {
             format!("{name} -n {namespace}") == title && ordinal > set.ordinal
         })
     };
-    let stopping = format!("{member} is being stopped");
-    match etcd.spec.source().into_iter().flat_map(|source| &source.members).find(is_later) {
-        _ if set.has_dropped() => Progress::Waits(stopping),
+    Err(match etcd.spec.source().into_iter().flat_map(|source| &source.members).find(is_later) {
+        _ if set.has_dropped() => Progress::Waits(format!("{member} is being stopped")),
         _ if !set.is_replaced_by(etcd) && !set.rejoins() => Progress::Done,
         _ if !set.is_replaced_by(etcd) => Progress::Stalled(format!(
             "{member} would add itself again after its removal. Let the controller stop it first: kubectl annotate \
@@ -41,21 +82,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             "its StatefulSet can't stop {member} before {}: remove that from the spec, too",
             later.name
         )),
-        None => {
-            let patch = MergePatch::of(
-                Resource::Object(Kind::StatefulSet),
-                &set.object,
-                json!({"spec": {"replicas": set.ordinal}}),
-            );
-            let proposal =
-                Proposal::new(Write::StopSource(member.clone(), patch), Cost::Voter, Priority::Departure);
-            plan.propose(
-                Mechanism::SourceStop,
-                Proposal { preface: format!("{member} isn't stopped yet: "), ..proposal },
-                stopping,
-            )
-        }
-    }
+        None => return Ok(set),
+    })
 }
 
 /// Says how to start a stopped voter again, without which there is no quorum.

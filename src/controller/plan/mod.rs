@@ -132,9 +132,14 @@ impl Plan {
         self.proposals.push((Proposer::Operation(entered.into()), proposal));
     }
 
+    /// Checks that the cluster could bear a disruption now, without asking for it.
+    pub(super) fn check(&self, observed: &Observed, proposal: &Proposal) -> Result<(), Progress> {
+        Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
+    }
+
     /// Asks the gate at once, for a mechanism that acts alone and keeps the budget itself.
     pub(super) fn pass(&mut self, observed: &Observed, proposal: Proposal) -> Result<(), Progress> {
-        Gate::new(observed, &self.unmet).check(&proposal).map_err(|why| why.after(&proposal.preface))?;
+        self.check(observed, &proposal)?;
         self.writes.push(proposal.write);
         Ok(())
     }

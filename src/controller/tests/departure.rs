@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet};
-use crate::member::{Eviction, EvictionRequest};
+use crate::member::{Action, Eviction, EvictionRequest, Task, TaskResult};
 
 /// Returns an Etcd of three members of which the spec wants one, and whose members know that.
 fn shrinking() -> World {
@@ -289,19 +289,44 @@ fn listed_source_members_stay() {
     assert_eq!(scaling(&world).1, "NoScaleOperation");
 }
 
+/// Returns an Etcd that may stop `src-0`, the last of these members.
+fn replacing(members: &[&str]) -> World {
+    let mut spec = joining();
+    spec["replicas"] = json!(members.len() - 1);
+    let mut world = World::running(&spec);
+    world.record("9");
+    world.pods.iter_mut().for_each(|pod| of(pod).members = list(members));
+    world.settle();
+    world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
+    let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
+    world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+    world
+}
+
 #[test]
 fn source_member_is_stopped_only_if_a_quorum_remains() {
     for (members, is_stopped) in [(&["main-0", "src-0"][..], false), (&["main-0", "main-1", "src-0"], true)] {
-        let mut spec = joining();
-        spec["replicas"] = json!(members.len() - 1);
-        let mut world = World::running(&spec);
-        world.record("9");
-        world.pods.iter_mut().for_each(|pod| of(pod).members = list(members));
-        world.settle();
-        world.etcd.spec.etcd.bootstrap_with_existing_cluster = None;
-        let object = json!({"metadata": {"name": "src", "annotations": {REPLACED_BY: "shop/main"}}, "spec": {"replicas": 1}});
-        world.source_sets = vec![SourceSet { member: "src-0".to_owned(), ordinal: 0, object }];
+        let mut world = replacing(members);
         assert_eq!(matches!(world.settle()[..], [Write::StopSource(..)]), is_stopped, "{members:?}");
         assert_eq!(scaling(&world).2.contains("raise spec.replicas"), !is_stopped, "{:?}", scaling(&world));
+    }
+}
+
+#[test]
+fn leadership_is_requested_once_before_a_source_member_stops() {
+    for failed in [false, true] {
+        let mut world = replacing(&["main-0", "main-1", "src-0"]);
+        of(&mut world.pods[0]).role = Some(Role::Voter);
+        let writes = world.settle();
+        let [Write::RequestTask(pod, request)] = &writes[..] else { panic!("{writes:?}") };
+        assert_eq!((pod.name.as_str(), &request.task), ("main-0", &Action::Task(Task::Lead)));
+        let (kind, occasion) = (request.task.kind().to_owned(), request.occasion.clone());
+        world.pods[0].task_requested = Some(occasion.clone());
+        assert_eq!(world.settle(), []);
+        of(&mut world.pods[0]).tasks =
+            vec![TaskResult { kind, occasion, message: "ended".to_owned(), failed }];
+        assert!(matches!(world.settle()[..], [Write::RevokeRequests(_)]));
+        world.pods[0].task_requested = None;
+        assert!(matches!(world.settle()[..], [Write::StopSource(..)]), "{:?}", scaling(&world));
     }
 }

@@ -26,7 +26,7 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     }
     let writer = Writer::as_user(&shop, "http://etcd:2379", ROOT);
     // This client keeps its connection and its token.
-    let watch = Follow::start(&shop, &["exec", "writer", "--", "etcdctl", "watch", "moved"]);
+    let watch = Follow::start(&shop, &["exec", "writer", "--", "sh", "-c", "exec etcdctl watch moved 2>&1"]);
     let tunnel = Follow::start(&shop, &["port-forward", "service/etcd", ":2379"]);
     let address =
         eventually(SOON, "the tunnel is open", || tunnel.said().split(' ').nth(2).map(str::to_owned));
@@ -40,7 +40,10 @@ fn clients_of_bitnami_s_chart_keep_their_service_and_password() {
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));
     main.until("ScaleOperationComplete", "False", "etcd-2 would add itself again after its removal");
     assert_eq!(main.voters(0).len(), 6);
+    let term = || main.endpoint_status(0)["raftTerm"].as_u64().unwrap();
+    let before = term();
     shell.follow(PAGE, 2);
+    assert!(term() <= before + 1, "leadership has moved from one old member to the next");
     assert_eq!(shop.kubectl(&["get", "statefulset", "etcd", "--output=jsonpath={.spec.replicas}"]).ok(), "0");
     shell.follow(PAGE, 3);
     main.until("AuthenticationReady", "True", "with the passwords in the Secrets");

@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{Request, authenticate, defragment, downgrade, lead, replace_volumes, restart};
 use crate::controller::change::autoscaling::wants_defragmentation;
 use crate::controller::change::image::downgrade_target;
+use crate::controller::change::source_stop::{Transfer, transfer};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
@@ -46,7 +47,7 @@ pub(super) fn requested(observed: &Observed, tasks: Option<&[OpsTask]>) -> Vec<R
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
         if matches!(observed.record, Some(Ok(_))) {
             all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
-            all.extend(changes_of_spec(observed));
+            all.extend(changes_of_spec(observed).chain(before_source_stop(observed)));
         }
     }
     all.sort_by(|one, other| (one.time, &one.id).cmp(&(other.time, &other.id)));
@@ -162,6 +163,11 @@ fn changes_of_spec(observed: &Observed) -> impl Iterator<Item = Requested> {
         let id = format!("{kind} for generation {generation}{}", clusters.as_deref().unwrap_or_default());
         Requested::new(Source::Spec, id, Request::new(kind, json!({})), now)
     })
+}
+
+fn before_source_stop(observed: &Observed) -> Option<Requested> {
+    let Transfer { id, to } = transfer(observed)?;
+    Some(Requested::new(Source::Spec, id, Request::new(lead::NAME, json!({"member": to})), observed.now))
 }
 
 /// Asks for the users of the spec. An attempt that fails is repeated in the next minute.
