@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_util::sync::CancellationToken;
 
-use super::{Namespace, fixture};
+use super::{Namespace, fixture, mislabelled};
 
 /// Time between two creations: 50 a second.
 const PACE: Duration = Duration::from_millis(20);
@@ -179,10 +179,8 @@ async fn create(client: Client, path: &str, object: &Value) -> Result<(u16, Stri
 }
 
 fn etcd(number: usize, is_broken: bool) -> Value {
-    let mut etcd = fixture("bootstrap-members/accepted-one-member.json");
+    let mut etcd =
+        if is_broken { mislabelled() } else { fixture("bootstrap-members/accepted-one-member.json") };
     etcd["metadata"]["name"] = json!(format!("load-{number}"));
-    if is_broken {
-        etcd["spec"].as_object_mut().unwrap().remove("labels");
-    }
     etcd
 }
