@@ -270,6 +270,12 @@ impl Agent {
     /// Compares the member list of an etcd that has no leader with its listener, and with the spec.
     async fn check_own_list(&mut self, facts: &Facts, run: &mut Run) -> io::Result<Option<Outcome>> {
         let is_switching = facts.config.endpoints.peer_scheme != self.peer_scheme;
+        if is_switching
+            && run.started.elapsed() > REACHED_WITHIN
+            && self.has_registered_peer_scheme(facts, run.record.membership.cluster()).await
+        {
+            return self.restart_with_peer_scheme(&mut run.record, self.peer_scheme).map(Some);
+        }
         // Otherwise the list has fitted when etcd started, and a question would only delay the requests that recover the cluster.
         let is_unproved =
             facts.live().is_none() && !run.has_fitting_list && run.started.elapsed() > REACHED_WITHIN;

@@ -1,9 +1,16 @@
 //! TLS between peers and to clients, with certificates as in etcd-druid's Secrets.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::time::Duration;
+
 use etcd_warden::member::{Scheme, TlsFiles, WaitReason};
+use rustix::process::Signal;
 
 use super::certificates::{Authority, mount, trust};
+use super::network::Node;
 use super::shop::{Shop, etcd};
+use super::writer::until;
 
 async fn with_tls(replicas: u32) -> Shop {
     let mut shop = Shop::open(replicas, &etcd("3.6")).await;
@@ -117,11 +124,45 @@ async fn a_changed_ca_is_reported_until_etcd_was_started_with_it() {
     assert!(!shop.report(0).unwrap().ca_changed);
     trust(&shop, &TlsFiles::CLIENT, &[&clients, &next]);
     shop.until(0, "reported the change", |report| report.ca_changed).await;
-    shop.end(0, rustix::process::Signal::TERM);
+    shop.end(0, Signal::TERM);
     shop.start(0);
     assert!(!shop.until_voter(0).await.ca_changed);
     // Now etcd trusts what the other authority has signed.
     mount(&shop, &TlsFiles::CLIENT, &next, &next);
     trust(&shop, &TlsFiles::CLIENT, &[&clients, &next]);
     assert_eq!(shop.members(&shop.client_url(0)).0, ["main-0"]);
+}
+
+/// Whether a member's peer port answers without TLS. `None` while it is closed.
+fn has_plain_peer_port(shop: &Shop, ordinal: u32) -> Option<bool> {
+    let mut stream = TcpStream::connect((shop.address(ordinal), 2380)).ok()?;
+    stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
+    stream.write_all(b"GET /version HTTP/1.0\r\n\r\n").ok()?;
+    let mut answer = Vec::new();
+    stream.read_to_end(&mut answer).ok()?;
+    Some(answer.starts_with(b"HTTP/1.0 200"))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
+async fn listener_follows_a_peer_url_that_only_the_others_have_applied() {
+    let mut shop = Shop::open(3, &etcd("3.6")).await;
+    shop.connect(0).await;
+    shop.form().await;
+    let id = shop.until_voter(2).await.id.unwrap().to_string();
+    shop.end(2, Signal::TERM);
+    shop.network.delay_raft(Node::Member(2), Duration::from_hours(1));
+    let peers = Authority::new("peers");
+    mount(&shop, &TlsFiles::PEER, &peers, &peers);
+    shop.config.endpoints.peer_scheme = Scheme::Https;
+    shop.render();
+    shop.start(2);
+    until("listens as it is registered", || has_plain_peer_port(&shop, 2) == Some(true));
+
+    let urls = format!("--peer-urls={}", shop.config.peer_urls(2).join(","));
+    shop.etcdctl(&shop.client_url(0), &["member", "update", &id, &urls]);
+    until("listens with TLS", || has_plain_peer_port(&shop, 2) == Some(false));
+    shop.network.delay_raft(Node::Member(2), Duration::ZERO);
+    shop.network.reset(Node::Member(2));
+    shop.until_voter(2).await;
 }

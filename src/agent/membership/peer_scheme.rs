@@ -7,12 +7,12 @@
 use std::collections::BTreeSet;
 
 use crate::agent::decide::entry::{is_of, places};
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{Data, Facts, Live};
 use crate::agent::etcd::peer::PeerMember;
 use crate::agent::membership::handshake::dial;
 use crate::agent::state::Agent;
 use crate::etcd_client::{Endpoint, Fault, Kind, List};
-use crate::member::{Config, MemberId, Scheme};
+use crate::member::{ClusterId, Config, MemberId, Scheme};
 
 /// Returns the scheme of the pod's own URL among those of its entry.
 fn registered(facts: &Facts, urls: &[String]) -> Option<Scheme> {
@@ -20,17 +20,19 @@ fn registered(facts: &Facts, urls: &[String]) -> Option<Scheme> {
     urls.iter().find(|url| places(std::slice::from_ref(url)) == own).map(|url| Scheme::of(url))
 }
 
+/// Returns the member's scheme in the list of a running cluster.
+fn listed(facts: &Facts, live: &Live) -> Option<Scheme> {
+    let entry = live.members.iter().find(|member| is_of(&facts.config, facts.ordinal, member))?;
+    registered(facts, &entry.peer_urls)
+}
+
 /// Returns the scheme that the member is known by: in the member list, or else when etcd last ran on its data.
 fn known(facts: &Facts) -> Option<Scheme> {
-    let mut members = facts.live().into_iter().flat_map(|live| &live.members);
-    let entry = members.find(|member| is_of(&facts.config, facts.ordinal, member));
     let before = facts
         .own_record()
         .filter(|_| matches!(facts.data, Data::Log { .. }))
         .and_then(|record| record.config.as_ref());
-    entry
-        .and_then(|entry| registered(facts, &entry.peer_urls))
-        .or_else(|| Some(before?.endpoints.peer_scheme))
+    facts.live().and_then(|live| listed(facts, live)).or_else(|| Some(before?.endpoints.peer_scheme))
 }
 
 impl Agent {
@@ -79,6 +81,17 @@ impl Agent {
             tracing::info!(scheme = wanted.name(), "registered the peer URL with another scheme");
         }
         Ok(facts.config.endpoints.peer_scheme != wanted)
+    }
+
+    /// Whether the other members have the wanted scheme for this one. The leader uses a new URL at once, so a member that can't
+    /// connect to the leader may never learn that its update was committed.
+    pub(in crate::agent) async fn has_registered_peer_scheme(
+        &mut self,
+        facts: &Facts,
+        cluster: Option<ClusterId>,
+    ) -> bool {
+        let Ok(seen) = self.observer.observe().await else { return false };
+        Some(seen.live.cluster) == cluster && listed(facts, &seen.live) == Some(self.peer_scheme)
     }
 
     /// Says what the spec lacks for the cluster in a member's data, if that has no quorum: its Etcd may have been created again.
