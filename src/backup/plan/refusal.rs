@@ -25,10 +25,11 @@ pub(crate) enum Refusal {
         flags = .id.flags()
     )]
     NoSuccessor { id: TimelineId, at: Timestamp },
-    /// The newest timeline is of a cluster that began empty, perhaps by mistake.
+    /// The newest timeline is of a cluster that may have begun empty, perhaps by mistake. One that etcdutl has restored
+    /// from a small snapshot looks the same.
     #[error(
-        "the newest backups are of cluster {newest}, which began empty. The store also has those of cluster {other}, until \
-         {until:.0}: give {} for those, or {} for the newest. In an annotation, write \"latest of ID\"",
+        "the newest backups are of cluster {newest}, which may have begun empty. The store also has those of cluster \
+         {other}, until {until:.0}: give {} for those, or {} for the newest. In an annotation, write \"latest of ID\"",
         .other.flags(), .newest.flags()
     )]
     Overshadowed { newest: TimelineId, other: TimelineId, until: Timestamp },

@@ -142,7 +142,7 @@ fn replaced_timeline_is_never_the_newest_state() {
 #[test]
 fn cluster_that_began_empty_hides_no_other_one() {
     let mut names = vec![full(FIRST, 10, 100), part(FIRST, 11, 90, 200), full(RECOVERED, 8, 300)];
-    refuses(&names, Target::Latest, "which began empty");
+    refuses(&names, Target::Latest, "which may have begun empty");
     assert_eq!(planned(&names, Target::Latest, Some(FIRST.selector())), Ok((Some(FIRST), vec![10])));
     assert_eq!(planned(&names, Target::Latest, Some(RECOVERED.selector())), Ok((Some(RECOVERED), vec![8])));
     names[2] = recovered(8, 300);

@@ -115,7 +115,7 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     shop.kubectl(&["delete", "pvc", "--selector=app.kubernetes.io/part-of=main"]).ok();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("BackupReady", "False", &format!("restore with --cluster {cluster}"));
-    assert!(run(&["restore", "main", "--yes"]).rejected().contains("which began empty"));
+    assert!(run(&["restore", "main", "--yes"]).rejected().contains("which may have begun empty"));
     run(&["restore", "main", "--yes", "--cluster", &cluster]).ok();
     assert_eq!(main.get(1, "color"), "green");
     main.until("BackupReady", "True", "every second from ");
