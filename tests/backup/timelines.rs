@@ -91,6 +91,34 @@ fn rewind_right_after_the_attach_starts_a_timeline() {
     assert!(get(&cluster, "new-0") && get(&cluster, "new-49") && !get(&cluster, "abandoned"));
 }
 
+/// With other members, etcdutl gives the cluster another id. Leases add entries, and no revisions.
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn small_snapshot_under_a_new_id_asks_for_the_cluster() {
+    let mut cluster = Cluster::start("3.6", 3);
+    let (_, text) = store_in(&cluster);
+    let saved = cluster.directory().join("saved.db");
+    bad_luck::put(&cluster, "saved");
+    etcdctl(&cluster, &["snapshot", "save", saved.to_str().unwrap()]);
+    bad_luck::put(&cluster, "abandoned");
+    start_backup(&cluster, &text, &[]).stop();
+    cluster.force_new_cluster();
+    cluster.rewind(&saved);
+    let mut client = Client::new(cluster.client(0));
+    (0..20).for_each(|_| drop(client.insist("/v3/lease/grant", &json!({"TTL": 3600}))));
+    let id = format!("{:x}", number::<u64>(&client.status()["header"]["cluster_id"]));
+    start_backup(&cluster, &text, &[]).stop();
+
+    let data = cluster.directory().join("recovered");
+    let restore = ["restore", &text, data.to_str().unwrap()];
+    let error = fail(&cluster, &restore);
+    assert!(error.contains("may have begun empty"), "{error}");
+    assert!(error.contains(&format!("--cluster {id} --timeline 1 for the newest")), "{error}");
+    succeed(&cluster, &[&restore[..], &["--cluster", &id, "--timeline=1"]].concat());
+    cluster.replace_by(&data);
+    assert!(get(&cluster, "saved") && !get(&cluster, "abandoned"));
+}
+
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
 fn time_in_which_the_store_was_down_is_recovered() {

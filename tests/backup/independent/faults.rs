@@ -28,6 +28,8 @@ pub struct World {
     pub is_damaged: bool,
     /// Whether a backup has uploaded everything at the end.
     pub is_complete: bool,
+    /// Whether etcdutl has given the cluster another id, as it does for other members. That can look like an empty cluster.
+    pub is_rewound_as_other: bool,
     /// What has happened when, for a failed test.
     events: Vec<String>,
     backups: Vec<Option<Backup>>,
@@ -49,6 +51,7 @@ impl World {
             tally: Tally::default(),
             is_damaged: false,
             is_complete: false,
+            is_rewound_as_other: false,
             events: Vec::new(),
             backups: (0..cluster.count()).map(|_| None).collect(),
             keys: Vec::new(),
@@ -219,8 +222,10 @@ impl World {
 
     fn rewind(&mut self) {
         let (Some(saved), since) = (self.saved.clone(), Timestamp::now()) else { return };
+        let former = self.record.client.status()["header"]["cluster_id"].clone();
         self.cluster.rewind(&saved);
         self.record.branch(since);
+        self.is_rewound_as_other |= self.record.client.status()["header"]["cluster_id"] != former;
         // The new history soon has more entries than the old one.
         if self.dice.one_in(2) {
             self.record.burst();

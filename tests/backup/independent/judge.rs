@@ -86,20 +86,45 @@ impl World {
         periods.map(|(from, until)| (parse_time(from), parse_time(until))).collect()
     }
 
-    pub fn judge(&mut self, recoveries: usize) {
+    /// Returns the flags of the former and of the newest cluster, if a refusal has a reason to ask which one is meant.
+    fn clusters_to_choose(&self, refusal: &str) -> Option<[Vec<String>; 2]> {
+        let (_, choices) = refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
+        let (former, newest) = choices.split_once(": give ")?.1.split_once(" for those, or ")?;
+        let choices = [former, newest.split_once(" for the newest")?.0];
+        Some(choices.map(|flags| flags.split_whitespace().map(str::to_owned).collect()))
+    }
+
+    /// Returns whether `verify` has passed the whole store.
+    fn verify(&mut self) -> bool {
         let scratch = self.cluster.directory().to_str().unwrap().to_owned();
-        let verified = self.command("verify", &["--scratch-dir", &scratch]);
-        let said = String::from_utf8_lossy(&verified.stderr);
-        self.tally.count(match (verified.status.success(), self.is_damaged) {
-            (true, false) => "verify: passes a sound store",
-            (true, true) => "verify: passes after damage",
-            (false, _) => "verify: fails",
+        let verify = |world: &mut Self, choice: &[String]| {
+            let flags = ["--scratch-dir", &scratch].into_iter().chain(choice.iter().map(String::as_str));
+            let output = world.command("verify", &flags.collect::<Vec<_>>());
+            if output.status.success() {
+                Ok(())
+            } else {
+                Err(String::from_utf8_lossy(&output.stderr).into_owned())
+            }
+        };
+        let mut result = verify(self, &[]);
+        let is_whole = result.is_ok();
+        if let Some(choices) = result.as_ref().err().and_then(|refusal| self.clusters_to_choose(refusal)) {
+            result = choices.iter().try_for_each(|choice| verify(self, choice));
+        }
+        self.tally.count(match (&result, self.is_damaged) {
+            (Ok(()), false) => "verify: passes a sound store",
+            (Ok(()), true) => "verify: passes after damage",
+            (Err(_), _) => "verify: fails",
         });
-        if !verified.status.success() && !self.is_damaged {
+        if let (Err(said), false) = (result, self.is_damaged) {
             self.tally.wrong.push(format!("verify fails for a sound store: {said}"));
         }
+        is_whole
+    }
+
+    pub fn judge(&mut self, recoveries: usize) {
+        let is_promised = self.verify() || !self.is_damaged;
         let offered = self.list();
-        let is_promised = verified.status.success() || !self.is_damaged;
         for number in 0..recoveries {
             let place = self.dice.below(self.record.steps.len());
             let step = &self.record.steps[place];
@@ -155,6 +180,12 @@ impl World {
         };
         self.tally.count(if is_offered { "moments: offered by list" } else { "moments: others" });
         let mut result = self.recover_moment(&flags);
+        if let (Wanted::Latest, Err(refusal)) = (wanted, &result)
+            && let Some([_, newest]) = self.clusters_to_choose(refusal)
+        {
+            self.tally.count("asked to choose a cluster first");
+            result = self.recover_moment(&newest);
+        }
         if let Err(refusal) = &result
             && refusal.contains("in several timelines")
         {
