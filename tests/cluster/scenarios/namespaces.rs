@@ -102,6 +102,8 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     c2.until_joined();
     assert_eq!(source.voters().len(), 5);
     delete(&new);
+    // The namespace controller backs off while the members leave, so its turn has a deadline of its own.
+    c2.until_gone();
     until_gone(&new);
     assert_eq!(source.members(), before, "the source has its own members, and no other");
     writer.until_more_than(10);
