@@ -277,7 +277,7 @@ impl<'a> Etcd<'a> {
     /// Runs etcdctl in a member's pod, against that member.
     pub fn etcdctl(&self, ordinal: u32, arguments: &[&str]) -> Output {
         let endpoint = format!("--endpoints={}", self.client_url(ordinal));
-        let mut command = vec!["etcdctl", "--command-timeout=10s", &endpoint];
+        let mut command = vec!["etcdctl", "--dial-timeout=10s", "--command-timeout=10s", &endpoint];
         command.extend(self.flags.iter().map(String::as_str));
         command.extend(arguments);
         let pod = self.pod_name(ordinal);

@@ -50,7 +50,9 @@ impl<'a> Application<'a> {
     }
 
     pub(super) fn etcdctl(&self, credentials: &str, command: &str) -> Output {
-        self.run(&format!("timeout 20 etcdctl --endpoints $(<uri) --cacert ca.crt {credentials} {command}"))
+        // The dial timeout also limits a login, and a busy node can take longer than its default to hash a password.
+        let flags = "--dial-timeout 10s --endpoints $(<uri) --cacert ca.crt";
+        self.run(&format!("timeout 20 etcdctl {flags} {credentials} {command}"))
     }
 
     #[track_caller]
