@@ -64,6 +64,30 @@ async fn a_lost_disk_of_one_of_three_is_replaced_by_a_new_member() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and etcd: tests/run agent"]
+async fn two_lost_disks_of_five_are_both_replaced() {
+    for minor in ["3.5", "3.6", "3.7"] {
+        let mut shop = Shop::open(5, &etcd(minor)).await;
+        let cluster = shop.form().await;
+        shop.etcdctl(&shop.client_url(0), &["put", "k", "kept"]);
+        for ordinal in [3, 4] {
+            shop.end(ordinal, Signal::KILL);
+            shop.empty_volume(ordinal);
+        }
+        for ordinal in [3, 4] {
+            shop.start(ordinal);
+        }
+        for ordinal in [3, 4] {
+            assert_eq!(shop.until_voter(ordinal).await.cluster, Some(cluster));
+            let value = shop.etcdctl(&shop.client_url(ordinal), &["get", "k", "--print-value-only"]);
+            assert_eq!(value.trim(), "kept");
+        }
+        let all = (0..5).map(|ordinal| format!("main-{ordinal}")).collect();
+        assert_eq!(shop.members(&shop.client_url(0)), (all, Vec::new()));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and etcd: tests/run agent"]
 async fn a_member_leaves_on_request_and_joins_again_only_when_it_is_wanted() {
     let binary = etcd("3.6");
     let mut shop = Shop::open(3, &binary).await;

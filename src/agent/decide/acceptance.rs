@@ -35,13 +35,21 @@ pub fn blocker_of_add(facts: &Facts, live: &Live) -> Option<Blocked> {
     learner
         .map(|learner| other_learner(facts, learner))
         .or_else(|| alarm(live))
-        .or_else(|| too_few(live, None, Duration::ZERO))
+        .or_else(|| too_few(live, None, Duration::ZERO, adds_with_quorum(live)))
+}
+
+/// Whether etcd adds a member while a voter is down. The member that gets the request decides that, so only those count
+/// that answer. The others report no release.
+fn adds_with_quorum(live: &Live) -> bool {
+    let mut answering = live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
+    answering.all(|voter| voter.release.is_some_and(Release::adds_with_quorum))
 }
 
 /// Returns why the agent must not remove its own member, whose data is lost, to join again. Returns `None` if it may.
 ///
 /// Another learner delays the add, but must not delay the removal. etcd promotes a learner only while enough voters are
-/// healthy, and the member without data counts against that: each would wait for the other.
+/// healthy, and the member without data counts against that: each would wait for the other. For the same reason, a
+/// quorum is enough even if etcd needs all voters for the add: another voter may have lost its data, too.
 pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Option<Blocked> {
     let collision = || {
         let others = Live {
@@ -61,7 +69,7 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
             "it is the cluster's only voter, and its data is lost: restore a backup, or make a new object";
         (!others).then(|| Blocked::new(WaitReason::DataLost, message))
     };
-    last().or_else(collision).or_else(|| alarm(live)).or_else(|| too_few(live, Some(own.id), SETTLED))
+    last().or_else(collision).or_else(|| alarm(live)).or_else(|| too_few(live, Some(own.id), SETTLED, true))
 }
 
 fn alarm(live: &Live) -> Option<Blocked> {
@@ -85,11 +93,10 @@ fn other_learner(facts: &Facts, learner: &Member) -> Blocked {
 }
 
 /// Returns why too few voters are healthy for an add, or `None` if enough are. Counts voters as etcd does before it
-/// adds a member.
-fn too_few(live: &Live, without: Option<MemberId>, healthy_for: Duration) -> Option<Blocked> {
+/// adds a member: it needs a quorum of the larger cluster if it is `lenient`, and otherwise all.
+fn too_few(live: &Live, without: Option<MemberId>, healthy_for: Duration, lenient: bool) -> Option<Blocked> {
     let voters: Vec<&Member> =
         live.members.iter().filter(|member| !member.learner && Some(member.id) != without).collect();
-    let lenient = voters.iter().all(|voter| voter.release.is_some_and(Release::adds_with_quorum));
     let needed = match voters.len() {
         0 | 1 => voters.len(),
         number if lenient => quorum(number + 1),
@@ -145,11 +152,28 @@ mod tests {
     fn add_to_five_voters_with_one_down_needs_new_release() {
         for (release, expected) in [("3.5.29", Some(WaitReason::Unhealthy)), ("3.5.30", None)] {
             let mut members: Vec<Member> = (1..=5).map(others).collect();
-            members[4].healthy_for = None;
             for member in &mut members {
                 member.release = release.parse().ok();
             }
+            (members[4].healthy_for, members[4].release) = (None, None);
             assert_eq!(wait_reason(&live(members)), expected, "{release}");
+        }
+    }
+
+    #[test]
+    fn lost_voters_leave_while_the_others_are_a_quorum() {
+        for release in ["3.5.29", "3.5.30"] {
+            for (voters, lost, may_leave) in [(5, 2, true), (7, 3, true), (4, 2, false), (5, 3, false)] {
+                let mut members: Vec<Member> = (1..=voters).map(others).collect();
+                for member in &mut members {
+                    member.release = release.parse().ok();
+                }
+                for member in &mut members[..lost] {
+                    (member.healthy_for, member.release) = (None, None);
+                }
+                let blocker = blocker_of_replacement(&facts(), &live(members.clone()), &members[0]);
+                assert_eq!(blocker.is_none(), may_leave, "{release}, {lost} of {voters}: {blocker:?}");
+            }
         }
     }
 

@@ -412,7 +412,7 @@ impl Agent {
         let member = |member: super::etcd::Member| Member {
             healthy_for: self.healthy_since.get(&member.id).map(|since| world.now.saturating_sub(*since)),
             unhealthy: None,
-            release: "3.6.16".parse().ok(),
+            release: self.healthy_since.get(&member.id).and_then(|_| "3.6.16".parse().ok()),
             listed_for: world.now.saturating_sub(*self.listed_since.entry(member.id).or_insert(world.now)),
             id: member.id,
             name: member.name,
