@@ -8,6 +8,7 @@ use super::{Kind, World, Write};
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
+use crate::member::Authentication;
 
 fn secured(security: &Value) -> World {
     let mut world = World::new(&json!({"replicas": 3, "security": security}));
@@ -108,6 +109,21 @@ fn reserved_user_gets_no_certificate_without_admission() {
     assert_eq!(bindings, ["main-binding", "main-binding-b"]);
     let status = world.decide().status;
     assert!(status.condition("AuthenticationReady").unwrap().message.contains("are reserved"), "{status:?}");
+}
+
+#[test]
+fn shared_cluster_says_that_authentication_is_off() {
+    let mut world = World::running(&json!({"replicas": 3, "security": {"authentication": {}}}));
+    world.record("9");
+    world.secrets = Some(Vec::new());
+    write_secrets(&mut world);
+    for pod in world.pods.clone() {
+        world.details.entry(pod.name).or_default().security.authentication = Some(Authentication::Disabled);
+    }
+    let (status, reason, message) = world.condition("AuthenticationReady");
+    assert_eq!((status.as_str(), reason.as_str()), ("False", "SharedCluster"));
+    assert!(message.starts_with("authentication is off"), "{message}");
+    assert_eq!(world.decide().status.ready, Some(false));
 }
 
 #[test]

@@ -100,6 +100,10 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         _ if !has_quorum(observed) => finding(Reason::NotReported, "no quorum shows that it works"),
         _ if security.is_shared => match (security.authentication, &security.wanted.authentication) {
             (Some(Authentication::Enabled), Some(_)) => by_logins(observed),
+            (Some(Authentication::Disabled), Some(_)) => finding(
+                Reason::SharedCluster,
+                "authentication is off, and can't be enabled while the cluster has members of others",
+            ),
             _ => finding(
                 Reason::SharedCluster,
                 "authentication stays as it is while the cluster has members of others",
