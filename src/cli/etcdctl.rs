@@ -94,7 +94,8 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     let settings: serde_json::Value = serde_json::from_slice(&file).unwrap_or_default();
     let url = settings.get("advertise-client-urls").and_then(|urls| urls.as_str()?.split(',').next());
     let url = url.ok_or_else(|| {
-        Failure::Failed(format!("etcd hasn't started in {}: see etcd-warden status {etcd}", identity.pod))
+        let Identity { pod, namespace, .. } = &identity;
+        Failure::Failed(format!("etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"))
     })?;
     let mut command = Command::new("etcdctl");
     let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);

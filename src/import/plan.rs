@@ -104,10 +104,11 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let mut import = Import { faults: faults(survey), notes: notes(survey, wish, &manifest), manifest };
     import.faults.extend(misfits(survey, &import.manifest));
     import.faults.extend(other_scheme(survey, wish));
-    let own = format!("://{0}-0.{0}-peer.{1}.svc", wish.name, wish.namespace.as_deref().unwrap_or("default"));
+    let namespace = wish.namespace.as_deref().unwrap_or("default");
+    let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
     if survey.members.iter().flat_map(|member| &member.peer_urls).any(|url| url.contains(&own)) {
         import.faults = vec![format!(
-            "{0} is in this cluster already: see etcd-warden status {0}, or give another name to add a second Etcd",
+            "{0} is in this cluster already: see etcd-warden status {0} -n {namespace}, or give another name to add a second Etcd",
             wish.name
         )];
     }

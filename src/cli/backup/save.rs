@@ -89,7 +89,8 @@ pub(super) async fn fetch(
         answers.into_iter().flatten().max_by_key(|(status, ..)| status.raft_applied_index)
     else {
         return Err(Failure::Failed(format!(
-            "{faults}. If no etcd starts, etcd-warden recover goes on from a member's volume"
+            "{faults}. For the next step, see etcd-warden status {} -n {}",
+            named.name, named.namespace
         )));
     };
     if !faults.is_empty() {

@@ -37,7 +37,8 @@ Examples:
   etcd-warden backup verify s3://backups/main --max-age 10m
   etcd-warden backup verify /mnt/backups --newest --scratch-dir /mnt/space
 
-It ends with status 1 if anything that backup list offers can't be recovered, or differs.")]
+It ends with status 1 if anything that backup list offers can't be recovered, or differs, and if
+it needs --cluster to know which cluster is meant.")]
 pub(super) struct Args {
     #[command(flatten)]
     store: StoreArgs,

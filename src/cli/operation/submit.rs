@@ -23,9 +23,9 @@ use crate::text::escaped;
 /// Checks what the controller would reject at once. Returns what would happen.
 pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
     if !etcd.has_finalizer() {
-        let name = &etcd.name;
+        let (name, namespace) = (&etcd.name, &etcd.namespace);
         return Err(Failure::Failed(format!(
-            "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name}"
+            "{name} isn't run by etcd-warden's controller, which carries operations out: see etcd-warden status {name} -n {namespace}"
         )));
     }
     request.admit(etcd).map_err(|fault| {
