@@ -245,7 +245,7 @@ impl Pair {
 }
 
 /// Takes steps until everything is done or a violation is found. Returns `false` if neither happens.
-fn settle(run: &mut Run) -> bool {
+pub(super) fn settle(run: &mut Run) -> bool {
     until(run, is_at_rest)
 }
 

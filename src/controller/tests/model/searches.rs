@@ -10,7 +10,7 @@ use strum::{IntoEnumIterator, VariantNames};
 use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
 use super::obstacles::Obstacle;
-use super::pairs::Pair;
+use super::pairs::{Pair, settle};
 use super::run::{Run, may_hit};
 use super::world::{Scenario, Wish};
 use crate::controller::plan::{Mechanism, Write};
@@ -317,6 +317,30 @@ fn restore_with_a_wrong_image_keeps_the_quorum() {
 #[test]
 fn downgrade_takes_another_snapshot_after_a_recovery() {
     run_all(&[Pair { scenario: BOOTSTRAP, changes: [DOWNGRADE, RECOVER], seed: 358 }]);
+}
+
+/// No pair loses two disks and leaves a quorum.
+#[test]
+fn two_lost_disks_of_five_are_replaced() {
+    let mut choices = Choices::seeded(0);
+    choices.calm = true;
+    let mut run = Run::new(&one(0, 5, None), choices, "");
+    assert!(settle(&mut run), "no cluster is formed");
+    for ordinal in [3, 4] {
+        let world = &mut *run.world.borrow_mut();
+        world.damaged.extend(world.sites[0].claims.remove(&ordinal));
+        world.sites[0].delete_pod(ordinal);
+    }
+    run.end_of_pods();
+    let is_settled = settle(&mut run);
+    let world = run.world.borrow();
+    assert!(
+        is_settled && world.violations.is_empty(),
+        "{:?}\n{}",
+        world.violations,
+        world.history.join("\n")
+    );
+    assert_eq!(world.sites[0].etcd.status.ready, Some(true));
 }
 
 #[test]
