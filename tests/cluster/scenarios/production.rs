@@ -151,7 +151,9 @@ fn kube_apiserver_keeps_its_data_through_a_ca_rotation() {
     assert!(!value(&shop, "main-binding", "ca.crt").contains(authority.trim_end()), "the former CA is gone");
     println!("{} writes, and these failed: {failed:?}", written.len());
     // An etcd with TLS cuts off the requests that are in flight when it stops, and each member stops twice.
-    let is_cut_off = |error: &String| error.contains("missing HTTP content-type");
+    // gRPC has one message for an answer that ends before its headers, and one for an answer that ends after them.
+    let cuts = ["missing HTTP content-type", "server closed the stream without sending trailers"];
+    let is_cut_off = |error: &String| cuts.iter().any(|cut| error.contains(cut));
     assert!(written.len() > 20 && failed.len() <= 6 && failed.iter().all(is_cut_off), "{failed:?}");
 
     drop(server);
