@@ -274,10 +274,7 @@ impl Change {
                 raise(NOSPACE);
                 world.upkeep.defragmented.clear();
             }
-            Self::LoseDisk => {
-                world.damaged.extend(site.claims.remove(&2));
-                site.delete_pod(2);
-            }
+            Self::LoseDisk => world.lose_disk(at, 2),
             Self::Upgrade => world.upkeep.upgrades += 1,
             Self::NextMinor => {
                 world.upkeep.v2_until.get_or_insert(world.now + Duration::from_secs(15));

@@ -460,11 +460,7 @@ impl Run {
                     return;
                 }
             }
-            Fault::Lose(_) => {
-                world.damaged.insert(claim);
-                world.sites[site].claims.remove(&ordinal);
-                world.sites[site].delete_pod(ordinal);
-            }
+            Fault::Lose(_) => world.lose_disk(site, ordinal),
             Fault::Restore(_) => {
                 let older = world.older(site, ordinal, &claim);
                 if older.is_empty() {

@@ -327,9 +327,7 @@ fn two_lost_disks_of_five_are_replaced() {
     let mut run = Run::new(&one(0, 5, None), choices, "");
     assert!(settle(&mut run), "no cluster is formed");
     for ordinal in [3, 4] {
-        let world = &mut *run.world.borrow_mut();
-        world.damaged.extend(world.sites[0].claims.remove(&ordinal));
-        world.sites[0].delete_pod(ordinal);
+        run.world.borrow_mut().lose_disk(0, ordinal);
     }
     run.end_of_pods();
     let is_settled = settle(&mut run);

@@ -331,6 +331,15 @@ impl World {
         votes && (self.lacks("linearizable_read") || self.leader(log.cluster).is_some())
     }
 
+    /// Takes a member's disk and its pod away.
+    pub(super) fn lose_disk(&mut self, site: usize, ordinal: u32) {
+        let site = &mut self.sites[site];
+        let mounted = site.pods.get(&ordinal).map(|pod| pod.claim.clone());
+        let claimed = site.claims.remove(&ordinal);
+        self.damaged.extend(mounted.or(claimed));
+        site.delete_pod(ordinal);
+    }
+
     /// Returns the earlier states of a volume that differ from the present one in what the controller has recorded: the
     /// number of starts, or the committed entry. The controller records them within a second or so, and restoring a
     /// volume takes longer.
