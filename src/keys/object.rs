@@ -46,6 +46,7 @@ pub(super) const ENDPOINTS: &str = "services/endpoints";
 pub(super) const ADDRESSES: &str = "ipaddresses";
 pub(super) const VOLUMES: &str = "persistentvolumes";
 pub(super) const CLAIMS: &str = "persistentvolumeclaims";
+pub(super) const REPLICA_SETS: &str = "replicasets";
 pub(super) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
 
 /// The start of a value in protobuf. A `runtime.Unknown` follows, which has the object in its field `RAW`.

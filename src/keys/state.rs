@@ -47,7 +47,7 @@ pub(crate) struct Version {
     /// Where [`Values`] has the value, if it was kept.
     offset: Option<u64>,
     pub(crate) object: Option<Box<Object>>,
-    /// For a terminating object, the last version before its deletion began, and the revision at which that began.
+    /// For a version that is part of a deletion, the last version before that began, and the revision of the next one.
     pub(crate) intact: Option<Box<(Self, i64)>>,
 }
 

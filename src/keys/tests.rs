@@ -225,6 +225,23 @@ fn last_value_is_no_successor_and_no_hidden_deletion() {
 }
 
 #[test]
+fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
+    const KEYS: [&str; 3] = ["replicasets/shop/web", "replicasets/other/web", "configmaps/shop/web"];
+    let scaled = |key, replicas: u8| object(key, json!({"spec": {"replicas": replicas}}));
+    let all = |replicas| KEYS.map(|key| scaled(key, replicas));
+    let mut keys = Keys::from(all(2));
+    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2 });
+    for (key, version) in [&all(4)[..], &[terminating("namespaces/shop")], &all(7), &all(8)].concat() {
+        trail.put(key, version);
+    }
+    for key in keys.keys() {
+        trail.delete(key.clone());
+    }
+    choose_values(&mut keys, &trail.deleted, &Options { last_values: true, ..Options::default() });
+    assert_eq!(keys, Keys::from([scaled(KEYS[0], 4), scaled(KEYS[1], 8), scaled(KEYS[2], 8)]));
+}
+
+#[test]
 fn encrypted_object_needs_a_key_that_is_in_use() {
     let sealed = |key, name: &str| pair(key, format!("k8s:enc:aesgcm:v1:{name}:\u{1}:").as_bytes(), 2);
     let from = [sealed("secrets/shop/a", "old")];

@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
+use super::object::{NAMESPACES, REPLICA_SETS};
 use super::state::{Keys, KeysError, Reader, State, Version};
 use crate::data_dir::database;
 
@@ -72,14 +73,23 @@ impl Trail {
     }
 
     pub(super) fn put(&mut self, key: Vec<u8>, mut version: Version) {
-        if let Some(before) = self.end.keys.remove(&key).filter(|_| version.is_ending()) {
-            version.intact = if before.is_ending() {
+        let is_part_of_deletion = version.is_ending() || self.is_reaction(&version);
+        if let Some(before) = self.end.keys.remove(&key).filter(|_| is_part_of_deletion) {
+            version.intact = if before.is_ending() || before.intact.is_some() {
                 before.intact
             } else {
                 Some(Box::new((before, version.mod_revision)))
             };
         }
         self.end.keys.insert(key, version);
+    }
+
+    /// Whether a version may be a Deployment's answer to the deletion of its namespace. Kubernetes deletes the objects one by one, and
+    /// the Deployment scales up the `ReplicaSet` that is left.
+    fn is_reaction(&self, version: &Version) -> bool {
+        let replica_set = version.object.as_deref().filter(|object| object.resource == REPLICA_SETS);
+        let namespace = replica_set.and_then(|it| self.end.keys.get(&it.key_of(NAMESPACES, &it.namespace)));
+        namespace.is_some_and(Version::is_terminating)
     }
 
     pub(super) fn delete(&mut self, key: Vec<u8>) {

@@ -8,7 +8,7 @@ use super::{Options, States, Steps, Verdict};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
 use crate::keys::object::{
-    ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, Object, Owner, SERVICES, VOLUMES,
+    ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, Object, Owner, REPLICA_SETS, SERVICES, VOLUMES,
 };
 use crate::keys::state::{Keys, Version};
 use crate::text::printable;
@@ -18,7 +18,7 @@ pub(super) const RETAIN: &str =
 
 /// The kinds whose controllers become the owner of existing objects, each with the resource of those.
 const ADOPTIONS: [(&str, &str); 4] = [
-    ("Deployment", "replicasets"),
+    ("Deployment", REPLICA_SETS),
     ("StatefulSet", "controllerrevisions"),
     ("StatefulSet", CLAIMS),
     ("DaemonSet", "controllerrevisions"),

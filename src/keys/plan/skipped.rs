@@ -3,7 +3,7 @@
 use super::needs::Cluster;
 use crate::keys::details::Details;
 use crate::keys::filter::Change;
-use crate::keys::object::{ADDRESSES, ENDPOINTS, Object, SERVICES};
+use crate::keys::object::{ADDRESSES, ENDPOINTS, Object, REPLICA_SETS, SERVICES};
 use crate::keys::state::Version;
 
 pub(super) const DERIVED: &str = "its controller maintains it";
@@ -20,7 +20,7 @@ pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
 /// Whether an object returns, although Kubernetes would create an equivalent one.
 pub(super) fn is_replaceable(object: &Object) -> bool {
     match object.resource.as_str() {
-        "replicasets" | "controllerrevisions" => object.controller().is_some(),
+        REPLICA_SETS | "controllerrevisions" => object.controller().is_some(),
         "configmaps" => object.name == "kube-root-ca.crt",
         other => other == ADDRESSES,
     }
@@ -60,7 +60,7 @@ impl Cluster<'_> {
                     .any(|service| !matches!(service.details(), Details::Service { has_selector: false, .. }))
             }
             // They are a history of rollouts, which returns only together with its controller.
-            "replicasets" | "controllerrevisions" => object.controller().is_some_and(|controller| {
+            REPLICA_SETS | "controllerrevisions" => object.controller().is_some_and(|controller| {
                 !change.was_deleted() || self.live_owner(object, controller).is_some()
             }),
             "pods" | "jobs" => object.controller().is_some() && !change.was_deleted(),

@@ -17,6 +17,31 @@ const OBJECTS: &str = "
   {apiVersion: example.com/v1, kind: Widget, metadata: {name: one, namespace: default}},
   {apiVersion: example.com/v1, kind: Widget, metadata: {name: two, namespace: kube-public}}]}";
 
+/// Lets Kubernetes delete only the old `ReplicaSet` of the stalled rollout. Without this, the order of deletions is random.
+const OLD_PODS_FIRST: &str = "
+{apiVersion: v1, kind: List, items: [
+  {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: order}, spec: {
+    matchConstraints: {resourceRules: [{apiGroups: [apps], apiVersions: [v1], operations: [DELETE], resources: [deployments, replicasets]}]},
+    validations: [{expression: oldObject.spec.replicas == 6}]}},
+  {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: order}, spec: {
+    policyName: order, validationActions: [Deny]}}]}";
+
+/// Deletes the namespace so that the Deployment's controller has the time to react.
+fn delete_namespace(plane: &Plane) {
+    let run = |line: &str| kubectl(plane.folder(), line, "");
+    let policy = format!("---{OLD_PODS_FIRST}");
+    kubectl(plane.folder(), "create -f -", &policy).ok();
+    eventually(SOON, "the policy is in force", || {
+        run("delete deployment web -n shop --dry-run=server").attempt().is_err()
+    });
+    run("delete namespace shop --wait=false").ok();
+    eventually(SOON, "the remaining ReplicaSet is scaled up", || {
+        run("get rs -n shop -o jsonpath={.items[*].spec.replicas}").ok() == "8"
+    });
+    kubectl(plane.folder(), "delete -f -", &policy).ok();
+    run("wait --for=delete namespace/shop --timeout=3m").ok();
+}
+
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
 fn namespace_and_crd_return_from_a_snapshot_file() {
@@ -83,7 +108,8 @@ fn namespace_and_crd_return_from_a_snapshot_file() {
         .attempt()
     };
     let before = picture().unwrap();
-    run("delete namespace/shop crd/widgets.example.com");
+    delete_namespace(&plane);
+    run("delete crd widgets.example.com");
     run("create priorityclass after-the-mistake");
     let page = include_str!("../../../../docs/undo.md").split("\n## ").next().unwrap();
     let commands: Vec<&str> =
