@@ -202,10 +202,14 @@ fn changes_of_a_running_cluster_outlive_random_kills_and_lose_nothing() {
     });
     c2.until_ready();
     assert_eq!(c2.voters(0), ["c2-0"]);
-    eventually(IN_THE_END, "it has defragmented its database", || {
-        let report = c2.pod(0)["metadata"]["annotations"]["etcd-warden.dev/member-report"].to_string();
-        if report.contains(&format!("request of {requested}")) { Ok(()) } else { Err(report) }
+    // The member's own report ends with its pod, which may have been killed since.
+    let defragmentation = eventually(IN_THE_END, "the defragmentation has succeeded", || {
+        let operation = c2.object()["status"]["operations"][0].take();
+        if operation["state"] == "Succeeded" { Ok(operation) } else { Err(operation.to_string()) }
     });
+    assert_eq!(defragmentation["id"], format!("request of {requested}"));
+    let mut results = defragmentation["results"].as_array().unwrap().iter();
+    assert!(results.any(|it| it["member"] == "c2-0" && it["failed"] == false), "{defragmentation}");
     writer.until_more_than(30);
     writer.nothing_is_lost_by(&c2, 0);
 }

@@ -150,6 +150,12 @@ fn deleted_user_is_named_and_returns_with_its_narrowed_role() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let application = Application::with(&shop, "main-binding");
+    // A synchronisation that lasts into the next minute is repeated, and would bring the user back.
+    eventually(SOON, "no operation runs", || {
+        let operations = main.object()["status"]["operations"].take();
+        let have_ended = operations.as_array().unwrap().iter().all(|it| it["state"] == "Succeeded");
+        if have_ended { Ok(()) } else { Err(operations.to_string()) }
+    });
     etcdctl(&main, &["role", "revoke-permission", "etcd-warden-app", "", "--prefix"]).ok();
     etcdctl(&main, &["role", "grant-permission", "etcd-warden-app", "read", "/a/", "--prefix"]).ok();
     etcdctl(&main, &["user", "delete", "etcd-warden-app"]).ok();
