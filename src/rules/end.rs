@@ -55,7 +55,9 @@ impl Combined {
             (true, false) => Others::Joined,
             (false, _) => Others::Joiners,
         };
-        (sources > 0).then(|| Self { sources, targets: replicas(view), others })
+        // After a scale-in or a hibernation, members keep their votes until they have left the cluster.
+        let targets = replicas(view).max(status.member_count());
+        (sources > 0).then_some(Self { sources, targets, others })
     }
 
     /// Returns the combined cluster that an Etcd may already be part of while its join isn't complete.
