@@ -201,51 +201,31 @@ fn rejected_deletion_has_no_warnings() {
 }
 
 #[test]
-fn terminating_object_keeps_its_immutable_fields() {
+fn terminating_object_gets_all_rules_for_a_changed_spec() {
     let terminating =
         |object: Value| with(object, &[("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z"))]);
     let plain = with(etcd(), &[("/spec/replicas", json!(3)), ("/spec/storageClass", json!("fast"))]);
-    for (old, change, expected) in [
-        (joining(), ("/spec/replicas", Value::Null), "bootstrap-replicas-frozen@spec.replicas"),
-        (joining(), ("/spec/replicas", json!("x")), "bootstrap-replicas-frozen@spec.replicas"),
-        (plain.clone(), ("/spec/replicas", Value::Null), "replicas-no-shrink@spec.replicas"),
-        (plain.clone(), ("/spec/replicas", json!(-1)), "replicas-no-shrink@spec.replicas"),
-        (plain.clone(), ("/spec/storageClass", json!(5)), "storage-class-immutable@spec.storageClass"),
-        (joining(), (B, json!("x")), "bootstrap-no-removal@spec.etcd.bootstrapWithExistingCluster"),
-        (
-            joining(),
-            ("/spec/etcd/bootstrapWithExistingCluster/members", json!("x")),
-            "bootstrap-frozen@spec.etcd.bootstrapWithExistingCluster.members",
-        ),
-        (joining(), ("/spec/etcd/peerUrlTls", json!("x")), "bootstrap-settings-frozen@spec.etcd.peerUrlTls"),
-        (joining(), ("/spec/etcd/serverPort", json!("x")), "bootstrap-settings-frozen@spec.etcd.serverPort"),
-        (
-            joining(),
-            ("/spec/etcd/additionalAdvertisePeerURLs", json!("x")),
-            "bootstrap-settings-frozen@spec.etcd.additionalAdvertisePeerURLs",
-        ),
+    for (old, change) in [
+        (joining(), ("/spec/replicas", Value::Null)),
+        (joining(), ("/spec/replicas", json!("x"))),
+        (joining(), ("/spec/replicas", json!(5))),
+        (plain.clone(), ("/spec", Value::Null)),
+        (plain.clone(), ("/spec/replicas", Value::Null)),
+        (plain.clone(), ("/spec/replicas", json!(-1))),
+        (plain.clone(), ("/spec/storageClass", json!(5))),
+        (plain.clone(), ("/spec/storageClass", json!("slow"))),
+        (plain.clone(), ("/spec/etcd/clientPort", json!(70_000))),
+        (joining(), (B, json!("x"))),
+        (joining(), ("/spec/etcd/bootstrapWithExistingCluster/members", json!("x"))),
+        (joining(), ("/spec/etcd/peerUrlTls", json!("x"))),
+        (joining(), ("/spec/etcd/serverPort", json!("x"))),
+        (joining(), ("/spec/etcd/additionalAdvertisePeerURLs", json!("x"))),
     ] {
-        let old = terminating(old);
-        assert_eq!(
-            violations(&update(&old, &with(old.clone(), std::slice::from_ref(&change)))),
-            [expected],
-            "{change:?}"
-        );
+        let of = |old: Value| violations(&update(&old, &with(old.clone(), std::slice::from_ref(&change))));
+        let expected = of(old.clone());
+        assert_eq!(expected.len(), 1, "{change:?}: {expected:?}");
+        assert_eq!(of(terminating(old)), expected, "{change:?}");
     }
-}
-
-#[test]
-fn terminating_object_keeps_its_spec() {
-    let old = with(
-        etcd(),
-        &[
-            ("/metadata/deletionTimestamp", json!("2026-01-01T00:00:00Z")),
-            ("/spec/storageClass", json!("fast")),
-        ],
-    );
-    let taken = with(old.clone(), &[("/spec", Value::Null)]);
-    let expected = ["replicas-no-shrink@spec.replicas", "storage-class-immutable@spec.storageClass"];
-    assert_eq!(violations(&update(&old, &taken)), expected);
 }
 
 #[test]

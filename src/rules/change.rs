@@ -83,7 +83,7 @@ impl<'a> Change<'a> {
     /// Returns what the change does to the cluster.
     pub(super) fn effects(&self) -> &Effects {
         self.effects.get_or_init(|| {
-            let specs = self.old.spec().zip(self.new.spec()).filter(|_| !self.new.is_terminating());
+            let specs = self.old.spec().zip(self.new.spec());
             let Some(edit) = specs.and_then(|(old, new)| Edit::between(old, new)) else {
                 return Effects::default();
             };
@@ -112,10 +112,10 @@ impl<'a> Change<'a> {
         members.into_iter().flat_map(items).filter_map(|(_, member)| member.name.text()).collect()
     }
 
-    /// Whether the rules about the new object are waived because it is terminating. The rules about changes must then
-    /// report missing and invalid values.
+    /// Whether the rules about the new object are waived, so that the finalizers of a terminating Etcd can always be removed.
+    /// A changed spec gets all rules, since the controller still applies it to repair members that must leave.
     pub fn waives_object_rules(&self) -> bool {
-        self.new.is_terminating()
+        self.new.is_terminating() && self.old.etcd.spec == self.new.etcd.spec
     }
 }
 

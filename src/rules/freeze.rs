@@ -25,15 +25,10 @@ pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
 
 /// Rejects removing the existing cluster before the join is complete.
 pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
-    let Some(config) = change.new.config() else {
-        if change.waives_object_rules() && change.old.is_joining() {
-            forbid_removal(report);
-        }
-        return;
-    };
+    let Some(config) = change.new.config() else { return };
     let removed = match &config.bootstrap_with_existing_cluster {
         Field::Absent => true,
-        Field::Wrong(_) => change.waives_object_rules(),
+        Field::Wrong(_) => false,
         // A block that was already stored empty, before there were rules, isn't emptied now.
         Field::Set(bootstrap) => is_emptied(bootstrap) && !change.old.bootstrap().is_some_and(is_emptied),
     };
@@ -62,12 +57,12 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     if is_emptied(new) || old == new {
         return;
     }
-    if reports_edit_of(change, &new.members)
+    if reports_edit_of(&new.members)
         && let Some(what) = members_edited(change, old, new)
     {
         forbid_edit(change, "members", &what, report);
     }
-    if reports_edit_of(change, &new.client_endpoints)
+    if reports_edit_of(&new.client_endpoints)
         && let Some(what) = endpoints_edited(change)
     {
         forbid_edit(change, "clientEndpoints", &what, report);
@@ -112,8 +107,8 @@ fn urls_edited(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<String> {
 }
 
 /// Whether `bootstrap-frozen` reports an edit of this list. Other rules report a missing list and a wrong type.
-fn reports_edit_of<T>(change: &Change<'_>, list: &Field<Vec<Field<T>>>) -> bool {
-    change.waives_object_rules() || !(list.is_wrong() || is_empty(list))
+fn reports_edit_of<T>(list: &Field<Vec<Field<T>>>) -> bool {
+    !(list.is_wrong() || is_empty(list))
 }
 
 fn forbid_edit(change: &Change<'_>, list: &str, what: &str, report: &mut Report) {
@@ -182,11 +177,10 @@ pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report
     if !change.old.is_joining() || old == 0 {
         return;
     }
-    let shown = new.map_or_else(|| "no number".to_owned(), |new| new.to_string());
     report.forbidden(
         "spec.replicas",
         format!(
-            "can't change from {old} to {shown} {BEFORE_JOINED}: each new member changes the quorum of the existing \
+            "can't change from {old} to {new} {BEFORE_JOINED}: each new member changes the quorum of the existing \
              cluster. Write {old}, and scale after the join"
         ),
     );
@@ -198,17 +192,13 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     else {
         return;
     };
-    let waived = change.waives_object_rules();
-    frozen_port(report, "spec.etcd.serverPort", PEER_PORT, (&old.server_port, &new.server_port), waived);
-    frozen_port(report, "spec.etcd.clientPort", CLIENT_PORT, (&old.client_port, &new.client_port), waived);
-    frozen_presence(report, (change.old.peer_tls(), change.new.peer_tls()), waived);
-    frozen_presence(report, (change.old.client_tls(), change.new.client_tls()), waived);
-    let lists = (&old.additional_advertise_peer_urls, &new.additional_advertise_peer_urls);
-    let edited = match lists {
-        (_, Field::Wrong(_)) => (waived && lists.0 != lists.1).then(|| "they would be no list".to_owned()),
-        _ => advertised_edited(change.old, change.new),
-    };
-    if let Some(what) = edited {
+    frozen_port(report, "spec.etcd.serverPort", PEER_PORT, (&old.server_port, &new.server_port));
+    frozen_port(report, "spec.etcd.clientPort", CLIENT_PORT, (&old.client_port, &new.client_port));
+    frozen_presence(report, (change.old.peer_tls(), change.new.peer_tls()));
+    frozen_presence(report, (change.old.client_tls(), change.new.client_tls()));
+    if !new.additional_advertise_peer_urls.is_wrong()
+        && let Some(what) = advertised_edited(change.old, change.new)
+    {
         forbid_setting(report, ADVERTISED, &format!("can't change ({what})"));
     }
     let [old, new] =
@@ -218,34 +208,21 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     }
 }
 
-/// Rejects the change of a port. If `waived`, an invalid value counts as a change, since no other rule reports it.
-fn frozen_port(
-    report: &mut Report,
-    field: &str,
-    default: u16,
-    (old, new): (&Field<Int32>, &Field<Int32>),
-    waived: bool,
-) {
+/// Rejects the change of a port.
+fn frozen_port(report: &mut Report, field: &str, default: u16, (old, new): (&Field<Int32>, &Field<Int32>)) {
     let effective = |port: &Field<Int32>| {
         if port.is_wrong() { None } else { port.number().or_else(|| Some(default.into())) }
     };
-    match (effective(old), effective(new)) {
-        (Some(old), Some(new)) if old != new => {
-            forbid_setting(report, field, &format!("can't change from {old} to {new}"));
-        }
-        (Some(old), None) if waived => {
-            forbid_setting(report, field, &format!("can't change from {old} to what is no port"));
-        }
-        _ => {}
+    if let Some((old, new)) = effective(old).zip(effective(new)).filter(|(old, new)| old != new) {
+        forbid_setting(report, field, &format!("can't change from {old} to {new}"));
     }
 }
 
-fn frozen_presence(report: &mut Report, ((old, before), (new, after)): (TlsUse, TlsUse), waived: bool) {
+fn frozen_presence(report: &mut Report, ((old, before), (new, after)): (TlsUse, TlsUse)) {
     let field = if new == Some(false) { before } else { after };
     match (old, new) {
         (Some(false), Some(true)) => forbid_setting(report, field, "TLS can't be switched on"),
         (Some(true), Some(false)) => forbid_setting(report, field, "TLS can't be switched off"),
-        (Some(_), None) if waived => forbid_setting(report, field, "TLS can't become something else"),
         _ => {}
     }
 }

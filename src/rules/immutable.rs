@@ -31,12 +31,9 @@ fn check_immutable(
     field: &str,
     value_of: impl for<'s, 'a> Fn(&'s Spec<'a>) -> &'s Field<Text<'a>>,
 ) {
-    let empty = Spec::default();
-    let new = change.new.spec().or_else(|| change.waives_object_rules().then_some(&empty));
-    let (Some(old), Some(new)) = (change.old.spec(), new) else { return };
+    let (Some(old), Some(new)) = (change.old.spec(), change.new.spec()) else { return };
     let (old, new) = (value_of(old), value_of(new));
-    let is_unreadable = new.is_wrong() && !change.waives_object_rules();
-    if is_unreadable || old == new {
+    if new.is_wrong() || old == new {
         return;
     }
     let shown = |value: &Field<Text<'_>>| match value {

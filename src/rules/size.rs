@@ -33,12 +33,10 @@ pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
     view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
-/// Returns the old and the new number if they differ and no rule about the object reports the new one. Those rules are
-/// waived for a terminating Etcd, so its new number may also be missing or invalid.
-pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, Option<i64>)> {
-    let (old, new) = (change.old.replicas()?, change.new.replicas());
-    let readable = new.is_some_and(|new| new >= 0) || change.waives_object_rules();
-    (readable && new != Some(old)).then_some((old, new))
+/// Returns the old and the new number if they differ and no rule about the object reports the new one.
+pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
+    let (old, new) = (change.old.replicas()?, change.new.replicas()?);
+    (new >= 0 && new != old).then_some((old, new))
 }
 
 /// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
@@ -47,30 +45,23 @@ pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, Option<i64>)
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
     let frozen = change.old.is_joining() && old != 0;
-    if frozen || new == Some(0) {
+    if frozen || new == 0 {
         return;
     }
     let listed = i64::try_from(change.old.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);
     let noted = hibernated_size(change.old);
     let (known, by) = if listed > 0 { (listed, "status.members") } else { (noted, HIBERNATED_REPLICAS) };
-    let is_left_to_druid = change.is_run_by_druid() && !change.waives_object_rules();
-    match new {
-        None => {
-            report.forbidden("spec.replicas", format!("can't be taken away: write {old}, as it is stored"));
-        }
-        Some(new) if new < old && !change.takes_members_out() && !is_left_to_druid => {
-            report.forbidden("spec.replicas", shrink_detail(old, new));
-        }
-        Some(new) if old == 0 && new < known => {
-            report.forbidden(
-                "spec.replicas",
-                format!(
-                    "can't wake with {new}: the cluster has {known} members ({by}), and fewer may have no \
-                     quorum. Write {known}"
-                ),
-            );
-        }
-        Some(_) => {}
+    // etcd-druid takes no member out of an Etcd that is being deleted.
+    let is_left_to_druid = change.is_run_by_druid() && !change.new.is_terminating();
+    if new < old && !change.takes_members_out() && !is_left_to_druid {
+        report.forbidden("spec.replicas", shrink_detail(old, new));
+    } else if old == 0 && new < known {
+        report.forbidden(
+            "spec.replicas",
+            format!(
+                "can't wake with {new}: the cluster has {known} members ({by}), and fewer may have no quorum. Write {known}"
+            ),
+        );
     }
 }
 
