@@ -11,6 +11,7 @@
 //! | `memory` | finds how much memory a process may use | |
 //! | `signals` | listens for SIGTERM and SIGINT | |
 //! | `crypto` | lets TLS clients present certificates of X.509 version 1 | |
+//! | `credentials` | removes what may be a credential from manifests, URLs and messages | |
 //! | `time` | parses times as people type them | |
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
 //! | [`member`] | the data that the controller and the members' agents exchange | |
@@ -20,8 +21,8 @@
 //! | `moment` | a moment to recover, as text | `member`, `time` |
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd`, `moment` |
-//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `manifest`, `time` |
-//! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `etcd`, `rules` |
+//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `manifest`, `time` |
+//! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `credentials`, `etcd`, `rules` |
 //! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `audit`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
@@ -35,7 +36,7 @@
 //! | [`agent`] | the first process in a member's container: decides how etcd may start, and runs it as its child | `backup`, `data_dir`, `etcd`, `etcd_client`, `kubernetes`, `member`, `pb`, `pki`, `renamed`, `telemetry` |
 //! | [`controller`] | reconciles the objects of an Etcd, its operations and its status | `etcd`, `kubernetes`, `member`, `moment`, `pki`, `renamed` |
 //! | [`overview`] | the state of an Etcd for a person: members, what they wait for, votes, operations, events | `controller`, `etcd`, `member`, `table` |
-//! | `remote` | an Etcd as a person reaches it: its objects, its members, its store, and a bug report about it | `backup`, `controller`, `etcd`, `etcd_client`, `import`, `kubernetes`, `member`, `overview` |
+//! | `remote` | an Etcd as a person reaches it: its objects, its members, its store, and a bug report about it | `backup`, `controller`, `credentials`, `etcd`, `etcd_client`, `import`, `kubernetes`, `member`, `overview` |
 //! | `ui` | the web server of the live page | `audit`, `backup`, `controller`, `etcd`, `kubernetes`, `overview`, `remote`, `rules` |
 //! | [`cli`] | the command line, with one file per command | all |
 
@@ -45,6 +46,7 @@ pub mod audit;
 pub mod backup;
 pub mod cli;
 pub mod controller;
+mod credentials;
 mod crypto;
 pub mod data_dir;
 pub mod diagnostics;

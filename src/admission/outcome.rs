@@ -1,33 +1,21 @@
-//! Creates the response to a webhook call, and its audit record.
+//! Decides a webhook call, and creates its response.
 
 use super::answer::{Answer, distinct, rule_ids};
 use super::bare::bare_keys;
 use super::case::{Case, Change, Target};
 use super::hint::hint;
-use super::manifest::{self, Manifests};
+use super::manifest::Manifests;
 use super::mutate::{Mutation, mutate};
 use super::policy::{Audited, Enforcement, Policy};
 use super::review::{NoReview, Request};
-use super::stored::{find_other_backups, validate_scale};
-use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, Stage, User};
+use super::stored::{find_other_backups, look_up, validate_scale};
+use crate::audit::{Decision, Record, Stage, User};
 use crate::etcd::allowances::Allowances;
 use crate::rules::{self, NOT_VALIDATED, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
-use serde_json::Value;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-/// Maximum number of violations in a record. People read records, and the size of files is limited.
-const RECORDED_MAX: usize = 1000;
-/// Maximum number of warnings in a record.
-const RECORDED_WARNINGS_MAX: usize = 100;
-/// Maximum size of the manifest in a record, in bytes of JSON. The stored values and the violations have the same limit
-/// each. This is many times what an Etcd needs, but too little for a few untrusted users to fill the log with.
-const RECORDED_BYTES: usize = 256 * 1024;
-/// Maximum length of a name in a record, in characters. Kubernetes' own names are shorter.
-const RECORDED_NAME_MAX: usize = 1024;
-/// Maximum number of a user's groups in a record.
-const RECORDED_GROUPS_MAX: usize = 256;
 /// Maximum length of a text from the request in a log line, in characters.
 const LOGGED_MAX: usize = 253;
 
@@ -112,18 +100,18 @@ pub fn timed_out(
 }
 
 /// The object of a review, and the user who sent the request.
-struct About {
-    stage: Stage,
+pub(super) struct About {
+    pub(super) stage: Stage,
     target: Target,
-    operation: String,
-    subresource: Option<String>,
-    uid: String,
-    namespace: String,
-    name: String,
-    user: User,
-    dry_run: bool,
-    object_uid: Option<String>,
-    generation: Option<i64>,
+    pub(super) operation: String,
+    pub(super) subresource: Option<String>,
+    pub(super) uid: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) user: User,
+    pub(super) dry_run: bool,
+    pub(super) object_uid: Option<String>,
+    pub(super) generation: Option<i64>,
 }
 
 impl About {
@@ -163,10 +151,10 @@ impl About {
 }
 
 /// The rejection of a request that can't be validated.
-struct Rejection {
-    code: u16,
+pub(super) struct Rejection {
+    pub(super) code: u16,
     reason: &'static str,
-    message: String,
+    pub(super) message: String,
     /// Seconds after which the client should retry.
     retry_after: Option<u16>,
 }
@@ -186,12 +174,14 @@ impl Rejection {
 
 /// The result of validation and mutation.
 #[derive(Default)]
-struct Validated {
-    violations: Vec<Violation>,
-    more_violations: usize,
+pub(super) struct Validated {
+    pub(super) violations: Vec<Violation>,
+    pub(super) more_violations: usize,
     warnings: Vec<Warning>,
-    mutation: Mutation,
-    rejection: Option<Rejection>,
+    pub(super) mutation: Mutation,
+    pub(super) rejection: Option<Rejection>,
+    /// The stored Etcd that a Scale belongs to, as JSON.
+    pub(super) scaled: Option<Arc<str>>,
 }
 
 impl Validated {
@@ -219,7 +209,15 @@ fn validate(
         Err(message) => return Validated::rejected_at(stage, Rejection::new(400, "BadRequest", message)),
     };
     let mutation = if stage == Stage::Mutate { mutation(&mut case) } else { Mutation::default() };
-    match verdict(&case, body, policy, allowances, about) {
+    let scaled = match &case {
+        Case::UpdateScale(change) => look_up(change, &about.namespace, policy.stored),
+        _ => Ok(None),
+    };
+    let scaled = match scaled {
+        Ok(scaled) => scaled,
+        Err(why) => return Validated::rejected_at(stage, Rejection::not_yet(&why)),
+    };
+    match verdict(&case, scaled.as_deref(), body, policy, allowances, about) {
         Ok(mut verdict) => {
             if policy.enforcement == Enforcement::Deny {
                 verdict.enforce();
@@ -230,7 +228,7 @@ fn validate(
             let mistyped =
                 violations.iter().filter(|violation| violation.rule == "type").map(Violation::as_advice);
             let warnings = if stage == Stage::Validate { warnings } else { mistyped.collect() };
-            Validated { violations, more_violations, warnings, mutation, rejection: None }
+            Validated { violations, more_violations, warnings, mutation, rejection: None, scaled }
         }
         Err(why) => Validated::rejected_at(stage, Rejection::not_yet(&why)),
     }
@@ -247,6 +245,7 @@ fn mutation(case: &mut Case<'_>) -> Mutation {
 /// Validates the request. Returns an error if it can't be validated yet.
 fn verdict(
     case: &Case<'_>,
+    scaled: Option<&str>,
     body: &[u8],
     policy: &Policy<'_>,
     allowances: &Allowances,
@@ -273,7 +272,7 @@ fn verdict(
             validate(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            let validated = validate_scale(change, &about.namespace, policy.stored, settings, user)?;
+            let validated = validate_scale(change, &about.namespace, scaled, settings, user)?;
             with_ratcheted(validated, body)
         }
         Case::Delete(old) => validate(&rules::Request::Delete(&view(old))),
@@ -347,96 +346,6 @@ impl Validated {
         warnings.extend_from_slice(&self.mutation.warnings);
         warnings.extend_from_slice(&self.warnings);
         warnings
-    }
-
-    fn record(self, about: About, body: &[u8], decision: Decision, warnings: &[Warning]) -> Record {
-        let Manifests { new, old } = Manifests::of(body);
-        let (mut manifest, old) = if new.is_some() { (new, old) } else { (old, None) };
-        if let Some(manifest) = &mut manifest {
-            self.apply_patch(manifest);
-        }
-        // Key order and white space make no difference to the JSON and its hash.
-        let recorded_manifest = manifest.as_ref().and_then(Manifest::of);
-        let json = recorded_manifest.as_ref().map(Manifest::json);
-        let hash = json.map(manifest::hash).unwrap_or_default();
-        let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
-        let objects = manifest.zip(old).filter(|_| manifest_bytes.is_none());
-        let before = objects.map(|(manifest, old)| audit::before(&manifest, old));
-        let (code, message) = match (decision, self.rejection) {
-            (Decision::Rejected | Decision::Warned, Some(rejection)) => {
-                (Some(rejection.code), Some(rejection.message))
-            }
-            (Decision::Rejected | Decision::Warned, None) => (Some(422), None),
-            _ => (None, None),
-        };
-        let found = self.violations.len() + self.more_violations;
-        let violations = recorded(self.violations);
-        let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
-        Record {
-            time: String::new(),
-            stage: about.stage,
-            decision,
-            uid: about.uid,
-            operation: name(about.operation),
-            subresource: about.subresource.map(name),
-            object: Object {
-                namespace: name(about.namespace),
-                name: name(about.name),
-                uid: about.object_uid.map(name),
-                generation: about.generation,
-                hash,
-            },
-            user: User {
-                name: name(about.user.name),
-                groups: about.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
-            },
-            dry_run: about.dry_run,
-            enforcement: (decision == Decision::Warned).then_some("warn"),
-            code,
-            message,
-            violations_left_out: found - violations.len(),
-            violations,
-            warnings: warnings
-                .iter()
-                .take(RECORDED_WARNINGS_MAX)
-                .map(|warning| warning.text.clone())
-                .collect(),
-            manifest: recorded_manifest.filter(|_| manifest_bytes.is_none()),
-            manifest_bytes,
-            before: before.filter(|before| !is_long(before, body)),
-            duration_micros: 0,
-        }
-    }
-
-    /// Applies the patch to the recorded manifest, because `/mutate` validates the patched object.
-    fn apply_patch(&self, manifest: &mut Value) {
-        // The patch was created from this manifest, so all its paths exist.
-        let _ = json_patch::patch(manifest, &self.mutation.patch);
-    }
-}
-
-/// Whether the stored values that differ from the new ones are too large for a record.
-fn is_long(before: &[Before], body: &[u8]) -> bool {
-    // They are never much longer than the body. Checking its length first avoids serializing them for nearly every
-    // record.
-    body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
-}
-
-fn recorded(violations: Vec<Violation>) -> Vec<Finding> {
-    let mut bytes = 0;
-    let fits = |violation: &Violation| {
-        bytes += violation.field.len() + violation.message.len();
-        bytes <= RECORDED_BYTES
-    };
-    violations.into_iter().take(RECORDED_MAX).take_while(fits).map(finding).collect()
-}
-
-fn finding(violation: Violation) -> Finding {
-    Finding {
-        rule: violation.rule,
-        field: violation.field,
-        cause: violation.cause.name(),
-        message: violation.message,
     }
 }
 

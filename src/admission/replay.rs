@@ -1,5 +1,7 @@
 //! Validates the reviews in the audit log again, with the current rules.
 
+use std::collections::HashSet;
+
 use serde_json::{Value, json};
 
 use super::outcome::review;
@@ -7,6 +9,8 @@ use super::policy::{Audited, Policy};
 use super::review::{API_VERSION, KIND};
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, Stage, restored};
+use crate::credentials::is_removed_within;
+use crate::etcd::raw::at;
 use crate::etcd::{self, GROUP, VERSION};
 use crate::rules::Settings;
 
@@ -76,20 +80,48 @@ pub fn decided(entry: &Entry) -> Replayed {
     }
 }
 
-/// Returns the decision of the current rules with these settings.
+/// Returns the decision of the current rules with these settings. A record that lacks a removed value on which the
+/// decision depends counts as one without a manifest.
 pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
+    decide_again(entry, evidence, settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
+}
+
+/// The decision on a record may depend on a value that was removed from it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ValueRemoved;
+
+/// Returns the decision of the current rules with these settings.
+pub(crate) fn decide_again(
+    entry: &Entry,
+    evidence: Evidence,
+    settings: &Settings,
+) -> Result<Replayed, ValueRemoved> {
     let body = match body(entry, evidence) {
-        Ok(body) => body.to_string(),
-        Err(missing) => return Replayed::NotValidated(missing),
+        Ok(body) => body,
+        Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
     let policy = Policy::new(settings, Audited::Rejections);
-    match review(Stage::Validate, body.as_bytes(), &policy) {
-        Ok(outcome) if outcome.facts.decision == Decision::Allowed => Replayed::Accepted,
-        Ok(outcome) if outcome.facts.rules.is_empty() => Replayed::NotValidated(Missing::Rule),
-        Ok(outcome) => Replayed::Rejected(outcome.facts.rules.into_iter().map(str::to_owned).collect()),
-        Err(_) => Replayed::NotValidated(Missing::Manifest),
+    let Ok(outcome) = review(Stage::Validate, body.to_string().as_bytes(), &policy) else {
+        return Ok(Replayed::NotValidated(Missing::Manifest));
+    };
+    let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
+    let now = outcome.record.iter().flat_map(|record| &record.violations);
+    let now: Places<'_> = now.map(|found| (found.rule, &*found.field)).collect();
+    let is_removed = |field: &str| {
+        ["request.object", "request.oldObject"].iter().any(|it| is_removed_within(at(&body, it), field))
+    };
+    if then.symmetric_difference(&now).any(|(_, field)| is_removed(field)) {
+        return Err(ValueRemoved);
     }
+    Ok(match outcome.facts {
+        facts if facts.decision == Decision::Allowed => Replayed::Accepted,
+        facts if facts.rules.is_empty() => Replayed::NotValidated(Missing::Rule),
+        facts => Replayed::Rejected(facts.rules.into_iter().map(str::to_owned).collect()),
+    })
 }
+
+/// The rule and the field of each violation.
+type Places<'v> = HashSet<(&'v str, &'v str)>;
 
 /// Recreates the AdmissionReview of a record.
 fn body(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {

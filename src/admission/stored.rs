@@ -64,11 +64,11 @@ pub(super) fn find_other_backups(
 }
 
 /// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas` changes. Returns an
-/// error if the stored Etcd isn't known yet or can't be parsed.
+/// error if the stored Etcd can't be parsed.
 pub(super) fn validate_scale(
     change: &Change<'_>,
     namespace: &str,
-    stored: Option<&dyn Stored>,
+    stored: Option<&str>,
     settings: &Settings,
     user: &str,
 ) -> Result<Verdict, String> {
@@ -76,8 +76,7 @@ pub(super) fn validate_scale(
         let (old, new) = (View::new(&change.old, namespace), View::new(&change.new, namespace));
         return Ok(rules::validate(&rules::Request::UpdateScale { old: &old, new: &new }, settings, user));
     };
-    let json = look_up(&change.old, namespace, stored)?;
-    let etcd = read(&json).ok_or_else(|| {
+    let etcd = read(stored).ok_or_else(|| {
         "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself".to_owned()
     })?;
     let (old, new) = (with_replicas(etcd.clone(), old), with_replicas(etcd, new));
@@ -91,8 +90,17 @@ fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {
     scale.spec.get().map(|spec: &Spec<'a>| spec.replicas.clone())
 }
 
-fn look_up(scale: &Etcd<'_>, namespace: &str, stored: &dyn Stored) -> Result<Arc<str>, String> {
-    let metadata = scale.metadata.get();
+/// Returns the Etcd that a Scale belongs to, or `None` if the Scale is validated alone. Returns an error if the Etcd isn't
+/// known yet.
+pub(super) fn look_up(
+    change: &Change<'_>,
+    namespace: &str,
+    stored: Option<&dyn Stored>,
+) -> Result<Option<Arc<str>>, String> {
+    let Some(stored) = stored.filter(|_| change.old.spec.is_set() && change.new.spec.is_set()) else {
+        return Ok(None);
+    };
+    let metadata = change.old.metadata.get();
     let asked = Asked {
         namespace,
         name: metadata.and_then(|metadata| metadata.name.text()).unwrap_or_default(),
@@ -100,7 +108,7 @@ fn look_up(scale: &Etcd<'_>, namespace: &str, stored: &dyn Stored) -> Result<Arc
         resource_version: metadata.and_then(|metadata| metadata.resource_version.text()),
     };
     match stored.etcd(&asked) {
-        Lookup::Found(json) => Ok(json),
+        Lookup::Found(json) => Ok(Some(json)),
         Lookup::NotYet(why) => Err(why),
     }
 }

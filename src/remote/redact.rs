@@ -3,8 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::controller::render::{CONTAINER, COPY_AGENT};
-
-const REMOVED: &str = "(removed)";
+use crate::credentials::REMOVED;
 
 /// The containers whose arguments and output are known: in the pods of an Etcd, and in those of the installation.
 pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, "backup-restore", "verify"];
@@ -177,29 +176,6 @@ pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
     log.lines().filter(is_kept).map(|line| clean_own_line(line) + "\n").collect()
 }
 
-/// Removes user, password and query from each URL.
-pub(super) fn urls(text: &str) -> String {
-    let mut pieces = text.split("://");
-    let mut clean = pieces.next().unwrap_or_default().to_owned();
-    for piece in pieces {
-        let (url, rest) = piece
-            .split_at(piece.find(|c: char| c.is_whitespace() || "\"\\".contains(c)).unwrap_or(piece.len()));
-        clean.push_str("://");
-        // An image's digest follows an @, too.
-        let url = match url.rsplit_once('@').filter(|(_, host)| !host.starts_with("sha256:")) {
-            Some((start, _)) if start.contains(['?', '#']) => REMOVED.to_owned(),
-            Some((_, host)) => format!("{REMOVED}@{host}"),
-            None => url.to_owned(),
-        };
-        match url.split_once(['?', '#']) {
-            Some((path, _)) => clean.extend([path, "?", REMOVED]),
-            None => clean.push_str(&url),
-        }
-        clean.push_str(rest);
-    }
-    clean
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -259,15 +235,5 @@ ue":"PLANTED"}}
 INFO PLANTED namespace=bank name=main
 thread 'main' panicked: KEPT"#;
         assert_clean(&shared_log(log, "shop", "main"), 2);
-    }
-
-    #[test]
-    fn credentials_in_urls_are_removed() {
-        assert_clean(
-            &urls(
-                "at http://me:PLANTED/@PLANTED@KEPT:80/KEPT?sig=PLANTED \"s3://KEPT\" KEPT@example http://h/?a@b&PLANTED",
-            ),
-            4,
-        );
     }
 }

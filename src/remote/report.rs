@@ -22,6 +22,7 @@ use super::redact::{self, OF_ETCD, OF_INSTALLATION};
 use super::{Named, RemoteError};
 use crate::controller::render::{DRUID, MANAGED_BY, MANAGER, PART_OF, selector, verification_name};
 use crate::controller::{Kind, TASKS, ops_tasks};
+use crate::credentials::without_credentials;
 use crate::kubernetes::Target;
 use crate::overview::Ages;
 
@@ -252,7 +253,7 @@ impl<'a> Report<'a> {
 
     fn add_text(&mut self, file: String, text: &str) {
         if !text.is_empty() {
-            self.files.insert(file, redact::urls(text));
+            self.files.insert(file, without_credentials(text).into_owned());
         }
     }
 }

@@ -38,8 +38,13 @@ impl Logged {
 
     /// Creates the log that the documentation shows: eleven records of two days.
     pub(crate) fn sample() -> Self {
+        Self::of(SAMPLE)
+    }
+
+    /// Creates a log with this text.
+    pub(crate) fn of(text: &str) -> Self {
         let logged = Self { directory: tempfile::tempdir().unwrap() };
-        fs::write(logged.path("audit.log"), SAMPLE).unwrap();
+        fs::write(logged.path("audit.log"), text).unwrap();
         logged
     }
 

@@ -4,6 +4,8 @@
 #[cfg(test)]
 mod collectors;
 #[cfg(test)]
+mod credentials;
+#[cfg(test)]
 mod follow;
 #[cfg(test)]
 mod logs;

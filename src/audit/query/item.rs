@@ -1,5 +1,6 @@
 //! A line of a log: a record, or something else that is skipped and reported.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::Deserialize;
@@ -7,6 +8,7 @@ use serde::de::IgnoredAny;
 
 use crate::text::{escaped, shortened};
 
+use super::credentials::without_credentials;
 use super::entry::{Entry, Evidence};
 use super::lines::Line;
 
@@ -109,6 +111,14 @@ impl Recorded {
     /// Returns the record as it is in the log, without its newline and without a log collector's text before it.
     pub fn line(&self) -> &[u8] {
         &self.line
+    }
+
+    /// Returns the record as it may be shown: an earlier release may have written credentials into it.
+    pub(crate) fn without_credentials(&self) -> Cow<'_, Self> {
+        let clean = without_credentials(&self.line).and_then(|line| {
+            Some(Self { entry: serde_json::from_slice(&line).ok()?, line, prefix: self.prefix.clone() })
+        });
+        clean.map_or(Cow::Borrowed(self), Cow::Owned)
     }
 
     /// Frees unused memory, for callers that keep many records.

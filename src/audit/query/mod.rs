@@ -6,6 +6,7 @@
 //! | `lines` | reads lines from a stream, in bounded memory |
 //! | `item` | a line: a record, or something else that is skipped and reported |
 //! | `collected`, `reflow` | find records in what log collectors return |
+//! | `credentials` | removes the credentials from a record of an earlier release |
 //! | `series` | the files of one log, oldest first |
 //! | `log` | reads one log from its oldest record on, and can follow it |
 //! | `merged` | merges several logs by time |
@@ -20,6 +21,7 @@
 //! Only `series` and `log` touch files.
 
 mod collected;
+mod credentials;
 mod entry;
 mod filter;
 #[cfg(not(test))]

@@ -34,6 +34,7 @@ fn with_short_value(message: &str) -> String {
 
 /// Writes one record. `times` is how often the same manifest was sent.
 pub(super) fn record(html: &mut Html, recorded: &Recorded, times: u64) {
+    let recorded = recorded.without_credentials();
     let (entry, evidence) = (&recorded.entry, recorded.evidence());
     html.markup("<details class=\"record\" data-namespace=\"").text(&entry.object.namespace);
     html.markup("\" data-rules=\"").text(&entry.rules().join(" ")).markup("\"><summary>");

@@ -148,9 +148,11 @@ impl Printer {
         Ok(match self {
             Self::Table(table) => table.row(short(&recorded.entry)),
             Self::Wide(table) => table.row(long(&recorded.entry)),
-            Self::Json(out) => out.write_all(recorded.line()).and_then(|()| out.write_all(b"\n")),
+            Self::Json(out) => {
+                out.write_all(recorded.without_credentials().line()).and_then(|()| out.write_all(b"\n"))
+            }
             Self::Yaml(out) => {
-                let document = document(recorded)?;
+                let document = document(&recorded.without_credentials())?;
                 out.write_all(b"---\n").and_then(|()| out.write_all(document.as_bytes()))
             }
         })

@@ -7,7 +7,7 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::admission::{Missing, Replayed, decided, replay};
+use crate::admission::{Missing, Replayed, ValueRemoved, decide_again, decided};
 use crate::audit::Decision;
 use crate::audit::query::{Entry, Recorded};
 use crate::cli::Failure;
@@ -85,6 +85,9 @@ struct Counts {
     missing: BTreeMap<Missing, u64>,
 }
 
+/// Key in `notValidated` of the records whose decision may depend on a value that was removed from them.
+const VALUE_REMOVED: &str = "valueRemoved";
+
 /// A record whose verdict changed.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -114,7 +117,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     let (mut counts, mut printer) = (Counts::default(), Printer::new(args.output));
     written(printer.begin())?;
     while let Some(recorded) = reader.next_by_time()? {
-        let now = replay(&recorded.entry, recorded.evidence(), &settings);
+        let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
         if let Some(difference) = counts.add(&recorded, now) {
             written(printer.print(&difference))?;
         }
@@ -128,8 +131,16 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 
 impl Counts {
     /// Counts a record. Returns the difference if its verdict changed.
-    fn add<'r>(&mut self, recorded: &'r Recorded, now: Replayed) -> Option<Difference<'r>> {
+    fn add<'r>(
+        &mut self,
+        recorded: &'r Recorded,
+        now: Result<Replayed, ValueRemoved>,
+    ) -> Option<Difference<'r>> {
         self.records += 1;
+        let Ok(now) = now else {
+            *self.not_validated.entry(VALUE_REMOVED).or_default() += 1;
+            return None;
+        };
         let (count, change, then, now) = match (decided(&recorded.entry), now) {
             (Replayed::NotValidated(missing), _) | (_, Replayed::NotValidated(missing)) => {
                 *self.not_validated.entry(missing.id()).or_default() += 1;
@@ -159,7 +170,7 @@ impl Counts {
         let mut text = format!(
             "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} rejected by \
              other rules\n",
-            records(self.records - self.missing.values().sum::<u64>()),
+            records(self.records - self.not_validated.values().sum::<u64>()),
             self.same,
             self.now_accepted,
             self.now_rejected,
@@ -167,6 +178,12 @@ impl Counts {
         );
         for (missing, count) in &self.missing {
             let _ = writeln!(text, "not validated: {count} {}", missing.words(*count));
+        }
+        if let Some(count) = self.not_validated.get(VALUE_REMOVED) {
+            let _ = writeln!(
+                text,
+                "not validated: {count} whose decision depends on a value that the log doesn't keep"
+            );
         }
         text
     }

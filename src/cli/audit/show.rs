@@ -74,6 +74,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let style = args.color.into();
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
+        let recorded = &*recorded.without_credentials();
         let text = match args.output {
             Output::Text => text(recorded, style)?,
             Output::Json => String::from_utf8_lossy(recorded.line()).into_owned() + "\n",

@@ -1,0 +1,39 @@
+//! Removes the credentials from a record that an earlier release wrote with them.
+
+use serde_json::Value;
+
+use crate::credentials::Credentials;
+
+/// Returns the line of a record without its credentials, or `None` if it has none.
+pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
+    let mut record: Value = serde_json::from_slice(line).ok()?;
+    let (mut credentials, mut is_changed) = (Credentials::default(), false);
+    if let Some(manifest) = record.get_mut("manifest") {
+        credentials.remove_from_manifest(manifest);
+    }
+    for before in items(&mut record, "before") {
+        let path = before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
+        if let Some((path, value)) = path.zip(before.get_mut("value")) {
+            credentials.remove_from_stored(path.tokens().map(|name| name.decoded().into_owned()), value);
+        }
+    }
+    let mut clean = |field: &str, message: Option<&mut Value>| {
+        if let Some(Value::String(message)) = message {
+            let former = message.clone();
+            credentials.remove_from_message(field, message);
+            is_changed |= former != *message;
+        }
+    };
+    for violation in items(&mut record, "violations") {
+        let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
+        clean(&field, violation.get_mut("message"));
+    }
+    for warning in items(&mut record, "warnings") {
+        clean("", Some(warning));
+    }
+    (is_changed || !credentials.is_empty()).then(|| record.to_string().into_bytes())
+}
+
+fn items<'r>(record: &'r mut Value, list: &str) -> &'r mut [Value] {
+    record.get_mut(list).and_then(Value::as_array_mut).map_or(&mut [], Vec::as_mut_slice)
+}

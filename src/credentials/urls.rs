@@ -1,0 +1,81 @@
+//! Finds the parts of URLs that may be credentials: user, password, query and fragment.
+
+use std::borrow::Cow;
+use std::ops::Range;
+
+use super::{REMOVED, is_mark};
+
+/// Removes them from each URL in a text.
+pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
+    match find_in_text(text).as_slice() {
+        [] => Cow::Borrowed(text),
+        secrets => Cow::Owned(replaced(text, secrets, REMOVED)),
+    }
+}
+
+/// Finds them in a value of a manifest. If that is one URL, it may be malformed: without a scheme, or with spaces and
+/// quotation marks in its password.
+pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
+    if memchr::memchr3(b'@', b'?', b'#', text.as_bytes()).is_none() {
+        return Vec::new();
+    }
+    let start = text.find("://").map_or(0, |at| at + "://".len());
+    let (scheme, rest) = text.split_at(start);
+    let has_password = rest.split(char::is_whitespace).next().is_some_and(|first| {
+        first.split_once(':').is_some_and(|(user, after)| !user.contains('@') && !after.is_empty())
+    });
+    let is_one_url = !scheme.trim_start().contains(char::is_whitespace) && has_password && rest.contains('@');
+    if is_one_url { find_after_scheme(rest, start) } else { find_in_text(text) }
+}
+
+/// Finds them in running text or JSON, where a URL ends at a space or a quotation mark.
+fn find_in_text(text: &str) -> Vec<Range<usize>> {
+    let (mut found, mut end) = (Vec::new(), 0);
+    for (at, separator) in text.match_indices("://") {
+        let start = at + separator.len();
+        let Some(rest) = text.get(start..).filter(|_| start > end) else { continue };
+        let url =
+            rest.split(|character: char| character.is_whitespace() || "\"\\".contains(character)).next();
+        let url = url.unwrap_or_default();
+        found.extend(find_after_scheme(url, start));
+        end = start + url.len();
+    }
+    found
+}
+
+/// Finds them in a URL without its scheme, which begins at `start` in its text. A password may contain any character.
+fn find_after_scheme(url: &str, start: usize) -> Vec<Range<usize>> {
+    // An image's digest follows an @, too.
+    let is_digest = |rest: &str| rest.starts_with("sha256:") || rest.starts_with("sha512:");
+    let at = url.rmatch_indices('@').map(|(at, _)| at).find(|at| !url.get(at + 1..).is_some_and(is_digest));
+    let parts = match (at, url.find(['?', '#'])) {
+        (Some(at), Some(query)) if query < at => [Some(0..url.len()), None],
+        (at, query) => [at.map(|at| 0..at), query.map(|query| query + 1..url.len())],
+    };
+    let is_secret =
+        |part: &Range<usize>| url.get(part.clone()).is_some_and(|it| !it.is_empty() && !is_mark(it));
+    parts.into_iter().flatten().filter(is_secret).map(|part| start + part.start..start + part.end).collect()
+}
+
+/// Replaces parts of a text, which are in their order.
+pub(super) fn replaced(text: &str, parts: &[Range<usize>], mark: &str) -> String {
+    let (mut clean, mut from) = (String::new(), 0);
+    for part in parts {
+        clean.extend([text.get(from..part.start).unwrap_or_default(), mark]);
+        from = part.end;
+    }
+    clean + text.get(from..).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn credentials_in_urls_are_removed() {
+        let text = without_credentials(
+            "at http://me:PLANTED/@PLANTED@KEPT:80/KEPT?sig=PLANTED \"s3://KEPT\" KEPT@example http://h/?a@b&PLANTED",
+        );
+        assert!(!text.contains("PLANTED") && text.matches("KEPT").count() == 4, "{text}");
+    }
+}
