@@ -361,7 +361,15 @@ mod tests {
             attached.push(Arc::new(|registry| controller::Metrics::default().register(registry)));
             attached.push(Arc::new(|registry| lease::Metrics::default().register_for_loop(registry)));
         });
-        let text = server.probe("/metrics").await.body;
+        let mut text = server.probe("/metrics").await.body;
+        // Only the program has levels, and checks stored Etcds.
+        let (directory, stored) = (tempfile::tempdir().unwrap(), path("fixtures/druid-prefix/STORED.json"));
+        let flags = ["--rule-levels=ports=warn", "--stored-etcds", stored.to_str().unwrap()];
+        let program = super::support::process::spawn(directory.path(), &flags);
+        let more = client::plain(program.probes, "/metrics").await.body;
+        let is_missing =
+            |line: &&str| line.contains("etcd_warden_stored_") || line.starts_with("etcd_warden_rule_level{");
+        text.extend(more.lines().filter(is_missing).map(|line| format!("{line}\n")));
         let mut table = String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
         for help in text.lines().filter_map(|line| line.strip_prefix("# HELP ")) {
             let (name, meaning) = help.split_once(' ').unwrap();

@@ -12,19 +12,15 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
     use std::fs;
     use std::path::{Path, PathBuf};
-    use std::sync::Arc;
 
-    use etcd_warden::admission::{Audited, Enforcement};
-    use etcd_warden::rules::{RULES, Settings, WARNINGS};
-    use etcd_warden::server::Rules;
+    use etcd_warden::rules::{RULES, WARNINGS};
     use serde_json::Value;
 
     use super::support::client::{self, Answer};
-    use super::support::start;
-    use super::support::stored::Known;
+    use super::support::process::{fixture_flags, spawn};
 
     /// Folders that belong to no single rule or warning.
-    const FOLDERS_OF_NO_RULE: [&str; 9] = [
+    const FOLDERS_OF_NO_RULE: [&str; 11] = [
         "deletion-protected-by-flag",
         "enforcement-warn",
         "malformed",
@@ -33,6 +29,8 @@ mod tests {
         "mutate",
         "next-to-druid",
         "odd",
+        "require-next-to-druid",
+        "rule-levels",
         "wrong-registration",
     ];
 
@@ -40,9 +38,7 @@ mod tests {
     struct Folder {
         name: String,
         hook: String,
-        flags: String,
-        /// The Etcds that the server knows, as JSON.
-        stored: String,
+        flags: Vec<String>,
         fixtures: Vec<PathBuf>,
     }
 
@@ -62,8 +58,7 @@ mod tests {
             Self {
                 name: path.file_name().unwrap().to_string_lossy().into_owned(),
                 hook: if hook.is_empty() { "/validate".to_owned() } else { hook },
-                flags: line("FLAGS"),
-                stored: line("STORED.json"),
+                flags: fixture_flags(path),
                 fixtures,
             }
         }
@@ -81,27 +76,6 @@ mod tests {
             entries.filter(|path| path.is_dir()).map(|path| Folder::read(&path)).collect();
         folders.sort_by(|one, other| one.name.cmp(&other.name));
         folders
-    }
-
-    fn rules(flags: &str) -> Rules {
-        let mut rules = Rules::new(Settings::default(), Audited::Rejections);
-        let settings = &mut rules.settings;
-        let mut words = flags.split_whitespace();
-        while let Some(flag) = words.next() {
-            match flag {
-                "--allowed-images" => {
-                    settings.allowed_images = words.next().unwrap().split(',').map(Into::into).collect();
-                }
-                "--controller-user" => settings.controller_user = words.next().map(Into::into),
-                "--deletion-protection" => settings.deletion_protection = true,
-                "--enforcement" => {
-                    assert_eq!(words.next(), Some("warn"));
-                    rules.enforcement = Enforcement::Warn;
-                }
-                other => panic!("{other} in a FLAGS file"),
-            }
-        }
-        rules
     }
 
     /// Returns a response as it is stored in a file: a formatted review, or the text of an error.
@@ -159,18 +133,15 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn every_fixture_gets_its_expected_response() {
-        let mut by_server: BTreeMap<(String, String), Vec<Folder>> = BTreeMap::new();
+        let mut by_server: BTreeMap<Vec<String>, Vec<Folder>> = BTreeMap::new();
         for folder in folders() {
-            by_server.entry((folder.flags.clone(), folder.stored.clone())).or_default().push(folder);
+            by_server.entry(folder.flags.clone()).or_default().push(folder);
         }
         let (mut posted, mut wrong) = (0, Vec::new());
-        for ((flags, stored), folders) in by_server {
-            let mut validate = rules(&flags);
-            if !stored.is_empty() {
-                validate.stored = Some(Arc::new(Known(serde_json::from_str(&stored).unwrap())));
-            }
-            let server = start(|config| config.validate = Arc::new(validate));
-            let mut connection = client::connect(server.addresses.https, &server.ca).await;
+        let directory = tempfile::tempdir().unwrap();
+        for (flags, folders) in by_server {
+            let server = spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
+            let mut connection = client::connect(server.https, &server.ca).await;
             for folder in &folders {
                 for fixture in &folder.fixtures {
                     let body = fs::read(fixture).unwrap();

@@ -6,12 +6,11 @@ use super::case::{Case, Change, Target};
 use super::hint::hint;
 use super::manifest::Manifests;
 use super::mutate::{Mutation, mutate};
-use super::policy::{Audited, Enforcement, Policy};
+use super::policy::{Audited, Enforcement, Options, Policy};
 use super::review::{NoReview, Request};
 use super::stored::{find_other_backups, look_up, validate_scale};
 use crate::audit::{Decision, Record, Stage, User};
-use crate::etcd::allowances::Allowances;
-use crate::rules::{self, NOT_VALIDATED, Verdict, View, Violation, Warning};
+use crate::rules::{self, Findings, NOT_VALIDATED, Settings, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -61,21 +60,32 @@ pub struct Facts {
 
 /// Answers a webhook call.
 pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome, NoReview> {
-    static DEFAULT: LazyLock<Allowances> = LazyLock::new(Allowances::default);
+    static DEFAULT: LazyLock<Options> = LazyLock::new(Options::default);
     review_within(&DEFAULT, stage, body, policy)
 }
 
-/// Answers a webhook call for a controller with these limits.
+/// Answers a webhook call with these levels and limits.
 pub(crate) fn review_within(
-    allowances: &Allowances,
+    options: &Options,
     stage: Stage,
     body: &[u8],
     policy: &Policy<'_>,
 ) -> Result<Outcome, NoReview> {
     let request = Request::read(body)?;
     let about = About::of(stage, &request);
-    let validated = validate(stage, body, request, policy, allowances, &about);
+    let validated = validate(stage, body, request, policy, options, &about);
     Ok(validated.outcome(about, body, policy))
+}
+
+/// Returns what `/validate` finds in a review, without a response and a record.
+pub(crate) fn check_review(
+    body: &[u8],
+    settings: &Settings,
+    options: &Options,
+) -> Result<Validated, NoReview> {
+    let request = Request::read(body)?;
+    let about = About::of(Stage::Validate, &request);
+    Ok(validate(Stage::Validate, body, request, &Policy::new(settings, Audited::Nothing), options, &about))
 }
 
 /// Answers a review that wasn't validated in time: `/validate` rejects it with code 504 and reason Timeout, `/mutate`
@@ -174,10 +184,13 @@ impl Rejection {
 
 /// The result of validation and mutation.
 #[derive(Default)]
-pub(super) struct Validated {
-    pub(super) violations: Vec<Violation>,
-    pub(super) more_violations: usize,
-    warnings: Vec<Warning>,
+pub(crate) struct Validated {
+    /// The violations that reject.
+    pub(crate) violations: Vec<Violation>,
+    pub(crate) more_violations: usize,
+    /// The violations of the rules with the level `warn`.
+    pub(crate) tolerated: Vec<Violation>,
+    pub(crate) warnings: Vec<Warning>,
     pub(super) mutation: Mutation,
     pub(super) rejection: Option<Rejection>,
     /// The stored Etcd that a Scale belongs to, as JSON.
@@ -185,6 +198,16 @@ pub(super) struct Validated {
 }
 
 impl Validated {
+    /// Says why the request is rejected without a rule.
+    pub(crate) fn not_validated(&self) -> Option<&str> {
+        self.rejection.as_ref().map(|rejection| rejection.message.as_str())
+    }
+
+    /// Whether the request is rejected, unless the whole server only warns.
+    pub(super) fn is_invalid(&self) -> bool {
+        self.rejection.is_some() || !self.violations.is_empty()
+    }
+
     fn rejected(rejection: Rejection) -> Self {
         Self { rejection: Some(rejection), ..Self::default() }
     }
@@ -201,7 +224,7 @@ fn validate(
     body: &[u8],
     request: Request<'_>,
     policy: &Policy<'_>,
-    allowances: &Allowances,
+    options: &Options,
     about: &About,
 ) -> Validated {
     let mut case = match Case::of(request) {
@@ -217,18 +240,21 @@ fn validate(
         Ok(scaled) => scaled,
         Err(why) => return Validated::rejected_at(stage, Rejection::not_yet(&why)),
     };
-    match verdict(&case, scaled.as_deref(), body, policy, allowances, about) {
-        Ok(mut verdict) => {
+    match verdict(&case, scaled.as_deref(), body, policy, options, about) {
+        Ok(Findings { mut verdict, tolerated }) => {
             if policy.enforcement == Enforcement::Deny {
                 verdict.enforce();
             }
             let Verdict { violations, more_violations, warnings, .. } = verdict;
             // Only `/validate`, which decides, returns these warnings, so that each is given once. A value of the wrong type never gets
             // there, and the API server's own message has no fix.
-            let mistyped =
-                violations.iter().filter(|violation| violation.rule == "type").map(Violation::as_advice);
+            let mistyped = violations
+                .iter()
+                .chain(&tolerated)
+                .filter(|violation| violation.rule == "type")
+                .map(Violation::as_advice);
             let warnings = if stage == Stage::Validate { warnings } else { mistyped.collect() };
-            Validated { violations, more_violations, warnings, mutation, rejection: None, scaled }
+            Validated { violations, more_violations, tolerated, warnings, mutation, rejection: None, scaled }
         }
         Err(why) => Validated::rejected_at(stage, Rejection::not_yet(&why)),
     }
@@ -248,22 +274,17 @@ fn verdict(
     scaled: Option<&str>,
     body: &[u8],
     policy: &Policy<'_>,
-    allowances: &Allowances,
+    options: &Options,
     about: &About,
-) -> Result<Verdict, String> {
+) -> Result<Findings, String> {
     let (settings, user) = (policy.settings, about.user.name.as_str());
+    let levels = options.levels.in_namespace(&about.namespace);
     let view = |etcd| View::new(etcd, &about.namespace);
-    let validate = |request: &rules::Request<'_>| rules::validate(request, settings, user);
+    let validate = |request: &rules::Request<'_>| rules::find(request, settings, user, levels, Vec::new());
     let write = |new, old: Option<&View<'_>>| {
         let mut new = view(new);
-        let overlap = find_other_backups(&mut new, old, policy);
-        let mut verdict = validate(
-            &old.map_or(rules::Request::Create(&new), |old| rules::Request::Update { old, new: &new }),
-        );
-        verdict.warnings.extend(overlap);
-        verdict.warnings.extend(rules::not_allowed(&new, old, settings, allowances));
-        verdict.warnings.extend(bare_keys(body));
-        with_ratcheted(verdict, body)
+        let more = find_other_backups(&mut new, old, policy).into_iter().chain(bare_keys(body)).collect();
+        with_ratcheted(validate_write(&new, old, user, (settings, options), more), body)
     };
     Ok(match case {
         Case::Create(new) => write(new, None),
@@ -272,20 +293,33 @@ fn verdict(
             validate(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            let validated = validate_scale(change, &about.namespace, scaled, settings, user)?;
-            with_ratcheted(validated, body)
+            with_ratcheted(validate_scale(change, &about.namespace, scaled, validate)?, body)
         }
         Case::Delete(old) => validate(&rules::Request::Delete(&view(old))),
     })
 }
 
+/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are those that need more than the two.
+pub(crate) fn validate_write(
+    new: &View<'_>,
+    old: Option<&View<'_>>,
+    user: &str,
+    (settings, options): (&Settings, &Options),
+    more_warnings: Vec<Warning>,
+) -> Findings {
+    let request = old.map_or(rules::Request::Create(new), |old| rules::Request::Update { old, new });
+    let mut warnings = rules::not_allowed(new, old, settings, &options.allowances);
+    warnings.extend(more_warnings);
+    rules::find(&request, settings, user, options.levels.in_namespace(new.namespace), warnings)
+}
+
 /// Adds warnings about the violations that ratcheting tolerates, if the request changes `spec`.
-fn with_ratcheted(mut verdict: Verdict, body: &[u8]) -> Verdict {
-    let ratcheted = std::mem::take(&mut verdict.ratcheted);
+fn with_ratcheted(mut found: Findings, body: &[u8]) -> Findings {
+    let ratcheted = std::mem::take(&mut found.verdict.ratcheted);
     if !ratcheted.is_empty() && !Manifests::of(body).same_spec() {
-        verdict.warnings.extend(ratcheted);
+        found.verdict.warnings.extend(ratcheted);
     }
-    verdict
+    found
 }
 
 impl Validated {
@@ -295,7 +329,8 @@ impl Validated {
         let warnings = self.all_warnings(decision);
         let rules = rule_ids(&self.violations);
         let answered = answer.body(&about.uid, &warnings, hint(decision, &rules, policy.docs_url));
-        let facts = about.facts(decision, answer.code(), rules, &warnings);
+        let broken = distinct(rules.into_iter().chain(self.tolerated.iter().map(|violation| violation.rule)));
+        let facts = about.facts(decision, answer.code(), broken, &warnings);
         let wanted = match policy.audited {
             Audited::Nothing => false,
             Audited::Rejections => decision != Decision::Allowed,
@@ -307,10 +342,10 @@ impl Validated {
 
     fn decision(&self, stage: Stage, enforcement: Enforcement) -> Decision {
         match (stage, enforcement) {
-            _ if self.rejection.is_none() && self.violations.is_empty() => Decision::Allowed,
+            _ if !self.is_invalid() && self.tolerated.is_empty() => Decision::Allowed,
             (Stage::Mutate, _) => Decision::Found,
-            (Stage::Validate, Enforcement::Deny) => Decision::Rejected,
-            (Stage::Validate, Enforcement::Warn) => Decision::Warned,
+            (Stage::Validate, Enforcement::Deny) if self.is_invalid() => Decision::Rejected,
+            (Stage::Validate, _) => Decision::Warned,
         }
     }
 
@@ -342,6 +377,9 @@ impl Validated {
                 self.rejection.iter().map(|rejection| Warning::new(NOT_VALIDATED, &rejection.message));
             warnings.extend(not_validated);
             warnings.extend(self.violations.iter().map(Violation::as_warning));
+        }
+        if decision != Decision::Found {
+            warnings.extend(self.tolerated.iter().map(Violation::as_advice));
         }
         warnings.extend_from_slice(&self.mutation.warnings);
         warnings.extend_from_slice(&self.warnings);

@@ -1,6 +1,7 @@
 //! The settings for reviews, apart from the rules themselves.
 
-use crate::rules::Settings;
+use crate::etcd::allowances::Allowances;
+use crate::rules::{Levels, Settings};
 
 use super::stored::Stored;
 
@@ -38,6 +39,15 @@ pub struct Policy<'a> {
     pub stored: Option<&'a dyn Stored>,
     /// Address of the documentation for people whose request is rejected, without a slash at the end.
     pub docs_url: Option<&'a str>,
+}
+
+/// The further settings for reviews, which only the program's own commands set.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Options {
+    /// What the controller allows, so that `not-allowed` doesn't report it.
+    pub(crate) allowances: Allowances,
+    /// The level of each rule.
+    pub(crate) levels: Levels,
 }
 
 impl<'a> Policy<'a> {

@@ -38,15 +38,16 @@ impl Validated {
         let json = manifest.as_ref().map(Manifest::json);
         let hash = json.map(manifest::hash).unwrap_or_default();
         let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
+        let is_invalid = self.is_invalid();
         let (code, message) = match (decision, self.rejection) {
             (Decision::Rejected | Decision::Warned, Some(rejection)) => {
                 (Some(rejection.code), Some(rejection.message))
             }
-            (Decision::Rejected | Decision::Warned, None) => (Some(422), None),
+            (Decision::Rejected | Decision::Warned, None) if is_invalid => (Some(422), None),
             _ => (None, None),
         };
-        let found = self.violations.len() + self.more_violations;
-        let violations = recorded(self.violations, &credentials);
+        let found = self.violations.len() + self.more_violations + self.tolerated.len();
+        let violations = recorded(self.violations.into_iter().chain(self.tolerated), &credentials);
         let text = |warning: &Warning| {
             let mut text = warning.text.clone();
             credentials.remove_from_message(warning.field.as_deref().unwrap_or_default(), &mut text);
@@ -72,7 +73,7 @@ impl Validated {
                 groups: about.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
             },
             dry_run: about.dry_run,
-            enforcement: (decision == Decision::Warned).then_some("warn"),
+            enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
             code,
             message,
             violations_left_out: found - violations.len(),
@@ -114,7 +115,7 @@ fn is_long(before: &[Before], body: &[u8]) -> bool {
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
 
-fn recorded(violations: Vec<Violation>, credentials: &Credentials) -> Vec<Finding> {
+fn recorded(violations: impl Iterator<Item = Violation>, credentials: &Credentials) -> Vec<Finding> {
     let finding = |Violation { rule, field, cause, mut message, .. }: Violation| {
         credentials.remove_from_message(&field, &mut message);
         Finding { rule, field, cause: cause.name(), message }
@@ -124,5 +125,5 @@ fn recorded(violations: Vec<Violation>, credentials: &Credentials) -> Vec<Findin
         bytes += finding.field.len() + finding.message.len();
         bytes <= RECORDED_BYTES
     };
-    violations.into_iter().take(RECORDED_MAX).map(finding).take_while(fits).collect()
+    violations.take(RECORDED_MAX).map(finding).take_while(fits).collect()
 }

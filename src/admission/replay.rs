@@ -4,18 +4,16 @@ use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use super::outcome::review;
-use super::policy::{Audited, Policy};
+use super::answer::rule_ids;
+use super::outcome::check_review;
+use super::policy::Options;
 use super::review::{API_VERSION, KIND};
 use crate::audit::query::{Entry, Evidence};
-use crate::audit::{Decision, Stage, restored};
+use crate::audit::{Decision, RecordedLevels, restored};
 use crate::credentials::is_removed_within;
 use crate::etcd::raw::at;
 use crate::etcd::{self, GROUP, VERSION};
-use crate::rules::Settings;
-
-/// The rule about two Etcds.
-const BACKUP_STORE_SHARED: &str = "backup-store-shared";
+use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
 
 /// A verdict on a recorded review.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,17 +71,28 @@ impl Missing {
 /// Returns the recorded decision of the rules. Under `--enforcement warn`, a review that would have been rejected
 /// counts as rejected.
 pub fn decided(entry: &Entry) -> Replayed {
+    recorded_decision(entry, &RecordedLevels::default())
+}
+
+/// Returns the same without the rules that had the level `warn`.
+pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Replayed {
+    let rejects = |rule: &&str| levels.get(*rule).is_none_or(|level| level != Level::Warn.word());
+    let rules: Vec<String> = entry.rules().into_iter().filter(rejects).map(str::to_owned).collect();
     match entry.decision {
         Decision::Allowed => Replayed::Accepted,
         _ if entry.violations.is_empty() => Replayed::NotValidated(Missing::Rule),
-        _ => Replayed::Rejected(entry.rules().into_iter().map(str::to_owned).collect()),
+        // Only a request that would have been rejected has a code.
+        Decision::Warned if entry.code.is_none() && entry.enforcement.is_none() => Replayed::Accepted,
+        _ if rules.is_empty() => Replayed::Accepted,
+        _ => Replayed::Rejected(rules),
     }
 }
 
 /// Returns the decision of the current rules with these settings. A record that lacks a removed value on which the
 /// decision depends counts as one without a manifest.
 pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
-    decide_again(entry, evidence, settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
+    decide_again(entry, evidence, settings, &Options::default())
+        .unwrap_or(Replayed::NotValidated(Missing::Manifest))
 }
 
 /// The decision on a record may depend on a value that was removed from it.
@@ -95,28 +104,35 @@ pub(crate) fn decide_again(
     entry: &Entry,
     evidence: Evidence,
     settings: &Settings,
+    options: &Options,
 ) -> Result<Replayed, ValueRemoved> {
     let body = match body(entry, evidence) {
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
-    let policy = Policy::new(settings, Audited::Rejections);
-    let Ok(outcome) = review(Stage::Validate, body.to_string().as_bytes(), &policy) else {
+    let Ok(validated) = check_review(body.to_string().as_bytes(), settings, options) else {
         return Ok(Replayed::NotValidated(Missing::Manifest));
     };
+    let levels = options.levels.in_namespace(&entry.object.namespace);
     let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
-    let now = outcome.record.iter().flat_map(|record| &record.violations);
+    let now = validated.violations.iter().chain(&validated.tolerated);
     let now: Places<'_> = now.map(|found| (found.rule, &*found.field)).collect();
-    let is_removed = |field: &str| {
-        ["request.object", "request.oldObject"].iter().any(|it| is_removed_within(at(&body, it), field))
+    let objects = ["request.object", "request.oldObject"].map(|object| at(&body, object));
+    // A record has no copy of the manifest, which is where kubectl keeps a key without a value.
+    let is_undecided = |(rule, field): &(&str, &str)| match *rule {
+        BARE_KEY => levels.of_warning(rule) == Level::Reject && then.contains(&(rule, field)),
+        _ => {
+            levels.changed(rule).is_none_or(|level| level == Level::Reject)
+                && objects.iter().any(|object| is_removed_within(object, field))
+        }
     };
-    if then.symmetric_difference(&now).any(|(_, field)| is_removed(field)) {
+    if then.symmetric_difference(&now).any(is_undecided) {
         return Err(ValueRemoved);
     }
-    Ok(match outcome.facts {
-        facts if facts.decision == Decision::Allowed => Replayed::Accepted,
-        facts if facts.rules.is_empty() => Replayed::NotValidated(Missing::Rule),
-        facts => Replayed::Rejected(facts.rules.into_iter().map(str::to_owned).collect()),
+    Ok(match rule_ids(&validated.violations) {
+        _ if validated.not_validated().is_some() => Replayed::NotValidated(Missing::Rule),
+        rules if rules.is_empty() => Replayed::Accepted,
+        rules => Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()),
     })
 }
 
@@ -132,7 +148,7 @@ fn body(entry: &Entry, evidence: Evidence) -> Result<Value, Missing> {
     if decided(entry) == Replayed::NotValidated(Missing::Rule) {
         return Err(Missing::Rule);
     }
-    if entry.rules().contains(&BACKUP_STORE_SHARED) {
+    if entry.rules().iter().any(|rule| [BACKUP_STORE_SHARED, DRUID_PREFIX].contains(rule)) {
         return Err(Missing::OtherEtcd);
     }
     let manifest = evidence.manifest.ok_or(Missing::Manifest)?;

@@ -8,7 +8,7 @@ use super::policy::Policy;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{self, Settings, Verdict, View, Violation, Warning};
+use crate::rules::{self, Findings, Request, View, Violation, Warning};
 
 /// The field that a Scale changes.
 const REPLICAS: &str = "spec.replicas";
@@ -69,21 +69,20 @@ pub(super) fn validate_scale(
     change: &Change<'_>,
     namespace: &str,
     stored: Option<&str>,
-    settings: &Settings,
-    user: &str,
-) -> Result<Verdict, String> {
+    validate: impl Fn(&Request<'_>) -> Findings,
+) -> Result<Findings, String> {
     let (Some(stored), Some(old), Some(new)) = (stored, replicas(&change.old), replicas(&change.new)) else {
         let (old, new) = (View::new(&change.old, namespace), View::new(&change.new, namespace));
-        return Ok(rules::validate(&rules::Request::UpdateScale { old: &old, new: &new }, settings, user));
+        return Ok(validate(&Request::UpdateScale { old: &old, new: &new }));
     };
     let etcd = read(stored).ok_or_else(|| {
         "the stored Etcd can't be read: scale it by changing spec.replicas of the Etcd itself".to_owned()
     })?;
     let (old, new) = (with_replicas(etcd.clone(), old), with_replicas(etcd, new));
     let (old, new) = (View::new(&old, namespace), View::new(&new, namespace));
-    let mut verdict = rules::validate(&rules::Request::Update { old: &old, new: &new }, settings, user);
-    verdict.violations = verdict.violations.into_iter().map(at_replicas).collect();
-    Ok(verdict)
+    let mut found = validate(&Request::Update { old: &old, new: &new });
+    found.verdict.violations.iter_mut().for_each(move_to_replicas);
+    Ok(found)
 }
 
 fn replicas<'a>(scale: &Etcd<'a>) -> Option<Field<Int32>> {
@@ -129,10 +128,9 @@ fn with_replicas(mut etcd: Etcd<'_>, replicas: Field<Int32>) -> Etcd<'_> {
 
 /// Moves a violation to `spec.replicas`. A Scale has no other field that the user could fix, and only the number has
 /// changed.
-fn at_replicas(mut violation: Violation) -> Violation {
+fn move_to_replicas(violation: &mut Violation) {
     if violation.field != REPLICAS {
         violation.message = format!("the Etcd's {}: {}", violation.field, violation.message);
         REPLICAS.clone_into(&mut violation.field);
     }
-    violation
 }

@@ -4,7 +4,9 @@ use std::fmt::Write;
 
 use anstyle::{AnsiColor, Style};
 
-use super::{Decision, Finding, Record};
+use serde::Serialize;
+
+use super::{Decision, Finding, Record, RecordedLevels};
 use crate::text::escaped;
 
 /// How records are written.
@@ -22,16 +24,32 @@ pub enum Format {
 impl Format {
     /// Returns the record, with a line break at the end.
     pub fn line(self, record: &Record) -> serde_json::Result<Vec<u8>> {
+        self.line_with_levels(record, &RecordedLevels::new())
+    }
+
+    /// Returns the same with the levels that the administrator has changed.
+    pub(crate) fn line_with_levels(
+        self,
+        record: &Record,
+        levels: &RecordedLevels,
+    ) -> serde_json::Result<Vec<u8>> {
+        #[derive(Serialize)]
+        struct WithLevels<'r> {
+            #[serde(flatten)]
+            record: &'r Record,
+            levels: &'r RecordedLevels,
+        }
         let mut line = match self {
-            Self::Json => serde_json::to_vec(record)?,
-            Self::Text { coloured } => text(record, coloured).into_bytes(),
+            Self::Json if levels.is_empty() => serde_json::to_vec(record)?,
+            Self::Json => serde_json::to_vec(&WithLevels { record, levels })?,
+            Self::Text { coloured } => text(record, levels, coloured).into_bytes(),
         };
         line.push(b'\n');
         Ok(line)
     }
 }
 
-fn text(record: &Record, coloured: bool) -> String {
+fn text(record: &Record, levels: &RecordedLevels, coloured: bool) -> String {
     let style = if coloured { style(record.decision) } else { Style::new() };
     // The time of day, out of a complete time.
     let time = record.time.get(11..19).unwrap_or(&record.time);
@@ -45,7 +63,9 @@ fn text(record: &Record, coloured: bool) -> String {
         escaped(&record.object.name),
         escaped(&record.user.name),
     );
-    for Finding { field, message, .. } in &record.violations {
+    // The violation of a rule with the level `warn` is among the warnings.
+    let rejects = |finding: &&Finding| levels.get(finding.rule).is_none_or(|level| level != "warn");
+    for Finding { field, message, .. } in record.violations.iter().filter(rejects) {
         let _ = write!(text, "\n  {}: {}", escaped(field), escaped(message));
     }
     for other in record.message.iter().chain(&record.warnings) {

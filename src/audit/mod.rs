@@ -33,6 +33,7 @@ pub use counters::{Counters, Failure};
 pub use file::{OpenError, Rotation, Target};
 pub use format::Format;
 pub use lines::Medium;
+pub(crate) use record::RecordedLevels;
 pub use record::{Decision, Finding, Manifest, Object, Record, Stage, User};
 pub use seen::{Key, Seen};
 pub use sink::{Bounds, Sink};

@@ -1,5 +1,7 @@
 //! The record of one review: one JSON line of the audit log.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
@@ -60,6 +62,10 @@ pub struct Record {
     /// Time from receiving the request's head to the decision. The server fills it in.
     pub duration_micros: u64,
 }
+
+/// The field `levels` of a record: each of its rules whose level the administrator has changed, and each that was switched
+/// off, with that level.
+pub(crate) type RecordedLevels = BTreeMap<String, String>;
 
 /// A manifest as JSON without white space. Records contain it unchanged.
 #[derive(Clone, Debug, Serialize)]
@@ -150,7 +156,7 @@ pub enum Decision {
     Allowed,
     /// The request was rejected.
     Rejected,
-    /// The request would have been rejected, but was allowed because violations are warnings.
+    /// The request has violations, but was allowed because they are warnings: all of them, or those of these rules.
     Warned,
     /// `/mutate` found violations, and let the request continue to the step that rejects it.
     Found,

@@ -11,18 +11,19 @@ use zeroize::Zeroizing;
 
 use super::readiness::{Authority, Cache, LeaseAccess, Watching};
 use super::values::{duration, duration_up_to};
-use crate::admission::Stored;
+use crate::admission::{Scanner, Stored};
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
-use crate::kubernetes::{Cluster, ConnectError, Etcds};
+use crate::kubernetes::{Cluster, ConnectError, Etcds, StoredFindings, Watched};
 use crate::lease::{Elector, KubernetesLease, Timing};
 use crate::pki::managed;
 use crate::pki::managed::{Access, Keeper, Leaf, Leaves, Status};
 use crate::server::{Attached, CertificateHandle, Shutdown, Work};
 use crate::{controller, kubernetes, lease, telemetry};
 
-const CLUSTER: &str = "Cluster";
+/// Help heading of the flags about the cluster.
+pub(super) const CLUSTER: &str = "Cluster";
 const SELF_MANAGED: &str = "Self-managed certificates";
 /// Help heading of the controller's flags.
 pub(super) const CONTROLLER: &str = "Controller";
@@ -157,7 +158,7 @@ pub(super) enum Contradiction {
 }
 
 impl ClusterArgs {
-    fn is_available(&self) -> bool {
+    pub(super) fn is_available(&self) -> bool {
         self.kubeconfig.is_some() || kubernetes::is_in_cluster()
     }
 
@@ -227,6 +228,7 @@ pub(super) struct BackgroundTasks {
     /// The user that the controller acts as; `None` if no controller runs here, or if its user isn't known.
     pub(super) controller_user: Option<String>,
     answers_reviews: bool,
+    cluster: Option<Cluster>,
     tasks: Vec<(&'static str, Start)>,
 }
 
@@ -241,13 +243,13 @@ impl BackgroundTasks {
         let mut background = Self { answers_reviews: true, ..Self::default() };
         background.measure(telemetry::register);
         let Some(cluster) = connect(args).await? else { return Ok(background) };
-        background.watch_etcds(&cluster);
         if let Some(certificates) = certificates {
             background.manage_certificates(&cluster, args, certificates);
         }
         if let Some(controller) = controller {
             background.control(&cluster, args, controller);
         }
+        background.cluster = Some(cluster);
         Ok(background)
     }
 
@@ -270,14 +272,24 @@ impl BackgroundTasks {
         self.tasks.into_iter().map(move |(name, start)| (name, start(stop.clone())))
     }
 
-    fn watch_etcds(&mut self, cluster: &Cluster) {
+    /// Keeps and checks the stored Etcds: those of the cluster, or without one those of a file.
+    pub(super) fn keep_etcds(&mut self, scanner: Scanner, of_file: Option<Vec<Watched>>) {
         let metrics = kubernetes::Metrics::default();
-        let etcds = Arc::new(Etcds::new(metrics.clone()));
-        self.measure(move |registry| metrics.register(registry));
-        self.attached.conditions.push(Arc::new(Cache(Arc::clone(&etcds))));
+        let etcds = Arc::new(Etcds::scanning(metrics.clone(), scanner));
+        match (self.cluster.take(), of_file) {
+            (Some(cluster), _) => {
+                let etcds = Arc::clone(&etcds);
+                self.start("etcds", move |stop| kubernetes::watch(cluster.client, etcds, stop));
+            }
+            (None, Some(of_file)) => etcds.fill(of_file),
+            (None, None) => return,
+        }
+        self.attached.conditions.insert(0, Arc::new(Cache(Arc::clone(&etcds))));
         self.stored = Some(Arc::clone(&etcds) as Arc<dyn Stored>);
-        let client = cluster.client.clone();
-        self.start("etcds", move |stop| kubernetes::watch(client, etcds, stop));
+        self.measure(move |registry| {
+            metrics.register(registry);
+            registry.register_collector(Box::new(StoredFindings(Arc::clone(&etcds))));
+        });
     }
 
     fn manage_certificates(&mut self, cluster: &Cluster, cluster_args: &ClusterArgs, args: &CertificateArgs) {

@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, Command};
 
 /// The commands by task.
 const TASKS: [(&str, &[&str]); 7] = [
-    ("Validate manifests", &["serve", "lint", "explain", "audit", "crd"]),
+    ("Validate manifests", &["serve", "lint", "scan", "explain", "audit", "crd"]),
     ("Inspect clusters", &["status", "recommendations", "top", "ui", "etcdctl", "report"]),
     (
         "Maintain a cluster",
@@ -39,7 +39,7 @@ pub(super) fn group(root: Command) -> Command {
 }
 
 /// Flags that most people need.
-const COMMON: [&str; 10] = [
+const COMMON: [&str; 11] = [
     "listen",
     "certificates",
     "tls_cert",
@@ -48,6 +48,7 @@ const COMMON: [&str; 10] = [
     "controller",
     "audit_log",
     "enforcement",
+    "rule_levels",
     "allowed_images",
     "log_level",
 ];

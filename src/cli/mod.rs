@@ -27,8 +27,10 @@ mod readiness;
 mod recommendations;
 mod report;
 mod rules;
+mod scan;
 mod serve;
 mod status;
+mod stored;
 mod ui;
 mod values;
 mod version;
@@ -96,6 +98,8 @@ enum Command {
     Import(Box<import::Args>),
     /// Check manifests in files, as the server does
     Lint(lint::Args),
+    /// Check the Etcds that a cluster has stored
+    Scan(Box<scan::Args>),
     /// Read the audit log
     Audit(Box<audit::Args>),
     /// Take, verify and read backups, and undo deletions
@@ -190,6 +194,7 @@ fn run_command(command: Command) -> Result<(), Failure> {
         Command::Etcdctl(args) => etcdctl::run(&args),
         Command::Import(args) => import::run(*args),
         Command::Lint(args) => lint::run(&args),
+        Command::Scan(args) => scan::run(*args),
         Command::Audit(args) => audit::run(*args),
         Command::Backup(args) => backup::run(*args),
         Command::Operation(command) => operation::run(command),

@@ -2,7 +2,9 @@
 
 use clap::builder::BoolishValueParser;
 
-use crate::rules::Settings;
+use super::Failure;
+use crate::lint::find;
+use crate::rules::{Levels, Setting, SettingError, Settings};
 
 /// Help heading of these flags.
 pub(super) const RULES: &str = "Rules";
@@ -10,6 +12,8 @@ pub(super) const RULES: &str = "Rules";
 /// The flags that change verdicts.
 #[derive(Debug, Default, clap::Args)]
 pub(super) struct RulesArgs {
+    #[command(flatten)]
+    pub(super) levels: LevelArgs,
     /// Allowed beginnings of etcd images, comma-separated. End each with / or : [default: any image]
     #[arg(long, env = "ETCD_WARDEN_ALLOWED_IMAGES", hide_env = true, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
     allowed_images: Vec<String>,
@@ -19,6 +23,39 @@ pub(super) struct RulesArgs {
     /// User of the controller, who may remove finalizers [default: the one of this pod with --controller, otherwise no user]
     #[arg(long, env = "ETCD_WARDEN_CONTROLLER_USER", hide_env = true, value_name = "USER", help_heading = RULES)]
     controller_user: Option<String>,
+}
+
+/// The flag that sets the levels of rules.
+#[derive(Debug, Default, clap::Args)]
+pub(super) struct LevelArgs {
+    /// Sets rules and warnings to reject, warn or off, everywhere or in a namespace: `ports=warn,prod/require-tls=reject`. `dev/*=warn` lowers all rules in dev
+    #[arg(long, env = "ETCD_WARDEN_RULE_LEVELS", hide_env = true, value_name = "LEVELS", help_heading = RULES, value_parser = settings)]
+    rule_levels: Vec<Entries>,
+}
+
+/// The entries of one occurrence of the flag.
+#[derive(Clone, Debug)]
+struct Entries(Vec<Setting>);
+
+fn settings(text: &str) -> Result<Entries, String> {
+    Setting::parse_all(text).map(Entries).map_err(|error| match &error {
+        SettingError::UnknownId(id) => match find(id) {
+            Err(unknown) => unknown.to_string(),
+            Ok(entry) if entry.id == id => {
+                format!("only lint finds {id}, so it has no level: use lint's --skip or --deny")
+            }
+            Ok(entry) => format!("{error}: write {}", entry.id),
+        },
+        _ => error.to_string(),
+    })
+}
+
+impl LevelArgs {
+    /// Returns the levels, unless two entries contradict each other.
+    pub(super) fn levels(&self) -> Result<Levels, Failure> {
+        let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
+        Levels::new(settings).map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))
+    }
 }
 
 /// A list flag whose items are all blank. Treating it as not set would allow everything.
@@ -34,11 +71,11 @@ impl RulesArgs {
 
     /// Returns the settings for the rules. `controller_user` is the user of the controller in this process, if one
     /// runs; `--controller-user` takes precedence.
-    pub(super) fn settings(self, controller_user: Option<String>) -> Settings {
+    pub(super) fn settings(&self, controller_user: Option<String>) -> Settings {
         Settings {
-            allowed_images: given(self.allowed_images),
+            allowed_images: given(self.allowed_images.clone()),
             deletion_protection: self.deletion_protection,
-            controller_user: self.controller_user.or(controller_user),
+            controller_user: self.controller_user.clone().or(controller_user),
         }
     }
 }

@@ -9,16 +9,19 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use crate::admission::{Audited, Enforcement};
+use crate::admission::{Audited, Enforcement, Options, Scanner};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
+use crate::rules::still_enforced;
 use crate::server::{self, Clients, Config, Limits, Rules, RulesWithin, Server, Source, Tls, TlsVersion};
 
-use super::cluster::{self, BackgroundTasks, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs};
+use super::cluster::{
+    self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,
+};
 use super::logs::LogArgs;
 use super::rules::{NamesNothing, RULES, RulesArgs, given, names_nothing};
 use super::values::{address, at_least_one, bytes, duration, website};
-use super::{Failure, NAME, banner, environment, run_until_done};
+use super::{Failure, NAME, banner, environment, run_until_done, stored};
 use crate::signals::Signals;
 use crate::telemetry;
 
@@ -29,6 +32,7 @@ Examples:
   etcd-warden serve
   etcd-warden serve --listen '[::]:9443' --tls-cert tls.crt --tls-key tls.key
   etcd-warden serve --certificates self-managed --kubeconfig ~/.kube/config
+  etcd-warden serve --rule-levels ports=warn,prod/require-tls=reject
   etcd-warden serve --enforcement warn --audit all --audit-log /var/log/etcd-warden.jsonl
 
 Each flag has an environment variable: --listen is ETCD_WARDEN_LISTEN, and so on. The flag wins.")]
@@ -78,6 +82,9 @@ pub(super) struct Args {
 
     #[command(flatten)]
     cluster: ClusterArgs,
+    /// File with the stored Etcds, for trying the rules about Scales and about several Etcds without a cluster
+    #[arg(long, env = "ETCD_WARDEN_STORED_ETCDS", hide_env = true, value_name = "FILE", help_heading = CLUSTER)]
+    stored_etcds: Option<PathBuf>,
     #[command(flatten)]
     managed: CertificateArgs,
 
@@ -167,6 +174,10 @@ enum Contradiction {
     FilesNotUsed,
     #[error(transparent)]
     Cluster(#[from] cluster::Contradiction),
+    #[error(
+        "--stored-etcds is for a server without a cluster, and this one watches the Etcds of its own: leave it out"
+    )]
+    StoredWithCluster,
     #[error("--client-names needs --client-ca: give the CA that signs the clients' certificates")]
     NamesWithoutCa,
     #[error(
@@ -230,11 +241,18 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(|error| failed(&error))?;
     let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
-    let background =
+    let options =
+        Options { allowances: args.controlling.allowed.allowances(), levels: args.rules.levels.levels()? };
+    let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
+    let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(|error| failed(&error))?;
     let output = Output::of(&args);
-    let plan = plan(args, output, &background).map_err(|error| failed(&error))?;
-    let mut server = Server::bind(plan.config).map_err(|error| failed(&error))?;
+    let scanner = Scanner { settings: args.rules.settings(background.controller_user.clone()), options };
+    background.keep_etcds(scanner.clone(), of_file);
+    log_levels(&scanner);
+    let levels = scanner.options.levels.clone();
+    let plan = plan(args, output, &background, scanner).map_err(|error| failed(&error))?;
+    let mut server = Server::bind_with_levels(plan.config, &levels).map_err(|error| failed(&error))?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
@@ -249,6 +267,17 @@ async fn serve(args: Args) -> Result<(), Failure> {
     tokio::select! {
         ended = server.run() => ended.map_err(|error| failed(&error)),
         number = signals.end(|| shutdown.drain()) => Err(Failure::Signal(number)),
+    }
+}
+
+/// Logs the levels that are set, and who still rejects the mistakes of the lowered rules.
+fn log_levels(Scanner { settings, options }: &Scanner) {
+    let levels: Vec<String> = options.levels.settings().iter().map(ToString::to_string).collect();
+    if !levels.is_empty() {
+        tracing::info!(levels = %levels.join(","), "rule levels");
+    }
+    for (by, rules) in still_enforced(&options.levels, settings) {
+        tracing::warn!(rules = %rules.join(","), by, "lowered rules are still enforced, at least in part");
     }
 }
 
@@ -272,6 +301,7 @@ fn check(args: &Args) -> Result<(), Contradiction> {
         (source != Certificates::Files && files, Contradiction::FilesNotUsed),
         (!args.client_names.is_empty() && args.client_ca.is_none(), Contradiction::NamesWithoutCa),
         (args.audit_required && (to_stdout || args.audit == Which::Off), Contradiction::RequiredWithoutFile),
+        (args.stored_etcds.is_some() && args.cluster.is_available(), Contradiction::StoredWithCluster),
         (args.audit_max_size == 0, Contradiction::NoRoom),
         (names_nothing(&args.client_names), NamesNothing("--client-names").into()),
         (share_a_port(args.listen, args.probes_listen), Contradiction::SamePort(args.listen)),
@@ -295,7 +325,12 @@ fn share_a_port(one: SocketAddr, other: SocketAddr) -> bool {
 }
 
 /// Converts the flags to the server's configuration. No other function does this.
-fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan, pki::CertsError> {
+fn plan(
+    args: Args,
+    output: Output,
+    background: &BackgroundTasks,
+    scanner: Scanner,
+) -> Result<Plan, pki::CertsError> {
     let source = args.source();
     let Args {
         listen,
@@ -308,9 +343,10 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         tls_key,
         certificates: _,
         cluster: _,
+        stored_etcds: _,
         managed: _,
         controller: _,
-        controlling,
+        controlling: _,
         certs_dir,
         tls_min_version,
         client_ca,
@@ -322,7 +358,7 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         audit_required,
         enforcement,
         docs_url,
-        rules,
+        rules: _,
         logs: _,
     } = args;
     let (source, certs) = match (source, tls_cert, tls_key) {
@@ -340,7 +376,6 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         Which::All => Audited::All,
         Which::Off => Audited::Nothing,
     };
-    let settings = rules.settings(background.controller_user.clone());
     let enforcement = match enforcement {
         Enforced::Deny => Enforcement::Deny,
         Enforced::Warn => Enforcement::Warn,
@@ -363,12 +398,12 @@ fn plan(args: Args, output: Output, background: &BackgroundTasks) -> Result<Plan
         drain_time: drain_time.unwrap_or(default_drain_time),
         shutdown_grace,
         validate: Arc::new(RulesWithin(
-            controlling.allowed.allowances(),
+            scanner.options,
             Rules {
                 enforcement,
                 stored: background.stored.clone(),
                 docs_url,
-                ..Rules::new(settings, audited)
+                ..Rules::new(scanner.settings, audited)
             },
         )),
         attached: background.attached.clone(),

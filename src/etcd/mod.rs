@@ -9,6 +9,7 @@ pub(crate) mod allowances;
 pub(crate) mod annotations;
 mod backup;
 mod backup_place;
+mod backup_places;
 pub mod checks;
 pub(crate) mod ciphers;
 mod config;
@@ -41,6 +42,7 @@ pub use backup::{
     BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
 };
 pub use backup_place::{BackupPlace, StoreType};
+pub(crate) use backup_places::BackupPlaces;
 pub(crate) use config::METRICS_PORT;
 pub use config::{AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls};
 pub use config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};

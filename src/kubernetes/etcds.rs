@@ -2,7 +2,7 @@
 //!
 //! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use kube::runtime::watcher::Event;
@@ -10,9 +10,11 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
+use super::findings::Counts;
 use super::watched::Watched;
-use crate::admission::{Asked, Lookup, Stored};
-use crate::etcd::{BackupPlace, Etcd};
+use crate::admission::{Asked, Lookup, Neighbours, Scanner, Stored};
+use crate::etcd::{BackupPlace, BackupPlaces};
+use crate::rules::Level;
 
 /// What to do if an Etcd isn't in the cache.
 const REMEDY: &str = "change spec.replicas of the Etcd itself";
@@ -29,6 +31,12 @@ struct Bounds {
 }
 
 const BOUNDS: Bounds = Bounds { objects: 10_000, bytes: 64 * 1024 * 1024, object_bytes: 256 * 1024 };
+
+/// The most values of an Etcd that is checked against the rules. It takes up to 3 MiB for that moment.
+const CHECKED_VALUES: usize = 10_000;
+
+/// The rules that an Etcd breaks and the warnings that it gets, each once.
+type Broken = Box<[(&'static str, Level)]>;
 
 /// The metrics of the cache.
 #[derive(Clone, Debug, Default)]
@@ -77,6 +85,8 @@ pub enum Health {
 pub struct Etcds {
     bounds: Bounds,
     metrics: Metrics,
+    /// Checks each Etcd that comes in.
+    scanner: Option<Scanner>,
     inner: RwLock<Inner>,
 }
 
@@ -106,6 +116,15 @@ struct Entry {
     json: Option<Arc<str>>,
     /// Where its backups are.
     backups: Option<BackupPlace>,
+    /// What it breaks by itself, or `None` if it wasn't checked.
+    broken: Option<Broken>,
+}
+
+impl Entry {
+    /// Returns the bytes that count for the limit of the cache.
+    fn bytes(&self) -> usize {
+        self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
+    }
 }
 
 impl Etcds {
@@ -115,25 +134,84 @@ impl Etcds {
     }
 
     fn bounded(metrics: Metrics, bounds: Bounds) -> Self {
-        Self { bounds, metrics, inner: RwLock::default() }
+        Self { bounds, metrics, scanner: None, inner: RwLock::default() }
+    }
+
+    /// Creates an empty cache that also checks its Etcds against the rules.
+    pub(crate) fn scanning(metrics: Metrics, scanner: Scanner) -> Self {
+        Self { scanner: Some(scanner), ..Self::new(metrics) }
+    }
+
+    /// Fills the cache without a cluster.
+    pub(crate) fn fill(&self, etcds: Vec<Watched>) {
+        let events = [Event::Init].into_iter().chain(etcds.into_iter().map(Event::InitApply));
+        events.chain([Event::InitDone]).for_each(|event| self.take(event));
+    }
+
+    fn entry(&self, watched: &Watched) -> Entry {
+        let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
+        let check = |(scanner, json): (&Scanner, &str)| {
+            let found = scanner.check(json, watched.key()?.0, Neighbours::default(), CHECKED_VALUES)?;
+            let broken: BTreeSet<_> = found.iter().map(|found| (found.rule, found.level)).collect();
+            Some(broken.into_iter().collect())
+        };
+        Entry {
+            uid: watched.uid().to_owned(),
+            version: watched.version().to_owned(),
+            json: json.map(Arc::from),
+            backups: watched.backup_place(),
+            broken: self.scanner.as_ref().zip(json).and_then(check),
+        }
+    }
+
+    /// Counts the Etcds that break each rule. Returns `None` until they are listed.
+    pub(super) fn count_findings(&self) -> Option<Counts> {
+        let inner = self.read();
+        let scanner = self.scanner.as_ref().filter(|_| inner.synced)?;
+        let in_use = scanner.options.levels.in_use().filter(|(_, level)| *level != Level::Off);
+        let mut counts = Counts {
+            by_rule: in_use.map(|series| (series, 0)).collect(),
+            unchecked: i64::try_from(inner.kept.left_out.len()).unwrap_or(i64::MAX),
+        };
+        let entries = &inner.kept.entries;
+        let mut places = BackupPlaces::default();
+        places.extend(entries.iter().filter_map(|(key, entry)| Some((entry.backups.as_ref()?, key.clone()))));
+        places.compare();
+        for (key, entry) in entries {
+            let (namespace, _) = key.split_once('/').unwrap_or_default();
+            let neighbours =
+                entry.backups.as_ref().map(|place| Neighbours::at(place, key, &places)).unwrap_or_default();
+            let own = entry.broken.iter().flatten().copied();
+            for series in own.chain(scanner.check_neighbours(namespace, &neighbours)) {
+                *counts.by_rule.entry(series).or_default() += 1;
+            }
+            counts.unchecked += i64::from(entry.broken.is_none());
+        }
+        Some(counts)
     }
 
     /// Applies an event of the watch.
     pub(super) fn take(&self, event: Event<Watched>) {
+        // The rules run before the lock is taken, so that no review waits for them.
+        let entry = match &event {
+            Event::InitApply(watched) | Event::Apply(watched) => Some(self.entry(watched)),
+            Event::Init | Event::InitDone | Event::Delete(_) => None,
+        };
         let mut inner = self.write();
-        match event {
-            Event::Init => inner.listing = Some(Kept::default()),
-            Event::InitApply(watched) => {
+        match (event, entry) {
+            (Event::Init, _) => inner.listing = Some(Kept::default()),
+            (Event::InitApply(watched), Some(entry)) => {
                 if let Some(listing) = &mut inner.listing {
-                    listing.put(&watched, self.bounds);
+                    listing.put(&watched, entry, self.bounds);
                 }
             }
-            Event::InitDone => {
+            (Event::InitDone, _) => {
                 inner.kept = inner.listing.take().unwrap_or_default();
                 inner.synced = true;
             }
-            Event::Apply(watched) => inner.kept.put(&watched, self.bounds),
-            Event::Delete(watched) => inner.kept.remove(&watched),
+            (Event::Apply(watched), Some(entry)) => inner.kept.put(&watched, entry, self.bounds),
+            (Event::Delete(watched), _) => inner.kept.remove(&watched),
+            (Event::InitApply(_) | Event::Apply(_), None) => {}
         }
         // A list that has only begun doesn't prove that the watch works again.
         if inner.listing.is_none() && inner.fault.take().is_some() {
@@ -212,14 +290,13 @@ impl Etcds {
 }
 
 impl Kept {
-    fn put(&mut self, watched: &Watched, bounds: Bounds) {
+    fn put(&mut self, watched: &Watched, entry: Entry, bounds: Bounds) {
         let Some((namespace, name)) = watched.key() else {
             tracing::warn!("an Etcd without a readable name is passed over");
             return;
         };
         self.remove(watched);
-        let json = (watched.json().len() <= bounds.object_bytes).then(|| Arc::from(watched.json()));
-        let bytes = json.as_ref().map_or(0, |json: &Arc<str>| json.len());
+        let bytes = entry.bytes();
         if self.entries.len() >= bounds.objects || self.bytes + bytes > bounds.bytes {
             if self.left_out.is_empty() {
                 tracing::error!(
@@ -234,12 +311,6 @@ impl Kept {
             return;
         }
         self.bytes += bytes;
-        let entry = Entry {
-            uid: watched.uid().to_owned(),
-            version: watched.version().to_owned(),
-            json,
-            backups: backup_place(watched.json(), namespace),
-        };
         self.entries.insert(key(namespace, name), entry);
     }
 
@@ -248,13 +319,9 @@ impl Kept {
         let key = key(namespace, name);
         self.left_out.remove(&key);
         if let Some(entry) = self.entries.remove(&key) {
-            self.bytes -= entry.json.map_or(0, |json| json.len());
+            self.bytes -= entry.bytes();
         }
     }
-}
-
-fn backup_place(json: &str, namespace: &str) -> Option<BackupPlace> {
-    BackupPlace::of(&Etcd::parse(json)?, namespace)
 }
 
 // Neither a namespace nor a name contains a slash.
@@ -376,7 +443,7 @@ mod tests {
         };
         let etcds = cache(&[Watched::of(&backed_up("old", "x")), Watched::of(&backed_up("new", "y"))]);
         let other = |prefix: &str, name: &str| {
-            let place = backup_place(&backed_up(name, prefix), "shop").unwrap();
+            let place = Watched::of(&backed_up(name, prefix)).backup_place().unwrap();
             etcds.with_backups_at(&place, ("shop", name))
         };
         assert_eq!(other("x", "new").as_deref(), Some("shop/old"));

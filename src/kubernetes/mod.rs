@@ -8,13 +8,16 @@
 //! | `backoff` | how long to wait after consecutive failures |
 //! | `watched` | an Etcd from a watch, reduced to what the rules read |
 //! | `etcds` | the cache of Etcds for validating Scales, with limits |
-//! | `watch` | keeps the cache up to date |
+//! | `findings` | exports how many of them break each rule |
+//! | `watch`, `list` | keep the cache up to date; list the Etcds once |
 
 mod backoff;
 mod call;
 mod client;
 mod etcds;
+mod findings;
 mod kubeconfig;
+mod list;
 mod oidc;
 mod proxy;
 mod watch;
@@ -25,5 +28,8 @@ pub use backoff::Backoff;
 pub use call::{CallError, Target};
 pub use client::{Cluster, ConnectError, is_in_cluster};
 pub use etcds::{Etcds, Health, Metrics};
+pub(crate) use findings::StoredFindings;
+pub(crate) use list::{has_own_crd, list};
 pub use watch::watch;
 pub(crate) use watch::watch_failed;
+pub(crate) use watched::Watched;

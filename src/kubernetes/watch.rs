@@ -16,7 +16,7 @@ use super::watched::Watched;
 use crate::etcd::DEFINITION;
 
 /// Objects per page of a list. A page is in memory for a moment, with whole objects and their managed fields.
-const PAGE: u32 = 100;
+pub(super) const PAGE: u32 = 100;
 
 /// Lists and watches all Etcds until `stop` is cancelled. Logs failures, and retries with back-off.
 pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -> io::Result<()> {

@@ -12,11 +12,11 @@ use kube::core::NamespaceResourceScope;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
 
-use crate::etcd::{self, Metadata, Spec, Status};
+use crate::etcd::{self, BackupPlace, Etcd, Metadata, Spec, Status};
 
 /// An object from a watch.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Watched {
+pub(crate) struct Watched {
     /// Only name, namespace, UID and resource version.
     metadata: ObjectMeta,
     /// The fields that rules read, as JSON.
@@ -24,7 +24,7 @@ pub(super) struct Watched {
 }
 
 impl Watched {
-    pub(super) fn of(json: &str) -> Self {
+    pub(crate) fn of(json: &str) -> Self {
         let object = fields(json);
         let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
         let text = |name: &str| metadata.get(name).and_then(|raw| serde_json::from_str(raw.get()).ok());
@@ -41,7 +41,7 @@ impl Watched {
     }
 
     /// Returns namespace and name, or `None` if one of them is missing.
-    pub(super) fn key(&self) -> Option<(&str, &str)> {
+    pub(crate) fn key(&self) -> Option<(&str, &str)> {
         Some((self.metadata.namespace.as_deref()?, self.metadata.name.as_deref()?))
     }
 
@@ -53,8 +53,13 @@ impl Watched {
         self.metadata.resource_version.as_deref().unwrap_or_default()
     }
 
-    pub(super) fn json(&self) -> &str {
+    pub(crate) fn json(&self) -> &str {
         &self.json
+    }
+
+    /// Returns where its backups are.
+    pub(crate) fn backup_place(&self) -> Option<BackupPlace> {
+        BackupPlace::of(&Etcd::parse(&self.json)?, self.metadata.namespace.as_deref()?)
     }
 }
 
@@ -84,14 +89,12 @@ enum Part<'a> {
 
 fn reduce(object: &Fields<'_>) -> String {
     let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
-    let annotations = metadata.get("annotations").map(|raw| own(fields(raw.get())));
+    // Of the others, rules only check the form, which the API server has done for a stored object.
+    let maps = ["labels", "annotations"].map(|name| (name, metadata.get(name).and_then(|map| own(map))));
     let mut metadata = known(metadata, Metadata::FIELDS);
-    // Rules only check their form, which the API server has done for a stored object.
-    metadata.remove("labels");
-    metadata.remove("annotations");
-    let annotations = annotations.filter(|own| !own.is_empty()).and_then(|own| raw(&own));
-    if let Some(annotations) = &annotations {
-        metadata.insert("annotations".to_owned(), annotations);
+    for (name, map) in &maps {
+        metadata.remove(*name);
+        metadata.extend(map.as_deref().map(|map| ((*name).to_owned(), map)));
     }
     let reduced = Reduced {
         metadata,
@@ -102,13 +105,11 @@ fn reduce(object: &Fields<'_>) -> String {
     serde_json::to_string(&reduced).unwrap_or_default()
 }
 
-fn raw(fields: &Fields<'_>) -> Option<Box<RawValue>> {
-    serde_json::value::to_raw_value(fields).ok()
-}
-
-fn own(mut annotations: Fields<'_>) -> Fields<'_> {
-    annotations.retain(|key, _| key.starts_with(etcd::annotations::PREFIX));
-    annotations
+/// Returns the labels or annotations that are meant for this program, or `None` if there are none.
+fn own(map: &RawValue) -> Option<Box<RawValue>> {
+    let mut entries = fields(map.get());
+    entries.retain(|key, _| etcd::annotations::has_similar_domain(key));
+    serde_json::value::to_raw_value(&entries).ok().filter(|_| !entries.is_empty())
 }
 
 fn part<'a>(raw: &'a RawValue, names: &[(&str, &str)]) -> Part<'a> {

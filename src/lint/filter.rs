@@ -1,7 +1,7 @@
 //! Selects the rules that are applied.
 
 use super::own::ALWAYS;
-use crate::etcd::allowances::Allowances;
+use crate::admission::Options;
 use crate::rules::Entry;
 
 /// Selects the rules that are applied. The default is all of them.
@@ -9,15 +9,15 @@ use crate::rules::Entry;
 pub struct Filter {
     only: Vec<&'static str>,
     skipped: Vec<&'static str>,
-    /// What the controller allows, so that `not-allowed` doesn't report it.
-    pub(crate) allowances: Allowances,
+    /// The levels of the rules, and what the controller allows.
+    pub(crate) options: Options,
 }
 
 impl Filter {
     /// Selects the rules in `only`, or all if it is empty, except those in `skipped`.
     pub fn new(only: &[Entry], skipped: &[Entry]) -> Self {
         let ids = |entries: &[Entry]| entries.iter().map(|entry| entry.id).collect();
-        Self { only: ids(only), skipped: ids(skipped), allowances: Allowances::default() }
+        Self { only: ids(only), skipped: ids(skipped), options: Options::default() }
     }
 
     /// Whether the findings of a rule are shown. Those about unreadable, unvalidated or omitted parts always are.

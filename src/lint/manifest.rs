@@ -97,7 +97,12 @@ impl Lint {
         };
         verdict.enforce();
         verdict.warnings.extend(near.map(|other| overlapping_prefix(&other)));
-        verdict.warnings.extend(not_allowed(&view, old_view.as_ref(), settings, &self.filter.allowances));
+        verdict.warnings.extend(not_allowed(
+            &view,
+            old_view.as_ref(),
+            settings,
+            &self.filter.options.allowances,
+        ));
         verdict.warnings.extend(bare_keys(&new, old));
         if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
             verdict.warnings.append(&mut verdict.ratcheted);

@@ -2,19 +2,16 @@
 
 use super::manifest::described;
 use super::{Lint, Validated};
-use crate::admission::{Audited, Policy, review_within};
-use crate::audit::Stage;
+use crate::admission::check_review;
 use crate::diagnostics::{Finding, Level, Sentence};
 use crate::manifest::Part;
-use crate::rules::NOT_VALIDATED;
+use crate::rules::{NOT_VALIDATED, Violation};
 use serde::de::IgnoredAny;
 
 /// Returns what the server would find in a review.
 pub(super) fn validated(lint: &Lint, part: Part<'_>) -> Validated {
-    let policy = Policy::new(&lint.settings, Audited::All);
-    let body = body(part);
-    let outcome = match review_within(&lint.filter.allowances, Stage::Validate, body.as_bytes(), &policy) {
-        Ok(outcome) => outcome,
+    let checked = match check_review(body(part).as_bytes(), &lint.settings, &lint.filter.options) {
+        Ok(checked) => checked,
         Err(no_review) => {
             return Validated {
                 findings: vec![not_validated(part, &no_review.to_string())],
@@ -30,18 +27,17 @@ pub(super) fn validated(lint: &Lint, part: Part<'_>) -> Validated {
         object: Some(name.clone()),
         ..Finding::of_field(level, rule, field, message, object.at_field(field))
     };
-    let record = outcome.record.as_deref();
-    let rejection =
-        record.and_then(|record| record.message.as_deref()).map(|message| not_validated(part, message));
-    let violations = record.map_or(&[][..], |record| &record.violations).iter();
-    let violations = violations.map(|found| finding(Level::Error, found.rule, &found.field, &found.message));
-    let warnings = outcome.warnings.iter().map(|warning| {
+    let rejection = checked.not_validated().map(|message| not_validated(part, message));
+    let violation = |level, found: &Violation| finding(level, found.rule, &found.field, &found.message);
+    let violations = checked.violations.iter().map(|found| violation(Level::Error, found));
+    let tolerated = checked.tolerated.iter().map(|found| violation(Level::Warning, found));
+    let warnings = checked.warnings.iter().map(|warning| {
         finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
     });
     Validated {
         is_rejected: rejection.is_some(),
-        findings: rejection.into_iter().chain(violations).chain(warnings).collect(),
-        left_out: record.map_or(0, |record| record.violations_left_out),
+        findings: rejection.into_iter().chain(violations).chain(tolerated).chain(warnings).collect(),
+        left_out: checked.more_violations,
     }
 }
 

@@ -3,13 +3,8 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::annotations::PREFIX;
+use crate::etcd::annotations::{ALIKE, PREFIX, has_similar_domain};
 use crate::etcd::{ANNOTATIONS, Annotation};
-
-/// Similarity, from 0 to 1, at which a name or a domain counts as another one mistyped.
-const ALIKE: f64 = 0.7;
-/// Longer keys are invalid anyway, and aren't compared.
-const KEY_MAX: usize = 317;
 
 /// Checks the names and values of the annotations, and that none is among those of the pods.
 pub(super) fn annotations(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -65,14 +60,9 @@ fn short_name(annotation: &Annotation) -> &'static str {
 
 /// Returns the annotation of which a key has a similar domain and a similar name.
 fn meant(key: &str) -> Option<&'static Annotation> {
-    let key =
-        Some(key).filter(|key| key.len() <= KEY_MAX && key.starts_with(['e', 'E']))?.to_ascii_lowercase();
-    let (domain, name) = key.split_once('/')?;
+    let name = key.split_once('/').filter(|_| has_similar_domain(key))?.1.to_ascii_lowercase();
     let likeness = strsim::normalized_damerau_levenshtein;
-    if likeness(domain, PREFIX.trim_end_matches('/')) < ALIKE {
-        return None;
-    }
-    let alike = ANNOTATIONS.iter().map(|known| (likeness(name, short_name(known)), known));
+    let alike = ANNOTATIONS.iter().map(|known| (likeness(&name, short_name(known)), known));
     alike
         .filter(|(how, _)| *how >= ALIKE)
         .max_by(|one, other| one.0.total_cmp(&other.0))

@@ -6,8 +6,8 @@ use super::settings::Settings;
 use super::view::View;
 use super::{
     advertise, annotations, backup, druid_fields, embedded, end, freeze, image, immutable, object, pod,
-    ports, references, resources, scheduling, secrets, security, size, source, source_names, source_urls,
-    status, tuning,
+    ports, production, references, resources, scheduling, secrets, security, size, source, source_names,
+    source_urls, status, tuning,
 };
 
 /// One rule.
@@ -128,6 +128,12 @@ const fn beyond_crd(rule: Rule, why: &'static str) -> Rule {
 
 use Check::{Changed, Created, Deleted, Field, Frozen, Object, Status};
 use Group::{Joining, Life, Object as Rest, Status as OfStatus};
+
+/// Id of the rule about two Etcds.
+pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
+
+/// Ids of the rules that run only where the administrator gives them a level.
+pub(super) const OFF_BY_DEFAULT: [&str; 3] = ["require-tls", "require-authentication", "require-backup"];
 
 /// Every rule, in the order in which the documentation lists them.
 pub const RULES: &[Rule] = &[
@@ -614,6 +620,33 @@ pub const RULES: &[Rule] = &[
             "Members outside of pods need etcd-druid, and one IP address each.",
         ),
         "only etcd-druid acts on the field, and has its own CRD",
+    ),
+    beyond_crd(
+        rule!(
+            "require-tls",
+            Rest,
+            &[Object(production::require_tls)],
+            "Off by default. Peers and clients must use TLS with certificates that authenticate them."
+        ),
+        "its level is a flag of the server",
+    ),
+    beyond_crd(
+        rule!(
+            "require-authentication",
+            Rest,
+            &[Object(production::require_authentication)],
+            "Off by default. Clients must authenticate."
+        ),
+        "its level is a flag of the server",
+    ),
+    beyond_crd(
+        rule!(
+            "require-backup",
+            Rest,
+            &[Object(production::require_backup)],
+            "Off by default. The Etcd must have a backup store."
+        ),
+        "its level is a flag of the server",
     ),
     rule!(
         "status-snapshot-write-once",

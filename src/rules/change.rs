@@ -1,5 +1,6 @@
 //! An update of an object, and the comparison of its old and new URLs.
 
+use super::levels::{InForce, Level};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{UrlAt, View, items};
@@ -10,7 +11,7 @@ use std::cell::OnceCell;
 use std::collections::HashSet;
 
 /// Runs the rules about an object, regardless of its earlier state.
-pub(super) type ValidateObject = fn(&View<'_>, &Settings) -> Report;
+pub(super) type ValidateObject = fn(&View<'_>, &Settings, Report) -> Report;
 
 /// An update of an object.
 #[derive(Debug)]
@@ -23,6 +24,8 @@ pub struct Change<'a> {
     pub settings: &'a Settings,
     /// The user who sent the request.
     pub user: &'a str,
+    /// The levels in the object's namespace.
+    pub(super) levels: &'a InForce,
     /// Runs the rules about an object.
     validate_object: ValidateObject,
     /// The violations of the old object, computed on first use.
@@ -38,6 +41,7 @@ impl<'a> Change<'a> {
         new: &'a View<'a>,
         settings: &'a Settings,
         user: &'a str,
+        levels: &'a InForce,
         validate_object: ValidateObject,
     ) -> Self {
         Self {
@@ -45,6 +49,7 @@ impl<'a> Change<'a> {
             new,
             settings,
             user,
+            levels,
             validate_object,
             old_report: OnceCell::new(),
             effects: OnceCell::new(),
@@ -53,7 +58,13 @@ impl<'a> Change<'a> {
 
     /// Returns the violations of the old object.
     pub(super) fn old_report(&self) -> &Report {
-        self.old_report.get_or_init(|| (self.validate_object)(self.old, self.settings))
+        self.old_report
+            .get_or_init(|| (self.validate_object)(self.old, self.settings, Report::at(self.levels)))
+    }
+
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    pub(super) fn rejects(&self, rule: &str) -> bool {
+        self.levels.of_rule(rule) == Level::Reject
     }
 
     /// Whether the old value of a field, or of a field below it, violated a rule.

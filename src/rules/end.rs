@@ -4,6 +4,7 @@
 use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
+use super::size::{is_size_frozen, replicas_changed};
 use super::view::View;
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Status, Text};
@@ -147,11 +148,11 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
 
 /// Rejects the hibernation of a part of a combined cluster if the other members would lose their quorum.
 pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
-    let hibernates = change.new.replicas() == Some(0) && change.old.replicas().is_some_and(|old| old > 0);
-    if !hibernates || change.old.is_joining() || allows_quorum_loss(change.new) {
+    let hibernates = replicas_changed(change).is_some_and(|(old, new)| old > 0 && new == 0);
+    if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
         return;
     }
-    let Some(combined) = Combined::of_status(change.old).filter(|combined| combined.loses_quorum()) else {
+    let Some(combined) = combined(change.old).filter(|combined| combined.loses_quorum()) else {
         return;
     };
     report.forbidden(

@@ -25,7 +25,12 @@ pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
 
 /// Rejects removing the existing cluster before the join is complete.
 pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
-    let Some(config) = change.new.config() else { return };
+    let Some(config) = change.new.config() else {
+        if change.old.is_joining() && !change.rejects("required") {
+            forbid_removal(report);
+        }
+        return;
+    };
     let removed = match &config.bootstrap_with_existing_cluster {
         Field::Absent => true,
         Field::Wrong(_) => false,
@@ -57,12 +62,12 @@ pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
     if is_emptied(new) || old == new {
         return;
     }
-    if reports_edit_of(&new.members)
+    if reports_edit_of(&new.members, change.rejects("bootstrap-members"))
         && let Some(what) = members_edited(change, old, new)
     {
         forbid_edit(change, "members", &what, report);
     }
-    if reports_edit_of(&new.client_endpoints)
+    if reports_edit_of(&new.client_endpoints, change.rejects("bootstrap-client-endpoints"))
         && let Some(what) = endpoints_edited(change)
     {
         forbid_edit(change, "clientEndpoints", &what, report);
@@ -107,8 +112,8 @@ fn urls_edited(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<String> {
 }
 
 /// Whether `bootstrap-frozen` reports an edit of this list. Other rules report a missing list and a wrong type.
-fn reports_edit_of<T>(list: &Field<Vec<Field<T>>>) -> bool {
-    !(list.is_wrong() || is_empty(list))
+fn reports_edit_of<T>(list: &Field<Vec<Field<T>>>, is_empty_rejected: bool) -> bool {
+    !(list.is_wrong() || is_empty(list) && is_empty_rejected)
 }
 
 fn forbid_edit(change: &Change<'_>, list: &str, what: &str, report: &mut Report) {

@@ -31,7 +31,9 @@ fn check_immutable(
     field: &str,
     value_of: impl for<'s, 'a> Fn(&'s Spec<'a>) -> &'s Field<Text<'a>>,
 ) {
-    let (Some(old), Some(new)) = (change.old.spec(), change.new.spec()) else { return };
+    let empty = Spec::default();
+    let new = change.new.spec().or_else(|| (!change.rejects("required")).then_some(&empty));
+    let (Some(old), Some(new)) = (change.old.spec(), new) else { return };
     let (old, new) = (value_of(old), value_of(new));
     if new.is_wrong() || old == new {
         return;

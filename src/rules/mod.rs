@@ -1,7 +1,8 @@
 //! The catalogue of rules: pure functions from (old, new, settings) to violations and warnings.
 //!
 //! [`RULES`] and [`WARNINGS`] are the tables. The function of a rule is named after its id. [`validate()`] runs the
-//! tables on a [`Request`]. If two rules find the same mistake, only one reports it.
+//! tables on a [`Request`]. If two rules find the same mistake, only one reports it. `levels` has the
+//! administrator's choice of what rejects, what warns and what is off.
 
 /// Includes the page that explains a rule or a warning.
 macro_rules! page {
@@ -24,12 +25,14 @@ mod freeze;
 mod hash;
 mod image;
 mod immutable;
+mod levels;
 mod node;
 mod object;
 mod own;
 mod page;
 mod pod;
 mod ports;
+mod production;
 mod references;
 mod report;
 mod resources;
@@ -48,17 +51,22 @@ mod validate;
 mod view;
 mod warnings;
 
+pub(crate) use catalogue::BACKUP_STORE_SHARED;
 pub use catalogue::{Check, Group, RULES, Rule};
 pub use change::Change;
 pub use entry::{Entry, Kind, entries};
+pub(crate) use levels::{Level, Levels, Setting, SettingError, still_enforced};
 pub(crate) use object::NAME_MAX;
 pub use page::{Block, Page, Section};
 pub use report::{Cause, Report, Violation, Warning, WarningCollector};
 pub use settings::Settings;
 pub(crate) use size::hibernated_size;
+pub(crate) use validate::{Findings, find};
 pub use validate::{Request, Verdict, validate};
 pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
-pub(crate) use warnings::{ANNOUNCEMENTS, bare_keys, not_allowed, overlapping_prefix};
+pub(crate) use warnings::{
+    ANNOUNCEMENTS, BARE_KEY, DRUID_PREFIX, bare_keys, not_allowed, overlapping_prefix,
+};
 pub use warnings::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, WARNINGS, WarningCheck, WarningRule};
 
 /// Returns the ids of all rules and warnings, for metric labels.

@@ -1,5 +1,6 @@
 //! The reports of rules: violations and warnings.
 
+use super::levels::{InForce, Level};
 use crate::text::{escaped, is_plain, quoted, shortened};
 use std::collections::HashMap;
 use std::fmt::{self, Display, Write};
@@ -89,10 +90,10 @@ impl Violation {
 
     /// Returns the message without the rule's id.
     pub(super) fn sentence(&self) -> &str {
-        self.message.rsplit_once(" [").map_or(&self.message, |(sentence, _)| sentence)
+        without_id(&self.message)
     }
 
-    /// Returns the warning that goes with the API server's own rejection.
+    /// Returns the warning that goes with the API server's own rejection, or that a rule with the level `warn` gives.
     pub(crate) fn as_advice(&self) -> Warning {
         Warning::new(self.rule, format_args!("{}: {}", self.field, self.sentence())).at(&self.field)
     }
@@ -102,6 +103,10 @@ impl Violation {
         let sentence = format_args!("would be rejected: {}: {}", self.field, self.sentence());
         Warning::new(self.rule, sentence).at(&self.field)
     }
+}
+
+fn without_id(message: &str) -> &str {
+    message.rsplit_once(" [").map_or(message, |(sentence, _)| sentence)
 }
 
 /// Escapes a sentence, cuts it to `max` characters, and appends an id in brackets.
@@ -142,8 +147,11 @@ pub struct Report {
     rule: &'static str,
     /// The last violation, to which the rule may still add details.
     pending: Option<Violation>,
-    /// The violations of all rules so far.
+    levels: InForce,
+    /// The violations of the rules that reject.
     pub(super) violations: Vec<Violation>,
+    /// The violations of the rules with the level `warn`. They have their own limit, so that they displace no others.
+    pub(super) tolerated: Vec<Violation>,
     /// Number of further violations that aren't kept.
     pub(super) more: usize,
     /// Violations that the old object already had with the same value.
@@ -155,13 +163,23 @@ pub struct Report {
 }
 
 impl Report {
+    /// Creates a report that sorts violations by the levels of their rules.
+    pub(super) fn at(levels: &InForce) -> Self {
+        Self { levels: levels.clone(), ..Self::default() }
+    }
+
+    /// Whether the present rule is off, so that it needn't run.
+    pub(super) fn is_off(&self) -> bool {
+        self.levels.of_rule(self.rule) == Level::Off
+    }
+
     /// Creates a report that tolerates the violations of `old`: they go to `kept`.
     pub(super) fn ratcheting(old: &Self) -> Self {
         let mut before = HashMap::new();
         for identity in &old.identities {
             *before.entry(*identity).or_default() += 1;
         }
-        Self { before, ..Self::default() }
+        Self { before, ..Self::at(&old.levels) }
     }
 
     /// Sets the rule of the following violations.
@@ -173,6 +191,10 @@ impl Report {
     /// Completes the last violation.
     pub(super) fn settle(&mut self) {
         let Some(violation) = self.pending.take() else { return };
+        let level = self.levels.of_rule(violation.rule);
+        if level == Level::Off {
+            return;
+        }
         let identity = violation.identity();
         self.identities.push(identity);
         let remaining = self.before.get_mut(&identity).filter(|count| **count > 0);
@@ -180,6 +202,10 @@ impl Report {
             *count -= 1;
             if self.kept.len() < KEPT_MAX {
                 self.kept.push(violation);
+            }
+        } else if level == Level::Warn {
+            if self.tolerated.len() < KEPT_MAX {
+                self.tolerated.push(violation);
             }
         } else if self.violations.len() < KEPT_MAX {
             self.violations.push(violation);
@@ -355,6 +381,25 @@ impl Warning {
     pub fn at(mut self, field: impl Display) -> Self {
         self.field = Some(field.to_string());
         self
+    }
+
+    /// Returns the violation that it is with the level `reject`.
+    pub(super) fn into_violation(self) -> Violation {
+        let cause = Cause::Forbidden;
+        let sentence = format_args!(
+            "{}: {}. The administrator has made this warning an error",
+            cause.prefix(),
+            without_id(&self.text)
+        );
+        Violation {
+            rule: self.id,
+            message: with_id(&sentence, MESSAGE_MAX, self.id),
+            field: shortened(&escaped(self.field.as_deref().unwrap_or("spec")), MESSAGE_MAX),
+            cause,
+            value: String::new(),
+            place: None,
+            related: None,
+        }
     }
 }
 

@@ -33,10 +33,20 @@ pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
     view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
-/// Returns the old and the new number if they differ and no rule about the object reports the new one.
+/// Returns the old and the new number if they differ and no rule about the object rejects the new one. An operator takes a
+/// missing number for 0.
 pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
-    let (old, new) = (change.old.replicas()?, change.new.replicas()?);
+    let is_admitted = change.new.spec().map_or_else(
+        || !change.rejects("required"),
+        |spec| spec.replicas.is_absent() && !change.rejects("replicas-range"),
+    );
+    let (old, new) = (change.old.replicas()?, change.new.replicas().or(is_admitted.then_some(0))?);
     (new >= 0 && new != old).then_some((old, new))
+}
+
+/// Whether `bootstrap-replicas-frozen` rejects every other number.
+pub(super) fn is_size_frozen(change: &Change<'_>) -> bool {
+    change.old.is_joining() && change.old.replicas() != Some(0) && change.rejects("bootstrap-replicas-frozen")
 }
 
 /// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
@@ -44,8 +54,7 @@ pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
 /// at least as many members as it is known to have.
 pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     let Some((old, new)) = replicas_changed(change) else { return };
-    let frozen = change.old.is_joining() && old != 0;
-    if frozen || new == 0 {
+    if is_size_frozen(change) || new == 0 {
         return;
     }
     let listed = i64::try_from(change.old.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);

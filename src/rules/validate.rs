@@ -3,6 +3,7 @@
 use super::catalogue::{Check, RULES};
 use super::change::Change;
 use super::hash::HashSet;
+use super::levels::{InForce, Level};
 use super::report::{Report, Violation, Warning};
 use super::settings::Settings;
 use super::view::View;
@@ -53,18 +54,50 @@ pub struct Verdict {
     pub ratcheted: Vec<Warning>,
 }
 
-/// Validates a request of `user`.
+/// Validates a request of `user`, with the default levels.
 pub fn validate(request: &Request<'_>, settings: &Settings, user: &str) -> Verdict {
-    let change = |old, new| Change::new(old, new, settings, user, object_violations);
-    let mut verdict = match *request {
-        Request::Create(new) => create(new, settings),
+    find(request, settings, user, &InForce::default(), Vec::new()).verdict
+}
+
+/// The result of validation with the administrator's levels.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Findings {
+    /// Its violations are those that reject, among them the warnings with the level `reject`.
+    pub(crate) verdict: Verdict,
+    /// The violations of the rules with the level `warn`, sorted by field.
+    pub(crate) tolerated: Vec<Violation>,
+}
+
+/// Validates a request of `user`. `more_warnings` are those that need more than the objects.
+pub(crate) fn find(
+    request: &Request<'_>,
+    settings: &Settings,
+    user: &str,
+    levels: &InForce,
+    more_warnings: Vec<Warning>,
+) -> Findings {
+    let change = |old, new| Change::new(old, new, settings, user, levels, check_object);
+    let report = Report::at(levels);
+    let mut found = match *request {
+        Request::Create(new) => create(new, settings, report),
         Request::Update { old, new } => update(&change(old, new)),
-        Request::UpdateStatus { old, new } => update_status(&change(old, new)),
-        Request::UpdateScale { old, new } => update_scale(&change(old, new)),
-        Request::Delete(old) => delete(old, settings),
+        Request::UpdateStatus { old, new } => update_status(&change(old, new), report),
+        Request::UpdateScale { old, new } => update_scale(&change(old, new), report),
+        Request::Delete(old) => delete(old, settings, report),
     };
-    verdict.violations.sort_by_cached_key(|violation| (by_field(&violation.field), violation.rule));
-    verdict
+    found.verdict.warnings.extend(more_warnings);
+    if !levels.is_default() {
+        // A warning that an update without any change would get too is an old mistake, and blocks no controller.
+        let standing = match *request {
+            Request::Update { old, .. } => warnings::of_change(&change(old, old)),
+            _ => Vec::new(),
+        };
+        found.verdict.apply_levels_to_warnings(levels, &standing);
+    }
+    for violations in [&mut found.verdict.violations, &mut found.tolerated] {
+        violations.sort_by_cached_key(|violation| (by_field(&violation.field), violation.rule));
+    }
+    found
 }
 
 impl Verdict {
@@ -74,33 +107,51 @@ impl Verdict {
             self.warnings.retain(|warning| !warnings::is_about_effects(warning.id));
         }
     }
+
+    fn apply_levels_to_warnings(&mut self, levels: &InForce, standing: &[Warning]) {
+        for warning in std::mem::take(&mut self.warnings) {
+            match levels.of_warning(warning.id) {
+                Level::Off => {}
+                Level::Reject if !standing.contains(&warning) => {
+                    self.violations.push(warning.into_violation())
+                }
+                Level::Reject | Level::Warn => self.warnings.push(warning),
+            }
+        }
+    }
 }
 
 impl From<Report> for Verdict {
     fn from(report: Report) -> Self {
-        Self { violations: report.violations, more_violations: report.more, ..Self::default() }
+        Findings::of(report, Vec::new()).verdict
     }
 }
 
-fn create(new: &View<'_>, settings: &Settings) -> Verdict {
-    let mut report = object_violations(new, settings);
+impl Findings {
+    fn of(report: Report, warnings: Vec<Warning>) -> Self {
+        let (violations, ratcheted) = (report.violations, report.kept.iter().map(ratcheted).collect());
+        let verdict = Verdict { violations, more_violations: report.more, warnings, ratcheted };
+        Self { verdict, tolerated: report.tolerated }
+    }
+}
+
+fn create(new: &View<'_>, settings: &Settings, report: Report) -> Findings {
+    let mut report = check_object(new, settings, report);
     run(&mut report, |check, report| {
         if let Check::Created(function) = check {
             function(new, report);
         }
     });
-    Verdict { warnings: warnings::of_object(new, settings), ..report.into() }
+    Findings::of(report, warnings::of_object(new, settings))
 }
 
 /// Runs the rules about an object.
-fn object_violations(view: &View<'_>, settings: &Settings) -> Report {
-    check_object(view, settings, Report::default())
-}
-
 fn check_object(view: &View<'_>, settings: &Settings, mut report: Report) -> Report {
     fields::check(view.etcd, &mut report);
     run(&mut report, |check, report| {
-        if let Check::Object(function) = check {
+        if let Check::Object(function) = check
+            && !report.is_off()
+        {
             function(view, settings, report);
         }
     });
@@ -117,21 +168,18 @@ fn run(report: &mut Report, mut run_check: impl FnMut(Check, &mut Report)) {
     report.settle();
 }
 
-fn update(change: &Change<'_>) -> Verdict {
+fn update(change: &Change<'_>) -> Findings {
     let (frozen, others) = change_violations(change);
-    let found = ratchet(change);
+    let mut found = ratchet(change);
+    // Only an edit that is rejected silences another rule.
     let silencing: Vec<&Violation> = frozen.violations.iter().chain(&others.violations).collect();
-    let fresh: Vec<Violation> = found
-        .violations
-        .into_iter()
-        .filter(|violation| !is_silenced(violation, &frozen.violations, &silencing))
-        .collect();
-    Verdict {
-        more_violations: frozen.more + others.more + found.more,
-        violations: [frozen.violations, others.violations, fresh].concat(),
-        warnings: new_warnings(change),
-        ratcheted: found.kept.iter().map(ratcheted).collect(),
+    for violations in [&mut found.violations, &mut found.tolerated] {
+        violations.retain(|violation| !is_silenced(violation, &frozen.violations, &silencing));
     }
+    found.more += frozen.more + others.more;
+    found.violations = [frozen.violations, others.violations, found.violations].concat();
+    found.tolerated.extend(frozen.tolerated.into_iter().chain(others.tolerated));
+    Findings::of(found, new_warnings(change))
 }
 
 /// Runs the rules about the new object. Violations that the old object already had with the same value are in `kept`.
@@ -139,8 +187,8 @@ fn ratchet(change: &Change<'_>) -> Report {
     if change.waives_object_rules() {
         return Report::default();
     }
-    let found = object_violations(change.new, change.settings);
-    if found.violations.is_empty() {
+    let found = check_object(change.new, change.settings, Report::at(change.levels));
+    if found.violations.is_empty() && found.tolerated.is_empty() {
         return found;
     }
     check_object(change.new, change.settings, Report::ratcheting(change.old_report()))
@@ -148,7 +196,7 @@ fn ratchet(change: &Change<'_>) -> Report {
 
 /// Returns the violations of the rules about immutable values, and those of the other rules about changes.
 fn change_violations(change: &Change<'_>) -> (Report, Report) {
-    let (mut frozen, mut others) = (Report::default(), Report::default());
+    let (mut frozen, mut others) = (Report::at(change.levels), Report::at(change.levels));
     run(&mut frozen, |check, report| {
         if let Check::Frozen(function) = check {
             function(change, report);
@@ -187,18 +235,16 @@ fn new_warnings(change: &Change<'_>) -> Vec<Warning> {
     warnings
 }
 
-fn update_status(change: &Change<'_>) -> Verdict {
-    let mut report = Report::default();
+fn update_status(change: &Change<'_>, mut report: Report) -> Findings {
     run(&mut report, |check, report| {
         if let Check::Status(function) = check {
             function(change, report);
         }
     });
-    report.into()
+    Findings::of(report, Vec::new())
 }
 
-fn update_scale(change: &Change<'_>) -> Verdict {
-    let mut report = Report::default();
+fn update_scale(change: &Change<'_>, mut report: Report) -> Findings {
     for rule in RULES.iter().filter(|rule| rule.scale) {
         report.begin(rule.id);
         for check in rule.checks {
@@ -210,11 +256,10 @@ fn update_scale(change: &Change<'_>) -> Verdict {
         }
     }
     report.settle();
-    report.into()
+    Findings::of(report, Vec::new())
 }
 
-fn delete(old: &View<'_>, settings: &Settings) -> Verdict {
-    let mut report = Report::default();
+fn delete(old: &View<'_>, settings: &Settings, mut report: Report) -> Findings {
     run(&mut report, |check, report| {
         if let Check::Deleted(function) = check {
             function(old, settings, report);
@@ -223,7 +268,7 @@ fn delete(old: &View<'_>, settings: &Settings) -> Verdict {
     // These warnings describe the effects of the deletion, so they are given only if it is allowed.
     let warnings =
         if report.violations.is_empty() { warnings::of_deletion(old, settings) } else { Vec::new() };
-    Verdict { warnings, ..report.into() }
+    Findings::of(report, warnings)
 }
 
 /// Returns a sort key that orders list indices as numbers: `members[2]` before `members[10]`.

@@ -7,7 +7,10 @@ use std::time::Instant;
 use tokio::sync::oneshot;
 
 use crate::admission::Outcome;
-use crate::audit::{Bounds, Counters, Decision, Failure, Format, Key, OpenError, Seen, Sink};
+use crate::audit::{
+    Bounds, Counters, Decision, Failure, Format, Key, OpenError, Record, RecordedLevels, Seen, Sink,
+};
+use crate::rules::{Level, Levels};
 
 use super::Config;
 use super::config::Audit;
@@ -30,6 +33,7 @@ pub enum AuditLogError {
 pub(super) struct AuditLog {
     sink: Sink,
     format: Format,
+    levels: Levels,
     seen: Mutex<Seen>,
 }
 
@@ -45,11 +49,12 @@ impl AuditLog {
     pub(super) fn open(
         config: &Config,
         audit: &Audit,
+        levels: &Levels,
     ) -> Result<(Self, oneshot::Receiver<()>), AuditLogError> {
         // A request that waits for the log blocks no other request, so every connection may wait.
         let bounds = Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
         let (sink, end) = Sink::start(audit.target.open()?, bounds)?;
-        Ok((Self { sink, format: audit.format, seen: Mutex::default() }, end))
+        Ok((Self { sink, format: audit.format, levels: levels.clone(), seen: Mutex::default() }, end))
     }
 
     pub(super) fn counters(&self) -> &Counters {
@@ -65,13 +70,22 @@ impl AuditLog {
         if dedup_key.as_ref().is_some_and(|key| !self.seen().is_new(key, Instant::now())) {
             return None;
         }
-        let format = self.format;
-        let Ok(Ok(text)) = call.run(move || format.line(&record)).await else {
+        let (format, levels) = (self.format, self.changed_levels(&record));
+        let Ok(Ok(text)) = call.run(move || format.line_with_levels(&record, &levels)).await else {
             self.counters().failed(Failure::io);
             tracing::error!(uid = %outcome.facts.uid, "audit record can't be written as JSON");
             return None;
         };
         Some(Line { text, dedup_key })
+    }
+
+    /// Returns the changed levels that a record shows. A rule that is off has no violation, but may have let the request in.
+    fn changed_levels(&self, record: &Record) -> RecordedLevels {
+        let is_shown = |(rule, level): &(&str, Level)| {
+            *level == Level::Off || record.violations.iter().any(|violation| violation.rule == *rule)
+        };
+        let changed = self.levels.in_namespace(&record.object.namespace).all_changed().filter(is_shown);
+        changed.map(|(rule, level)| (rule.to_owned(), level.word().to_owned())).collect()
     }
 
     /// Writes the line of a review, and waits for it briefly. If writing fails, the response is sent unchanged.

@@ -23,6 +23,7 @@ use super::reload::Reloader;
 use super::shutdown::Shutdown;
 use super::tls::TlsError;
 use super::turns::Turns;
+use crate::rules::Levels;
 
 /// Why a server can't start. Every message names the cause and the fix.
 #[derive(Debug, thiserror::Error)]
@@ -89,12 +90,18 @@ pub struct Server {
 impl Server {
     /// Listens on both addresses, reads the certificates and opens the audit log. Needs a tokio runtime.
     pub fn bind(config: Config) -> Result<Self, StartError> {
+        Self::bind_with_levels(config, &Levels::default())
+    }
+
+    /// Does the same, and shows these levels of the rules in audit records and metrics.
+    pub(crate) fn bind_with_levels(config: Config, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
-        let (audit_log, trail_end) = open_audit_log(&config)?.unzip();
+        let (audit_log, trail_end) = open_audit_log(&config, levels)?.unzip();
         let audit_log = audit_log.map(Arc::new);
         let metrics =
             Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
+        metrics.show_levels(levels);
         let shutdown = Shutdown::default();
         let readiness = Arc::new(readiness(&config, &shutdown, audit_log.as_deref()));
         let reloader = Reloader::new(config.tls.clone(), Arc::clone(&readiness), Arc::clone(&metrics))?;
@@ -155,8 +162,11 @@ pub(super) fn listen(
     listening().map_err(|cause| StartError::Listen { address, flag, cause })
 }
 
-fn open_audit_log(config: &Config) -> Result<Option<(AuditLog, oneshot::Receiver<()>)>, StartError> {
-    Ok(config.audit.as_ref().map(|audit| AuditLog::open(config, audit)).transpose()?)
+fn open_audit_log(
+    config: &Config,
+    levels: &Levels,
+) -> Result<Option<(AuditLog, oneshot::Receiver<()>)>, StartError> {
+    Ok(config.audit.as_ref().map(|audit| AuditLog::open(config, audit, levels)).transpose()?)
 }
 
 fn readiness(config: &Config, shutdown: &Shutdown, audit_log: Option<&AuditLog>) -> Readiness {

@@ -8,9 +8,8 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{self, Audited, Enforcement, NoReview, Outcome, Policy, Stored};
+use crate::admission::{self, Audited, Enforcement, NoReview, Options, Outcome, Policy, Stored};
 use crate::audit::Stage;
-use crate::etcd::allowances::Allowances;
 use crate::rules::Settings;
 
 use super::answer::Rejection;
@@ -68,8 +67,8 @@ impl Validator for Rules {
     }
 }
 
-/// The rules, for a controller with these limits.
-pub(crate) struct RulesWithin(pub(crate) Allowances, pub(crate) Rules);
+/// The rules, with these levels and limits.
+pub(crate) struct RulesWithin(pub(crate) Options, pub(crate) Rules);
 
 impl Validator for RulesWithin {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {

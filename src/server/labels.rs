@@ -34,6 +34,14 @@ pub(super) struct Rule {
     pub(super) rule: &'static str,
 }
 
+/// Prometheus gives the label `namespace` to the server's own.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+pub(super) struct RuleLevel {
+    pub(super) rule: &'static str,
+    pub(super) scope: String,
+    pub(super) level: &'static str,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 pub(super) struct Warning {
     pub(super) id: &'static str,

@@ -14,13 +14,13 @@ use prometheus_client::registry::Registry;
 
 use crate::admission::Facts;
 use crate::audit::{Counters, Stage};
-use crate::rules;
+use crate::rules::{self, Level, Levels};
 
 use super::answer::Rejection;
 use super::attached::Measured;
 use super::labels::{
-    Answered, CODES, Decided, Handshake, HandshakeFailed, Rule, STAGES, Warning, Webhook, all_decisions,
-    decided, path,
+    Answered, CODES, Decided, Handshake, HandshakeFailed, Rule, RuleLevel, STAGES, Warning, Webhook,
+    all_decisions, decided, path,
 };
 
 /// In seconds: from a small review, validated in memory, to the API server's default time-out.
@@ -43,6 +43,7 @@ pub(super) struct Metrics {
     decisions: Family<Decided, Counter>,
     violations: Family<Rule, Counter>,
     warnings: Family<Warning, Counter>,
+    levels: Family<RuleLevel, Gauge>,
     shed: Counter,
     deadline_exceeded: Counter,
     malformed: Counter,
@@ -81,6 +82,7 @@ impl Metrics {
             decisions: Family::default(),
             violations: Family::default(),
             warnings: Family::default(),
+            levels: Family::default(),
             shed: Counter::default(),
             deadline_exceeded: Counter::default(),
             malformed: Counter::default(),
@@ -210,6 +212,11 @@ impl Metrics {
             self.warnings.clone(),
         );
         registry.register(
+            "etcd_warden_rule_level",
+            "1 for each entry of --rule-levels. scope is its namespace, or empty for all",
+            self.levels.clone(),
+        );
+        registry.register(
             "etcd_warden_body_bytes",
             "Length of the requests' bodies",
             self.body_bytes.clone(),
@@ -248,6 +255,16 @@ impl Metrics {
             "Rotations of the audit log",
             audit.rotations.clone(),
         );
+    }
+
+    pub(super) fn show_levels(&self, levels: &Levels) {
+        for setting in levels.settings() {
+            let (rule, scope) = (setting.rule(), setting.namespace.clone().unwrap_or_default());
+            self.levels.get_or_create(&RuleLevel { rule, scope, level: setting.level.word() }).set(1);
+        }
+        for (rule, _) in levels.in_use().filter(|(_, level)| *level == Level::Reject) {
+            drop(self.violations.get_or_create(&Rule { rule }));
+        }
     }
 
     pub(super) fn in_flight(&self, stage: Stage) -> InFlight {

@@ -7,7 +7,7 @@ use std::process::{Command, Output, Stdio};
 use serde_json::Value;
 
 use super::support::client::connect;
-use super::support::process::{command, spawn};
+use super::support::process::{command, fixture_flags, spawn};
 
 /// The log that the documentation shows.
 pub(crate) const SAMPLE: &str = include_str!("sample.log");
@@ -87,7 +87,6 @@ pub(crate) fn said(output: Output) -> Said {
 
 /// Returns the server's flags for a folder of fixtures. Returns `None` if the fixtures aren't for `/validate`.
 pub(crate) fn validated_with(folder: &Path) -> Option<Vec<String>> {
-    let words = |file: &str| fs::read_to_string(folder.join(file)).unwrap_or_default();
-    let is_validate = matches!(words("HOOK").trim(), "" | "/validate");
-    is_validate.then(|| words("FLAGS").split_whitespace().map(str::to_owned).collect())
+    let hook = fs::read_to_string(folder.join("HOOK")).unwrap_or_default();
+    matches!(hook.trim(), "" | "/validate").then(|| fixture_flags(folder))
 }

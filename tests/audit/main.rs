@@ -8,6 +8,8 @@ mod credentials;
 #[cfg(test)]
 mod follow;
 #[cfg(test)]
+mod levels;
+#[cfg(test)]
 mod logs;
 #[cfg(test)]
 mod memory;

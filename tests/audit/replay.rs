@@ -40,7 +40,7 @@ fn rule_flags(flags: &[String]) -> Vec<&str> {
     let mut kept = Vec::new();
     while let Some(flag) = words.next() {
         match flag {
-            "--enforcement" => drop(words.next()),
+            "--enforcement" | "--stored-etcds" => drop(words.next()),
             "--deletion-protection" => kept.push(flag),
             flag => kept.extend([Some(flag), words.next()].into_iter().flatten()),
         }

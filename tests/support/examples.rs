@@ -14,6 +14,7 @@ use etcd_warden::rules::{Entry, Kind, Page, Section, Settings};
 use serde_json::{Value, json};
 
 use super::support::stored::Known;
+use super::support::{client, process};
 
 #[path = "reviews.rs"]
 #[allow(dead_code, reason = "each test program uses its part of what is shared")]
@@ -133,6 +134,7 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
         match option.split_once('=').unwrap_or((option, "")) {
             ("allowed-images", prefix) => settings.allowed_images.push(prefix.to_owned()),
             ("controller-user", user) => settings.controller_user = Some(user.to_owned()),
+            ("rule-levels", _) => return put_to_program(review, options),
             ("stage", "mutate") => stage = Stage::Mutate,
             (option, _) => panic!("{option} is no option of an example"),
         }
@@ -141,6 +143,16 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
     let outcome = ask(stage, review.to_string().as_bytes(), &policy);
     let answer: Value = serde_json::from_slice(&outcome.expect("a review").body).expect("JSON");
     read(&answer["response"])
+}
+
+/// Asks the program, since the library has no levels. Each option is one of its flags.
+fn put_to_program(review: &Value, options: &str) -> Answer {
+    let flags: Vec<String> = options.split_whitespace().map(|option| format!("--{option}")).collect();
+    let directory = tempfile::tempdir().expect("a directory");
+    let server = process::spawn(directory.path(), &flags.iter().map(String::as_str).collect::<Vec<_>>());
+    let runtime = tokio::runtime::Runtime::new().expect("threads");
+    let answer = runtime.block_on(client::post(server.https, &server.ca, "/validate", &review.to_string()));
+    read(&serde_json::from_str::<Value>(&answer.body).expect("JSON")["response"])
 }
 
 fn read(response: &Value) -> Answer {

@@ -44,6 +44,7 @@ fn facts(entry: &Entry) -> String {
         return format!("{summary}\n\n- Chapter: {group}\n- Told by `etcd-warden lint` alone, as {level}\n");
     }
     let on = match entry.kind {
+        Kind::Rule if entry.summary.starts_with("Off by default") => "With the level `reject`, rejects on",
         Kind::Rule => "Rejects on",
         Kind::Warning => "Warns on",
     };

@@ -39,6 +39,14 @@ fn clean(mut command: Command, directory: &Path) -> Command {
     command
 }
 
+/// Returns the server's flags for a folder of fixtures. Their paths are relative to the repository.
+pub fn fixture_flags(folder: &Path) -> Vec<String> {
+    let text = std::fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
+    let absolute =
+        |word: &str| word.replacen("fixtures/", concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/"), 1);
+    text.split_whitespace().map(absolute).collect()
+}
+
 /// Starts the program in `directory` on free ports, and waits until it listens.
 pub fn spawn(directory: &Path, arguments: &[&str]) -> Process {
     listen(command(directory), directory, "127.0.0.1", arguments)

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
+use crate::audit::RecordedLevels;
 use crate::text::{escaped, shortened};
 
 use super::credentials::without_credentials;
@@ -119,6 +120,18 @@ impl Recorded {
             Some(Self { entry: serde_json::from_slice(&line).ok()?, line, prefix: self.prefix.clone() })
         });
         clean.map_or(Cow::Borrowed(self), Cow::Owned)
+    }
+
+    /// Returns the levels that the administrator had changed.
+    pub(crate) fn levels(&self) -> RecordedLevels {
+        #[derive(Deserialize)]
+        struct WithLevels {
+            levels: RecordedLevels,
+        }
+        // Few records have them, so a search spares the others a second parse.
+        let found = memchr::memmem::find(&self.line, br#""levels""#);
+        let read = found.and_then(|_| serde_json::from_slice::<WithLevels>(&self.line).ok());
+        read.map(|record| record.levels).unwrap_or_default()
     }
 
     /// Frees unused memory, for callers that keep many records.

@@ -7,6 +7,7 @@ use serde::Serialize;
 use crate::audit::Decision;
 
 use super::entry::{Entry, Time};
+use super::item::Recorded;
 use super::tally::{Row, Tally};
 use super::timeline::Timeline;
 
@@ -27,6 +28,8 @@ pub struct Summary {
     pub last: Option<Time>,
     /// Records by violated rule. A record can violate several.
     pub rules: Tally,
+    /// Records by violated rule whose level was changed, as `ID=LEVEL`.
+    pub(crate) levels: Tally,
     /// Records by namespace.
     pub namespaces: Tally,
     /// Records by user.
@@ -73,6 +76,15 @@ impl Summary {
         self.times.add(entry.time.at);
     }
 
+    /// Counts the changed levels of the rules that a counted record violates.
+    pub(crate) fn count_levels(&mut self, recorded: &Recorded) {
+        for (rule, level) in recorded.levels() {
+            if recorded.entry.violations.iter().any(|violation| violation.rule == rule) {
+                self.levels.add(&format!("{rule}={level}"));
+            }
+        }
+    }
+
     /// Returns the summary for serialization. `skipped` is the number of lines that weren't records.
     pub fn told(&self, skipped: u64) -> SummaryJson<'_> {
         let text = |time: &Option<Time>| time.as_ref().map(|time| time.text.clone());
@@ -84,6 +96,7 @@ impl Summary {
             decisions: &self.decisions,
             skipped_lines: skipped,
             by_rule: Counted::from_tally(&self.rules),
+            by_changed_level: Counted::from_tally(&self.levels),
             by_namespace: Counted::from_tally(&self.namespaces),
             by_user: Counted::from_tally(&self.users),
             by_object: Counted::from_tally(&self.objects),
@@ -114,6 +127,7 @@ pub struct SummaryJson<'s> {
     decisions: &'s BTreeMap<Decision, u64>,
     skipped_lines: u64,
     by_rule: Counted,
+    by_changed_level: Counted,
     by_namespace: Counted,
     by_user: Counted,
     by_object: Counted,
@@ -199,6 +213,7 @@ mod tests {
                 "decisions": {"rejected": 3, "found": 1},
                 "skippedLines": 7,
                 "byRule": table(&[("type", 2), ("no rule (code 504)", 1), ("ports", 1)]),
+                "byChangedLevel": table(&[]),
                 "byNamespace": table(&[("shop", 2), ("bank", 1)]),
                 "byUser": table(&[("alice", 2), ("bob", 1)]),
                 "byObject": table(&[("shop/main", 2), ("bank/main", 1)]),

@@ -7,10 +7,11 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::admission::{Missing, Replayed, ValueRemoved, decide_again, decided};
+use crate::admission::{Missing, Options, Replayed, ValueRemoved, decide_again, recorded_decision};
 use crate::audit::Decision;
 use crate::audit::query::{Entry, Recorded};
 use crate::cli::Failure;
+use crate::cli::cluster::AllowanceArgs;
 use crate::cli::format::{yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
@@ -36,6 +37,7 @@ other way round, 2 where a log can't be read or has no record.
 
 Examples:
   etcd-warden audit replay audit.log
+  etcd-warden audit replay --rule-levels ports=warn,prod/require-tls=reject audit.log
   etcd-warden audit replay --allowed-images quay.io/coreos/ --since 30d --output json audit.log")]
 pub(super) struct Args {
     #[command(flatten)]
@@ -44,6 +46,8 @@ pub(super) struct Args {
     selection: Selection,
     #[command(flatten)]
     rules: RulesArgs,
+    #[command(flatten)]
+    allowed: AllowanceArgs,
     /// Output format
     #[arg(long, short, value_name = "FORMAT", default_value = "table", help_heading = OUTPUT)]
     output: Output,
@@ -110,6 +114,7 @@ struct Difference<'e> {
 /// Validates the records again, and prints the verdicts that changed.
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     args.rules.check().map_err(|error| Failure::Usage(error.to_string()))?;
+    let options = Options { allowances: args.allowed.allowances(), levels: args.rules.levels.levels()? };
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(filter, false)?;
@@ -117,7 +122,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     let (mut counts, mut printer) = (Counts::default(), Printer::new(args.output));
     written(printer.begin())?;
     while let Some(recorded) = reader.next_by_time()? {
-        let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
+        let now = decide_again(&recorded.entry, recorded.evidence(), &settings, &options);
         if let Some(difference) = counts.add(&recorded, now) {
             written(printer.print(&difference))?;
         }
@@ -141,7 +146,7 @@ impl Counts {
             *self.not_validated.entry(VALUE_REMOVED).or_default() += 1;
             return None;
         };
-        let (count, change, then, now) = match (decided(&recorded.entry), now) {
+        let (count, change, then, now) = match (recorded_decision(&recorded.entry, &recorded.levels()), now) {
             (Replayed::NotValidated(missing), _) | (_, Replayed::NotValidated(missing)) => {
                 *self.not_validated.entry(missing.id()).or_default() += 1;
                 *self.missing.entry(missing).or_default() += 1;

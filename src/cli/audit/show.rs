@@ -5,8 +5,8 @@ use std::io::{self, Write};
 
 use clap::ValueEnum;
 
-use crate::audit::Before;
 use crate::audit::query::{Entry, Evidence, Found, Newest, Recorded};
+use crate::audit::{Before, RecordedLevels};
 use crate::cli::Failure;
 use crate::cli::output::{ColorArgs, written};
 use crate::diagnostics::text::{Style, annotated};
@@ -105,7 +105,7 @@ fn check_unique(asked: &str, uids: &[String]) -> Result<(), Failure> {
 /// Formats a record for people.
 fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
     let (entry, Evidence { manifest, manifest_bytes, before }) = (&recorded.entry, recorded.evidence());
-    let mut text = facts(entry);
+    let mut text = facts(entry, &recorded.levels());
     text += &block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
     text += &block("Stored before", before.iter().flatten().map(stored));
     match manifest {
@@ -152,7 +152,8 @@ fn sentence(Found { field, message, .. }: &Found) -> String {
     format!("{}: {}", escaped(field), escaped(message))
 }
 
-fn facts(entry: &Entry) -> String {
+fn facts(entry: &Entry, levels: &RecordedLevels) -> String {
+    let levels: Vec<String> = levels.iter().map(|(rule, level)| format!("{rule}={level}")).collect();
     let code = entry.code.map(|code| format!(" (code {code})")).unwrap_or_default();
     let generation = entry.object.generation.map(|number| number.to_string()).unwrap_or_default();
     let facts = [
@@ -160,6 +161,7 @@ fn facts(entry: &Entry) -> String {
         ("Time", entry.time.text.clone()),
         ("Webhook", format!("/{}", stage(entry.stage))),
         ("Decision", format!("{}{code}", entry.decision.word())),
+        ("Levels", levels.join(", ")),
         ("Answer", entry.message.clone().unwrap_or_default()),
         ("Operation", entry.operation()),
         ("Dry run", if entry.dry_run { "yes".to_owned() } else { String::new() }),

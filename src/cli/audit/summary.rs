@@ -84,11 +84,15 @@ pub(super) fn summarize(
         let is_end = next.is_none();
         if let Some(recorded) = next {
             let is_counted = summary.add(&recorded.entry);
+            if is_counted {
+                summary.count_levels(&recorded);
+            }
             let recorded = if is_default { pairs.add(recorded) } else { Some(recorded) };
             recorded.filter(|_| is_counted).into_iter().for_each(&mut keep);
         }
         while let Some(alone) = pairs.next_alone(is_end) {
             summary.count(&alone.entry);
+            summary.count_levels(&alone);
             keep(alone);
             decisions = [Decision::Rejected, Decision::Warned, Decision::Found].into();
         }
@@ -107,6 +111,7 @@ fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
     let mut text = opening(summary);
     for (title, tally) in [
         ("By rule", &summary.rules),
+        ("By changed level", &summary.levels),
         ("By namespace", &summary.namespaces),
         ("By user", &summary.users),
         ("By object", &summary.objects),

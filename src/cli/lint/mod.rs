@@ -168,7 +168,7 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     };
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.allowances = args.allowed.allowances();
+    lint.filter.options.allowances = args.allowed.allowances();
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }

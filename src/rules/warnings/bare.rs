@@ -18,7 +18,7 @@ pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Warning> {
             _ => "indent its fields below it",
         };
         Warning::new(
-            "bare-key",
+            super::BARE_KEY,
             format_args!("{field} has no value, so it is switched off; {fix}, or remove the key"),
         )
         .at(field)

@@ -6,7 +6,7 @@ use super::super::image::image;
 use super::super::report::{Warning, WarningCollector};
 use super::super::size::hibernated_size;
 use super::super::view::{CLIENT_TLS, View};
-use super::REPLICAS;
+use super::{DRUID_PREFIX, REPLICAS};
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
 use crate::etcd::{Minor, RESTORE};
 
@@ -67,5 +67,5 @@ pub(crate) fn overlapping_prefix(other: &str) -> Warning {
     let sentence = format_args!(
         "under etcd-druid, a restore can pick a snapshot of {other}, since one prefix begins with the other: write another prefix"
     );
-    Warning::new("druid-prefix", sentence).at("spec.backup.store.prefix")
+    Warning::new(DRUID_PREFIX, sentence).at("spec.backup.store.prefix")
 }

@@ -81,6 +81,10 @@ const QUOTA: &str = "spec.etcd.quota";
 
 /// Id of the warning that mutation gives for each URL whose spelling it changes.
 pub const CANONICAL_URL: &str = "canonical-url";
+/// Id of the warning about a key without a value, which only kubectl's copy of the manifest may show.
+pub(crate) const BARE_KEY: &str = "bare-key";
+/// Id of the warning about the prefixes of two Etcds.
+pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
 /// Id of the warning that counts the omitted warnings.
 pub const MORE_WARNINGS: &str = "more-warnings";
 /// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
@@ -387,9 +391,9 @@ pub(super) fn of_deletion(view: &View<'_>, settings: &Settings) -> Vec<Warning> 
     })
 }
 
-/// Whether a warning says what happens if a change is stored.
+/// Whether a warning says what happens if a change is stored, or an object is deleted.
 pub(super) fn is_about_effects(id: &str) -> bool {
-    WARNINGS.iter().any(|rule| rule.id == id && matches!(rule.check, Changed(_)))
+    WARNINGS.iter().any(|rule| rule.id == id && matches!(rule.check, Changed(_) | Deleted(_)))
 }
 
 /// Whether a warning is true of the controller that runs the clusters. Without etcd-warden's, that is etcd-druid.

@@ -1,0 +1,96 @@
+//! Checks a stored Etcd, which no request is about: finds what would be said if it were created as it is.
+
+use std::borrow::Borrow;
+use std::hash::Hash;
+
+use serde::Serialize;
+
+use super::outcome::validate_write;
+use super::policy::Options;
+use super::review::DEPTH_MAX;
+use super::shape::shape;
+use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
+use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Level, Settings, View, Violation, Warning};
+
+/// Checks stored Etcds with the administrator's settings.
+#[derive(Clone, Debug)]
+pub(crate) struct Scanner {
+    pub(crate) settings: Settings,
+    pub(crate) options: Options,
+}
+
+/// The other Etcds whose backups are in the way of one, as `namespace/name`.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Neighbours {
+    /// One with its backups at the same place.
+    pub(crate) same: Option<String>,
+    /// One whose prefix overlaps.
+    pub(crate) near: Option<String>,
+}
+
+impl Neighbours {
+    /// Finds those of the Etcd with this name, whose backups are at a place.
+    pub(crate) fn at<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
+        place: &BackupPlace,
+        name: &str,
+        all: &BackupPlaces<P>,
+    ) -> Self {
+        Self { same: all.other(place, name), near: all.near(place) }
+    }
+}
+
+/// A violation or a warning. The field names are part of the output of `scan`.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Scanned {
+    pub(crate) rule: &'static str,
+    pub(crate) level: Level,
+    pub(crate) field: String,
+    pub(crate) message: String,
+}
+
+impl Scanner {
+    /// Returns the findings in an Etcd. Returns `None` if it can't be read, or has more than `values_max` values.
+    pub(crate) fn check(
+        &self,
+        json: &str,
+        namespace: &str,
+        neighbours: Neighbours,
+        values_max: usize,
+    ) -> Option<Vec<Scanned>> {
+        let shape = shape(json.as_bytes());
+        if shape.depth > DEPTH_MAX || shape.values > values_max {
+            return None;
+        }
+        let etcd = Etcd::parse(json)?;
+        let mut view = View::new(&etcd, namespace);
+        view.backup_place_of = neighbours.same;
+        let near = neighbours.near.filter(|_| self.settings.controller_user.is_none());
+        let more = near.iter().map(|other| rules::overlapping_prefix(other)).collect();
+        let found = validate_write(&view, None, "", (&self.settings, &self.options), more);
+        let violation =
+            |level| move |Violation { rule, field, message, .. }| Scanned { rule, level, field, message };
+        let warning = |Warning { id, text, field }| Scanned {
+            rule: id,
+            level: Level::Warn,
+            field: field.unwrap_or_default(),
+            message: text,
+        };
+        let rejecting = found.verdict.violations.into_iter().map(violation(Level::Reject));
+        let tolerated = found.tolerated.into_iter().map(violation(Level::Warn));
+        Some(rejecting.chain(tolerated).chain(found.verdict.warnings.into_iter().map(warning)).collect())
+    }
+
+    /// Lists the findings that [`Self::check`] would add because of these neighbours.
+    pub(crate) fn check_neighbours(
+        &self,
+        namespace: &str,
+        neighbours: &Neighbours,
+    ) -> impl Iterator<Item = (&'static str, Level)> {
+        let levels = self.options.levels.in_namespace(namespace);
+        let same =
+            neighbours.same.as_ref().map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
+        let near = neighbours.near.as_ref().filter(|_| self.settings.controller_user.is_none());
+        let near = near.map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
+        same.into_iter().chain(near).filter(|(_, level)| *level != Level::Off)
+    }
+}

@@ -1,0 +1,175 @@
+//! `scan`: checks the Etcds that a cluster has stored.
+
+use std::fmt::Write as _;
+
+use clap::builder::BoolishValueParser;
+use serde::Serialize;
+
+use super::cluster::AllowanceArgs;
+use super::format::Output;
+use super::output::print_as_is;
+use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
+use super::which::ClusterAccess;
+use super::{Failure, run_until_done};
+use crate::admission::{Neighbours, Options, Scanned, Scanner, VALUES_MAX};
+use crate::etcd::BackupPlaces;
+use crate::kubernetes::{CallError, Watched, has_own_crd, list};
+use crate::remote::RemoteError;
+use crate::rules::{Level, Settings, still_enforced};
+use crate::text::escaped;
+
+/// The flags of `scan`.
+#[derive(Debug, clap::Args)]
+#[command(
+    mut_arg("namespace", |flag| flag.help("Only the Etcds of this namespace [default: all]")),
+    after_help = "\
+Examples:
+  etcd-warden scan
+  etcd-warden scan --rule-levels require-tls=reject,shop/ports=warn
+  etcd-warden scan -n shop --output json
+
+Exit status: 0 if no Etcd would be rejected, 1 if one would, 2 if Etcds can't be read."
+)]
+pub(super) struct Args {
+    #[command(flatten)]
+    cluster: ClusterAccess,
+    /// The default, as kubectl spells it
+    #[arg(short = 'A', long, hide = true, conflicts_with = "namespace")]
+    all_namespaces: bool,
+    #[command(flatten)]
+    levels: LevelArgs,
+    /// Allowed beginnings of etcd images, comma-separated, as for the server [default: any image]
+    #[arg(long, value_name = "PREFIXES", help_heading = RULES, value_delimiter = ',')]
+    allowed_images: Vec<String>,
+    /// Checks for etcd-warden's controller, or with =false for etcd-druid [default: for the one whose CRD is installed]
+    #[arg(long, value_name = "BOOL", help_heading = RULES, num_args = 0..=1, require_equals = true, default_missing_value = "true", value_parser = BoolishValueParser::new(), hide_possible_values = true)]
+    with_controller: Option<bool>,
+    #[command(flatten)]
+    allowed: AllowanceArgs,
+    /// Output format
+    #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = "Output")]
+    output: Output,
+}
+
+/// The result. The field names are the format of `--output json`.
+#[derive(Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Scan {
+    /// Who runs the clusters: `etcd-warden` or `etcd-druid`.
+    operator: &'static str,
+    etcds: usize,
+    /// Number of Etcds with a finding that rejects, and of those that only get warnings.
+    rejected: usize,
+    warned: usize,
+    /// The Etcds that can't be read, as `namespace/name`.
+    unchecked: Vec<String>,
+    findings: Vec<Finding>,
+}
+
+#[derive(Serialize)]
+struct Finding {
+    namespace: String,
+    name: String,
+    #[serde(flatten)]
+    found: Scanned,
+}
+
+pub(super) fn run(args: Args) -> Result<(), Failure> {
+    if names_nothing(&args.allowed_images) {
+        return Err(Failure::Usage(NamesNothing("--allowed-images").to_string()));
+    }
+    let options = Options { allowances: args.allowed.allowances(), levels: args.levels.levels()? };
+    run_until_done(async move {
+        let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
+        let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;
+        let etcds = list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
+        let has_controller = match args.with_controller {
+            Some(has_controller) => has_controller,
+            None => has_own_crd(&named.cluster.client).await.map_err(unreadable)?,
+        };
+        let settings = Settings {
+            allowed_images: given(args.allowed_images),
+            // Which user that is makes no difference without a request.
+            controller_user: has_controller.then(String::new),
+            ..Settings::default()
+        };
+        let scanner = Scanner { settings, options };
+        let scan = Scan::of(&etcds, &scanner);
+        let text = args.output.document(&scan)?.unwrap_or_else(|| scan.text(&scanner));
+        print_as_is(text.as_bytes())?;
+        match (scan.unchecked.len(), scan.rejected) {
+            (0, 0) => Ok(()),
+            (0, _) => Err(Failure::Reported(1)),
+            _ => Err(Failure::Reported(2)),
+        }
+    })
+}
+
+impl Scan {
+    fn of(etcds: &[Watched], scanner: &Scanner) -> Self {
+        let operator = if scanner.settings.controller_user.is_some() { "etcd-warden" } else { "etcd-druid" };
+        let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
+        let with_place =
+            |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));
+        let named: Vec<_> = etcds.iter().map(with_place).collect();
+        let mut places = BackupPlaces::default();
+        places.extend(named.iter().filter_map(|(place, key)| place.as_ref().zip(key.clone())));
+        places.compare();
+        for (etcd, (place, key)) in etcds.iter().zip(&named) {
+            let ((namespace, name), key) = (etcd.key().unwrap_or_default(), key.clone().unwrap_or_default());
+            let neighbours =
+                place.as_ref().map(|place| Neighbours::at(place, &key, &places)).unwrap_or_default();
+            let Some(found) = scanner.check(etcd.json(), namespace, neighbours, VALUES_MAX) else {
+                scan.unchecked.push(key);
+                continue;
+            };
+            match found.iter().map(|found| found.level).max() {
+                Some(Level::Reject) => scan.rejected += 1,
+                Some(Level::Warn) => scan.warned += 1,
+                Some(Level::Off) | None => {}
+            }
+            let finding = |found| Finding { namespace: namespace.to_owned(), name: name.to_owned(), found };
+            scan.findings.extend(found.into_iter().map(finding));
+        }
+        scan
+    }
+
+    fn text(&self, scanner: &Scanner) -> String {
+        let mut text = String::new();
+        for findings in self
+            .findings
+            .chunk_by(|one, other| (&one.namespace, &one.name) == (&other.namespace, &other.name))
+        {
+            for Finding { namespace, name, .. } in findings.iter().take(1) {
+                let _ = writeln!(text, "{}/{}", escaped(namespace), escaped(name));
+            }
+            for Finding { found: Scanned { level, field, message, .. }, .. } in findings {
+                let field = if field.is_empty() || message.starts_with(field) {
+                    String::new()
+                } else {
+                    format!("{field}: ")
+                };
+                let _ = writeln!(text, "  {:7} {}{message}", level.word(), escaped(&field));
+            }
+            text.push('\n');
+        }
+        for key in &self.unchecked {
+            let _ =
+                writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
+        }
+        for (by, rules) in still_enforced(&scanner.options.levels, &scanner.settings) {
+            let _ =
+                writeln!(text, "{}: lowered, but still enforced at least in part by {by}", rules.join(", "));
+        }
+        let Self { operator, etcds, rejected, warned, .. } = self;
+        let noun = if *etcds == 1 { "Etcd" } else { "Etcds" };
+        let _ = writeln!(
+            text,
+            "{etcds} {noun} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
+        );
+        if *rejected > 0 {
+            text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");
+        }
+        text
+    }
+}

@@ -1,0 +1,36 @@
+//! Reads the file of `serve --stored-etcds`.
+
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::Failure;
+use crate::etcd::KIND;
+use crate::etcd::raw::{at, items_of};
+use crate::kubernetes::Watched;
+use crate::lint::discovery::files::Input;
+use crate::manifest;
+
+/// Reads Etcds that are documents, the items of a `List`, or those of an array.
+pub(super) fn read(file: &Path) -> Result<Vec<Watched>, Failure> {
+    let unreadable = |why: &str| Failure::Unreadable(format!("--stored-etcds {}: {why}", file.display()));
+    let text = Input::of(file).read().map_err(|why| unreadable(&why))?;
+    let read = manifest::read(&text);
+    if let Some(error) = read.errors.first() {
+        return Err(unreadable(&error.message));
+    }
+    let documents: Vec<Value> = read.documents.iter().map(|document| document.root(&text).value()).collect();
+    let objects = documents
+        .iter()
+        .flat_map(|root| [root].into_iter().chain(items_of(root)).chain(items_of(at(root, "items"))));
+    let etcds: Vec<Watched> = objects
+        .filter(|object| at(object, "kind") == KIND)
+        .map(|etcd| Watched::of(&etcd.to_string()))
+        .collect();
+    if etcds.is_empty() || etcds.iter().any(|etcd| etcd.key().is_none()) {
+        return Err(unreadable(
+            "give Etcds with name and namespace, as `kubectl get etcds -A -o yaml` prints them",
+        ));
+    }
+    Ok(etcds)
+}

@@ -1,0 +1,65 @@
+//! Finds Etcds that have their backups at the same place, or at overlapping ones.
+
+use std::borrow::Borrow;
+use std::collections::{BTreeSet, HashMap};
+use std::hash::Hash;
+
+use super::backup_place::BackupPlace;
+
+/// The places of backups, owned or borrowed.
+#[derive(Debug)]
+pub(crate) struct BackupPlaces<P = BackupPlace> {
+    /// The names of the Etcds that have their backups at each place.
+    names: HashMap<P, BTreeSet<String>>,
+    /// For a place whose prefix begins with that of another one, an Etcd with that other place.
+    near: HashMap<P, String>,
+}
+
+impl<P> Default for BackupPlaces<P> {
+    fn default() -> Self {
+        Self { names: HashMap::new(), near: HashMap::new() }
+    }
+}
+
+impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
+    /// Compares all places. Returns whether two Etcds have the same, or overlapping ones.
+    pub(crate) fn compare(&mut self) -> bool {
+        let mut buckets: HashMap<_, Vec<&P>> = HashMap::new();
+        for place in self.names.keys() {
+            buckets.entry(place.borrow().bucket()).or_default().push(place);
+        }
+        for places in buckets.values_mut() {
+            places.sort_unstable_by_key(|place| P::borrow(place).prefix());
+            // All prefixes that begin with one follow it directly.
+            let mut shortest: Option<&BackupPlace> = None;
+            for place in places.iter() {
+                match shortest.filter(|shortest| shortest.overlaps(P::borrow(place))) {
+                    Some(other) => {
+                        let name = self.names.get(other).and_then(BTreeSet::first);
+                        self.near.extend(name.map(|name| ((*place).clone(), name.clone())));
+                    }
+                    None => shortest = Some(P::borrow(place)),
+                }
+            }
+        }
+        !self.near.is_empty() || self.names.values().any(|names| names.len() > 1)
+    }
+
+    /// Returns another Etcd than this one that has its backups at a place.
+    pub(crate) fn other(&self, place: &BackupPlace, name: &str) -> Option<String> {
+        self.names.get(place)?.iter().find(|other| *other != name).cloned()
+    }
+
+    /// Returns an Etcd with whose prefix that of a place begins.
+    pub(crate) fn near(&self, place: &BackupPlace) -> Option<String> {
+        self.near.get(place).cloned()
+    }
+}
+
+impl<P: Eq + Hash> Extend<(P, String)> for BackupPlaces<P> {
+    fn extend<T: IntoIterator<Item = (P, String)>>(&mut self, etcds: T) {
+        for (place, name) in etcds {
+            self.names.entry(place).or_default().insert(name);
+        }
+    }
+}

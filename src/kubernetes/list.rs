@@ -1,0 +1,35 @@
+//! Lists the stored Etcds once, as the watch sees them.
+
+use kube::api::ListParams;
+use kube::{Api, Client};
+
+use super::call::{CallError, Target};
+use super::watch::PAGE;
+use super::watched::Watched;
+use crate::etcd::{DEFINITION, GROUP, RESOURCE, VERSION};
+
+/// Lists the Etcds of a namespace, or of all.
+pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec<Watched>, CallError> {
+    let api: Api<Watched> = match namespace {
+        Some(namespace) => Api::namespaced(client.clone(), namespace),
+        None => Api::all(client.clone()),
+    };
+    let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE));
+    loop {
+        let target = Target { namespace: namespace.map(str::to_owned), ..Target::all("list", DEFINITION) };
+        let page = target.call(api.list(&params)).await?;
+        all.extend(page.items);
+        match page.metadata.continue_.filter(|token| !token.is_empty()) {
+            Some(token) => params = params.continue_token(&token),
+            None => return Ok(all),
+        }
+    }
+}
+
+/// Whether the installed CRD is etcd-warden's, and not etcd-druid's. Discovery says so without a permission.
+pub(crate) async fn has_own_crd(client: &Client) -> Result<bool, CallError> {
+    let version = format!("{GROUP}/{VERSION}");
+    let found = Target::all("get", DEFINITION).call(client.list_api_group_resources(&version)).await?;
+    let etcds = found.resources.into_iter().filter(|resource| resource.name == RESOURCE);
+    Ok(etcds.flat_map(|resource| resource.categories.unwrap_or_default()).any(|name| name == "etcd-warden"))
+}

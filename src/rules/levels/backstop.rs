@@ -1,0 +1,63 @@
+//! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own answer.
+
+use super::{Level, Levels};
+use crate::etcd::crd::{Enforcement, TYPE_RULE};
+use crate::rules::{RULES, Settings};
+
+/// The rules of which etcd-druid's CRD rejects a mistake. The tier `druid` compares this with a real API server.
+const IN_DRUIDS_CRD: &[&str] = &[];
+
+/// The rules of which the API server rejects a mistake in every object.
+const IN_EVERY_OBJECT: &[&str] = &["labels", "name", "replicas-range"];
+
+/// The rules about what becomes part of a pod, a Service or a PVC.
+const IN_RENDERED_OBJECTS: &[&str] = &[
+    "annotations",
+    "env",
+    "labels",
+    "name",
+    "ports",
+    "quantities",
+    "references",
+    "resources",
+    "scheduling",
+    "volume-mounts",
+    "volumes",
+];
+
+/// Returns who still enforces lowered rules, at least in part, each with those rules.
+pub(crate) fn still_enforced(levels: &Levels, settings: &Settings) -> Vec<(&'static str, Vec<&'static str>)> {
+    let below: Vec<&str> =
+        levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
+    let lowered = || RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id));
+    let is_ours = settings.controller_user.is_some();
+    let in_structural = |id: &str| id == TYPE_RULE || Enforcement::of(id).structural;
+    let in_full = |id: &str| Enforcement::of(id).schema || Enforcement::of(id).cel;
+    let enforcers: [(&str, &dyn Fn(&str) -> bool); 5] = [
+        ("etcd-warden's CRD", &|id| is_ours && in_structural(id)),
+        ("etcd-warden's CRD, if it was made with --validation full", &|id| {
+            is_ours && !in_structural(id) && in_full(id)
+        }),
+        ("etcd-druid's CRD", &|id| !is_ours && IN_DRUIDS_CRD.contains(&id)),
+        ("the API server", &|id| IN_EVERY_OBJECT.contains(&id)),
+        ("the API server, which rejects the Etcd's pods, Services or PVCs", &|id| {
+            IN_RENDERED_OBJECTS.contains(&id)
+        }),
+    ];
+    let found = enforcers
+        .into_iter()
+        .map(|(by, enforces)| (by, lowered().filter(|id| enforces(id)).collect::<Vec<_>>()));
+    found.filter(|(_, rules)| !rules.is_empty()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_listed_rule_exists() {
+        for id in [IN_DRUIDS_CRD, IN_EVERY_OBJECT, IN_RENDERED_OBJECTS].concat() {
+            assert!(RULES.iter().any(|rule| rule.id == id), "{id}");
+        }
+    }
+}
