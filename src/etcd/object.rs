@@ -141,7 +141,7 @@ resource! {
         /// More volumes of the pods, as in a pod's spec. The administrator allows their types (--volume-types).
         #[effect(Restart)]
         "volumes" => volumes: Raw as Vec<Named>,
-        /// IP addresses of members that run outside of the Etcd's pods, one for each replica.
+        /// Host names or IP addresses of members that run outside of the Etcd's pods, one for each replica.
         #[effect(Ignored("members run in the controller's own pods"))]
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }

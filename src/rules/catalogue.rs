@@ -617,7 +617,7 @@ pub const RULES: &[Rule] = &[
             "external-members",
             Rest,
             &[Object(druid_fields::external_members)],
-            "Members outside of pods need etcd-druid, and one IP address each.",
+            "Members outside of pods need etcd-druid, and one host name or IP address each.",
         ),
         "only etcd-druid acts on the field, and has its own CRD",
     ),

@@ -1,7 +1,7 @@
 //! Rules about what only etcd-druid has: fields of 0.38 and 0.39, and narrower schedules.
 
 use std::collections::HashSet;
-use std::net::IpAddr;
+use std::net::Ipv6Addr;
 
 use super::advertise::{ENTRIES_MAX, check_member_name};
 use super::report::Report;
@@ -76,7 +76,7 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
     }
 }
 
-/// Checks that each replica has an IP address of its own, if members run elsewhere.
+/// Checks that each replica has a host name or an IP address of its own, if members run elsewhere.
 pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(list) = view.spec().map(|spec| &spec.externally_managed_member_addresses) else { return };
     let Some(listed) = list.get().map(Vec::len).filter(|listed| *listed > 0) else { return };
@@ -90,12 +90,23 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
     let mut seen = HashSet::new();
     for (index, text) in items(list) {
         let field = format_args!("{EXTERNAL}[{index}]");
-        match text.parse::<IpAddr>() {
-            Ok(address) if seen.insert(address) => {}
-            Ok(_) => {
+        let url = if text.parse::<Ipv6Addr>().is_ok() {
+            format!("http://[{}]", &**text)
+        } else {
+            format!("http://{}", &**text)
+        };
+        match Address::read(&url).ok().filter(|address| address.port.is_none() && !text.starts_with('[')) {
+            Some(address) if seen.insert(address.clone()) => {}
+            Some(_) => {
                 _ = report.duplicate(field, text, "another member has this address; remove one of the two");
             }
-            Err(_) => _ = report.invalid(field, text, "write an IP address, without a scheme and a port"),
+            None => {
+                _ = report.invalid(
+                    field,
+                    text,
+                    "write a host name or an IP address, without a scheme and a port",
+                )
+            }
         }
     }
     if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
