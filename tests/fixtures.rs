@@ -20,7 +20,7 @@ mod tests {
     use super::support::process::{fixture_flags, spawn};
 
     /// Folders that belong to no single rule or warning.
-    const FOLDERS_OF_NO_RULE: [&str; 11] = [
+    const FOLDERS_OF_NO_RULE: [&str; 12] = [
         "deletion-protected-by-flag",
         "enforcement-warn",
         "malformed",
@@ -31,6 +31,7 @@ mod tests {
         "odd",
         "require-next-to-druid",
         "rule-levels",
+        "with-controller",
         "wrong-registration",
     ];
 

@@ -408,6 +408,15 @@ pub const RULES: &[Rule] = &[
         &[Created(object::name)],
         "`metadata.name` must be a DNS-1035 label of at most 52 characters.",
     ),
+    beyond_crd(
+        rule!(
+            "long-name",
+            Rest,
+            &[Object(object::long_name)],
+            "For etcd-druid, `metadata.name` can have at most 37 characters.",
+        ),
+        "CEL doesn't know which controller runs",
+    ),
     rule!(
         "member-name-prefix",
         Rest,

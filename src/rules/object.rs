@@ -87,6 +87,27 @@ pub(super) fn name(view: &View<'_>, report: &mut Report) {
     }
 }
 
+/// Checks that etcd-druid can put the name into a label of its Role.
+pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    const DRUID_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
+    let Some(metadata) = view.etcd.metadata.get().filter(|_| settings.controller_user.is_none()) else {
+        return;
+    };
+    let (field, written, appended) = match (metadata.name.text(), metadata.generate_name.text()) {
+        (Some(name), _) => ("metadata.name", name, 0),
+        (None, Some(stem)) => ("metadata.generateName", stem, GENERATED),
+        (None, None) => return,
+    };
+    let characters = written.chars().count() + appended;
+    // The rule `name` reports a longer one.
+    if characters > DRUID_MAX && (characters <= NAME_MAX || !report.rejects("name")) {
+        let detail = format_args!(
+            "the name has {characters} characters, and etcd-druid never creates the cluster with more than {DRUID_MAX}; shorten it"
+        );
+        report.invalid(field, written, detail);
+    }
+}
+
 fn check_name(field: &str, written: &str, name: &str, report: &mut Report) {
     let characters = name.chars().count();
     if characters > NAME_MAX {

@@ -168,6 +168,11 @@ impl Report {
         Self { levels: levels.clone(), ..Self::default() }
     }
 
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    pub(super) fn rejects(&self, rule: &str) -> bool {
+        self.levels.of_rule(rule) == Level::Reject
+    }
+
     /// Whether the present rule is off, so that it needn't run.
     pub(super) fn is_off(&self) -> bool {
         self.levels.of_rule(self.rule) == Level::Off

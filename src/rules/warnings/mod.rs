@@ -219,7 +219,6 @@ pub const WARNINGS: &[WarningRule] = &[
         Changed(life::restore_ignored),
         "A running cluster is asked to begin with a backup.",
     ),
-    warning!("long-name", Rest, Object(object::long_name), "The name is longer than 37 characters."),
     warning!("large-quota", Rest, Object(object::large_quota), "`quota` or `maxQuota` is above 8Gi."),
     warning!(
         "quota-above-storage",
@@ -401,7 +400,7 @@ fn applies(id: &str, settings: &Settings) -> bool {
     if settings.controller_user.is_some() {
         !id.starts_with("druid-") && id != "weekday-7"
     } else {
-        !matches!(id, "field-ignored" | "needs-field" | "selector-unmatched")
+        !matches!(id, "field-ignored" | "needs-field")
     }
 }
 

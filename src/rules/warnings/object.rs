@@ -1,29 +1,15 @@
-//! Warnings about an Etcd's name, quota, schedules and periods.
+//! Warnings about an Etcd's quota, schedules and periods.
 
 use super::super::backup::{Mode, turns_off};
 use super::super::druid_fields::druid_schedules;
-use super::super::object::NAME_MAX;
 use super::super::report::WarningCollector;
 use super::super::tuning::{MAX_QUOTA, setting};
 use super::super::view::View;
-use super::{NAME, QUOTA};
+use super::QUOTA;
 use crate::etcd::checks::{Duration, Quantity, Schedule};
 use crate::etcd::settings::WALS;
 use crate::etcd::{Field, IntOrText, Text};
 use crate::text::quoted;
-
-pub(super) fn long_name(view: &View<'_>, warnings: &mut WarningCollector) {
-    const DRUID_MAX: usize = 37; // etcd-druid's labels are too long from 38 characters on
-    let characters = view.name().chars().count();
-    if characters > DRUID_MAX && characters <= NAME_MAX {
-        warnings.at(
-            NAME,
-            format_args!(
-                "metadata.name has {characters} characters: etcd-druid's labels overflow above {DRUID_MAX}"
-            ),
-        );
-    }
-}
 
 /// Parses a quota or a storage capacity. Returns the default if the field is absent, and `None` if the value is
 /// invalid.

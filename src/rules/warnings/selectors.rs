@@ -25,7 +25,7 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
         (PART_OF, view.name()),
         ("app.kubernetes.io/name", view.name()),
         ("app.kubernetes.io/component", "etcd-statefulset"),
-        ("app.kubernetes.io/managed-by", "etcd-warden"),
+        ("app.kubernetes.io/managed-by", if warnings.has_controller { "etcd-warden" } else { "etcd-druid" }),
     ]);
     let selects_members =
         |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
