@@ -524,8 +524,8 @@ pub const RULES: &[Rule] = &[
         rule!(
             "annotations",
             Rest,
-            &[Object(annotations::annotations)],
-            "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`.",
+            &[Object(annotations::annotations), Object(pod::pod_annotations)],
+            "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`. Those that Kubernetes reads must be valid for the pods.",
         ),
         "it can't see annotations",
     ),

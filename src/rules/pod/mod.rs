@@ -1,6 +1,7 @@
 //! The rules about the variables, volumes and mounts that a spec adds to the pods. The API server checks most of them only when
 //! a pod is created, and by then its predecessor is gone.
 
+mod annotations;
 mod claim;
 mod downward;
 mod drivers;
@@ -8,6 +9,7 @@ mod env;
 mod mounts;
 mod volumes;
 
+pub(super) use annotations::pod_annotations;
 pub(super) use env::{env, go_bytes};
 pub(super) use mounts::volume_mounts;
 pub(super) use volumes::volumes;
