@@ -14,6 +14,7 @@ use crate::controller::render::backup_store;
 use crate::controller::takeover::{Check, State, TAKEN_OVER};
 use crate::controller::{Etcd, preview_takeover};
 use crate::etcd::annotations::{FORMER_IMAGE, HAND_BACK, TAKEOVER};
+use crate::etcd::checks::Schedule;
 use crate::etcd::{Minor, Release, operation};
 use crate::import::{Survey, image_for};
 use crate::remote::Named;
@@ -109,6 +110,16 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
             .into_iter()
             .flat_map(|(found, config)| checks_of_cluster(found, &config, &image)),
     );
+    for (field, schedule) in [
+        ("spec.etcd.defragmentationSchedule", &etcd.spec.etcd.defragmentation_schedule),
+        ("spec.backup.fullSnapshotSchedule", &etcd.spec.backup.full_snapshot_schedule),
+    ] {
+        if let Some(difference) =
+            schedule.as_deref().and_then(|text| Schedule::describe_difference(field, text))
+        {
+            common.wait.say(&format!("WARNING {difference}\n"))?;
+        }
+    }
     print_checks(common, &checks)?;
     let members = if etcd.spec.replicas < 3 {
         ". With fewer than three members, it is away while a pod is replaced"

@@ -3,6 +3,7 @@
 use super::{Checked, check_druid_schedule, invalid};
 use crate::etcd::field::Field;
 use crate::etcd::scalar::Text;
+use crate::text::quoted;
 use croner::parser::CronParser;
 use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::Timestamp;
@@ -105,6 +106,36 @@ impl Schedule {
             numbers,
             is_either_day: !day.starts_with(['*', '?']) && !weekday.starts_with(['*', '?']),
         })
+    }
+
+    /// Says that the schedule in a field means something else in a `CronJob` and under etcd-druid, if it does.
+    pub(crate) fn describe_difference(field: &str, text: &str) -> Option<String> {
+        let (there, text) = (Self::elsewhere(text)?.for_kubernetes(), quoted(text));
+        Some(format!(
+            "{field} {text} is due on other days here than in a CronJob or under etcd-druid: for theirs, write \"{there}\""
+        ))
+    }
+
+    /// Returns what a `CronJob` and etcd-druid make of a text, if that is due on other days than it is here. Their weekdays
+    /// are 0 to 6, and a day field with a step restricts the days.
+    fn elsewhere(text: &str) -> Option<Self> {
+        let (own, [.., day, _, weekday]) = (Self::read(text)?, split_fields(expand_macro(text)).ok()?);
+        let theirs = CronField { name: "", least: 0, all: (0, 6), names: &WEEKDAYS };
+        // They reject 7, and a range that runs backwards.
+        let read = |item| theirs.read_item(item).filter(|numbers| (1..1 << 7).contains(numbers));
+        let weekdays = weekday.split(',').try_fold(0, |all, item| Some(all | read(item)?))?;
+        let is_any = |field: &str| field.split(',').any(|item| matches!(item, "*" | "?" | "*/1" | "?/1"));
+        let [minutes, hours, days, months, _] = own.numbers;
+        let numbers = [minutes, hours, days, months, weekdays];
+        let other = Self { weekday_7: false, numbers, is_either_day: !is_any(day) && !is_any(weekday) };
+        let mut dates = (1..=31).flat_map(|day| (0..7).map(move |weekday| (day, weekday)));
+        dates.any(|date| own.is_due_on(date) != other.is_due_on(date)).then_some(other)
+    }
+
+    fn is_due_on(&self, (day, weekday): (u32, u32)) -> bool {
+        let [_, _, days, _, weekdays] = self.numbers;
+        let (has_day, has_weekday) = (days & 1 << day != 0, (weekdays | weekdays >> 7) & 1 << weekday != 0);
+        if self.is_either_day { has_day || has_weekday } else { has_day && has_weekday }
     }
 
     /// Whether its time ever comes, unlike the 31st of February.
@@ -302,6 +333,27 @@ mod tests {
             let after: Timestamp = after.parse().unwrap();
             let found = Schedule::read(text).unwrap().next(after).map(|time| time.to_string());
             assert_eq!(found.as_deref(), next, "{text}");
+        }
+    }
+
+    /// The expected days are those of `getRange` and `dayMatches` in robfig/cron 3.0.1.
+    #[test]
+    fn other_meaning_in_a_cron_job_is_found() {
+        let odd = "1,3,5,7,9,11,13,15,17,19,21,23,25,27,29,31";
+        for (text, there) in [
+            ("0 3 * * */2", Some("0 3 * * 0,2,4,6".to_owned())),
+            ("0 3 * * 1/2", Some("0 3 * * 1,3,5".to_owned())),
+            ("0 3 */2 * 6", Some(format!("0 3 {odd} * 6"))),
+            ("0 3 5 * 1,*", Some("0 3 5 * *".to_owned())),
+            ("0 3 * * 2/2", None),
+            ("0 3 */2 * *", None),
+            ("0 3 1 * MON", None),
+            ("0 3 * * SAT-SUN", None),
+            ("0 3 */2 * 7", None),
+            ("@weekly", None),
+        ] {
+            assert_eq!(Schedule::elsewhere(text).map(|other| other.for_kubernetes()), there, "{text}");
+            assert!(there.is_none_or(|text| Schedule::elsewhere(&text).is_none()), "{text}");
         }
     }
 

@@ -252,6 +252,12 @@ pub const WARNINGS: &[WarningRule] = &[
     ),
     warning!("schedule-never", Rest, Object(values::schedule_never), "The time of a schedule never comes."),
     warning!(
+        "schedule-differs",
+        Rest,
+        Object(values::schedule_differs),
+        "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under etcd-druid.",
+    ),
+    warning!(
         "store-without-provider",
         Rest,
         Object(values::store_without_provider),

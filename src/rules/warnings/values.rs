@@ -16,6 +16,7 @@ use crate::etcd::ciphers::OF_HTTP2;
 use crate::etcd::effects::quantity;
 use crate::etcd::raw::at;
 use crate::etcd::settings::{CIPHERS, REQUEST_BYTES};
+use crate::etcd::split_time_zone;
 use crate::etcd::{IntOrText, Path};
 use crate::text::quoted;
 
@@ -203,6 +204,19 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in schedules(view) {
         if Schedule::read(text).is_some_and(|schedule| !schedule.is_ever_due()) {
             warnings.at(field, format_args!("{field} {}: this time never comes", quoted(text)));
+        }
+    }
+}
+
+pub(super) fn schedule_differs(view: &View<'_>, warnings: &mut WarningCollector) {
+    if !warnings.has_controller {
+        return;
+    }
+    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.schedule.text());
+    let window = window.map(|text| ("spec.maintenanceWindow.schedule", split_time_zone(text).1));
+    for (field, text) in schedules(view).chain(window) {
+        if let Some(sentence) = Schedule::describe_difference(field, text) {
+            warnings.at(field, sentence);
         }
     }
 }
