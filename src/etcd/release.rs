@@ -131,6 +131,13 @@ impl Release {
         self.minor == Minor::new(3, 5) && self.patch < 20
     }
 
+    /// Returns the next release that confines each user to its keys, if this one doesn't: transactions and watches reach
+    /// other keys there (CVE-2026-33343, GHSA-xg4h-6gfc-h4m8).
+    pub(crate) fn next_that_isolates_users(self) -> Option<Self> {
+        let fixed = [Self::new(3, 5, 33), Self::new(3, 6, 14), Self::new(3, 7, 1)];
+        fixed.into_iter().find(|first| self.minor <= first.minor).filter(|first| self < *first)
+    }
+
     /// Whether adding a member needs only a quorum of connected voters. Older releases need all of them.
     pub fn adds_with_quorum(self) -> bool {
         let since = [Self::new(3, 5, 30), Self::new(3, 6, 11)];

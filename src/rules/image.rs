@@ -39,7 +39,7 @@ pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut 
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
     let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.get() == Some(&true));
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
-        report.invalid(FIELD, image, "releases of 3.5 before 3.5.20 lose promotions, and members don't start with them; write 3.5.26 or newer");
+        report.invalid(FIELD, image, "releases of 3.5 before 3.5.20 lose promotions, and members don't start with them; write 3.5.33 or newer");
     } else if skips && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification()) {
         report.invalid(FIELD, image, "this release can't be given peerUrlTls.skipClientSANVerification; write 3.6 or newer, or remove that field");
     }

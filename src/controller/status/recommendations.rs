@@ -9,6 +9,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::command_to_replace;
 use crate::controller::observe::quota::quantity;
 use crate::controller::observe::{Inputs, Pod};
+use crate::controller::render::users::declared;
 use crate::controller::render::{Target, backup_store, default_resources, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
@@ -31,10 +32,11 @@ type Found = Option<[String; 3]>;
 type Row = (&'static str, fn(Evidence<'_>) -> Found);
 
 /// All types, the most urgent first.
-const ALL: [Row; 13] = [
+const ALL: [Row; 14] = [
     ("QuorumLost", quorum_lost),
     ("NodeLost", node_lost),
     ("KnownDataFault", known_data_fault),
+    ("UsersNotIsolated", users_not_isolated),
     ("CertificateExpires", certificate_expires),
     ("QuotaNearlyFull", quota_nearly_full),
     ("VotersOnOneNode", voters_on_one_node),
@@ -139,12 +141,24 @@ fn node_lost(of: Evidence<'_>) -> Found {
     ])
 }
 
+fn oldest_release(of: Evidence<'_>) -> Option<Release> {
+    of.inputs.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse().ok()).min()
+}
+
 fn known_data_fault(of: Evidence<'_>) -> Found {
-    let releases =
-        of.inputs.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse::<Release>().ok());
-    let oldest = releases.min()?;
+    let oldest = oldest_release(of)?;
     let (fixed, fault) =
         FIXED.iter().find(|(fixed, _)| oldest.minor <= fixed.minor).filter(|(fixed, _)| oldest < *fixed)?;
+    Some(update_etcd(of, oldest, *fixed, fault))
+}
+
+fn users_not_isolated(of: Evidence<'_>) -> Found {
+    let oldest = oldest_release(of).filter(|_| !declared(of.etcd).is_empty())?;
+    let fault = "lets a declared user reach keys outside of its prefixes";
+    Some(update_etcd(of, oldest, oldest.next_that_isolates_users()?, fault))
+}
+
+fn update_etcd(of: Evidence<'_>, oldest: Release, fixed: Release, fault: &str) -> [String; 3] {
     let image = of
         .etcd
         .spec
@@ -156,11 +170,11 @@ fn known_data_fault(of: Evidence<'_>) -> Found {
         .map(|image| image.replace(&oldest.to_string(), &fixed.to_string()))
         .filter(|image| image.contains(&fixed.to_string()));
     let image = image.unwrap_or_else(|| format!("gcr.io/etcd-development/etcd:v{fixed}"));
-    Some([
+    [
         format!("update etcd to {fixed} or newer"),
         format!("{oldest} {fault}"),
         of.patch(&json!({"etcd": {"image": image}})),
-    ])
+    ]
 }
 
 fn certificate_expires(of: Evidence<'_>) -> Found {

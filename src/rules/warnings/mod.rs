@@ -296,6 +296,12 @@ pub const WARNINGS: &[WarningRule] = &[
         "Two declared users reach the same keys."
     ),
     warning!(
+        "users-not-isolated",
+        Rest,
+        Object(security::users_not_isolated),
+        "The image has a release of etcd that doesn't keep declared users apart.",
+    ),
+    warning!(
         "client-access-changed",
         Rest,
         Changed(effects::client_access_changed),

@@ -1,9 +1,10 @@
 //! Warnings about TLS and authentication.
 
+use super::super::image::image;
 use super::super::report::WarningCollector;
 use super::super::security::{CERT_MANAGER, ISSUED, SECURITY};
 use super::super::view::View;
-use crate::etcd::{IssuerRef, users};
+use crate::etcd::{IssuerRef, Release, users};
 use crate::text::quoted;
 
 pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
@@ -62,6 +63,20 @@ pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
                 format_args!("the users {} and {} both reach the keys under {}: to keep them apart, give each a prefix of its own that ends with /", other.name, user.name, quoted(prefix)),
             );
         }
+    }
+}
+
+pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollector) {
+    let users = view.security().and_then(|all| all.authentication.get()?.users.get());
+    if !warnings.has_controller || users.is_none_or(Vec::is_empty) {
+        return;
+    }
+    let Some(release) = image(view).and_then(Release::of_image) else { return };
+    if let Some(fixed) = release.next_that_isolates_users() {
+        warnings.at(
+            "spec.etcd.image",
+            format_args!("etcd {release} lets a declared user reach keys outside of its prefixes: write an image of {fixed} or newer"),
+        );
     }
 }
 
