@@ -7,20 +7,19 @@ use super::html::Html;
 /// Maximum number of columns, so that each is wide enough to point at.
 const COLUMNS_MAX: usize = 72;
 
-/// Maximum number of labels on the time axis; each takes a sixth of the width.
+/// Maximum number of labels on the time axis; each takes a sixth of the width. A phone shows every second one.
 const TIMES_MAX: usize = 6;
 
 /// Length of a day in seconds.
 const DAY: i64 = 24 * 3600;
 
-/// Dimensions of the drawing in its own units. The browser scales it to the page.
-const WIDTH: f64 = 960.0;
-const LEFT: f64 = 56.0;
+/// Heights in pixels. Horizontal positions are percentages, so that the chart fits any page and its text keeps its size.
 const TOP: f64 = 12.0;
 const HEIGHT: f64 = 180.0;
 const BELOW: f64 = 44.0;
-/// Width of a date.
-const TIME_WIDTH: f64 = 80.0;
+
+/// Maximum width of a column, in percent.
+const COLUMN_WIDTH_MAX: f64 = 9.0;
 
 /// Writes the chart, or nothing if there are no records.
 pub(super) fn chart(html: &mut Html, times: &Timeline) {
@@ -29,7 +28,7 @@ pub(super) fn chart(html: &mut Html, times: &Timeline) {
         return;
     }
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
-    html.markup("<figure><svg viewBox=\"0 0 ").number(WIDTH).markup(" ").number(TOP + HEIGHT + BELOW);
+    html.markup("<figure><svg height=\"").number(TOP + HEIGHT + BELOW);
     html.markup("\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ");
     html.text(&unit(seconds)).markup("</title>");
     scale(html, top);
@@ -47,34 +46,25 @@ fn scale(html: &mut Html, top: u64) {
     let halves: &[u64] = if top == 1 { &[0, 2] } else { &[0, 1, 2] };
     for half in halves {
         let y = TOP + HEIGHT - HEIGHT * as_float(*half) / 2.0;
-        html.markup("<path class=\"line\" d=\"M")
-            .number(LEFT)
-            .markup(" ")
-            .number(y)
-            .markup("H")
-            .number(WIDTH);
-        html.markup("\"/><text class=\"amount\" x=\"").number(LEFT - 8.0).markup("\" y=\"").number(y + 4.0);
+        html.markup("<line class=\"line\" x2=\"100%\" y1=\"").number(y).markup("\" y2=\"").number(y);
+        html.markup("\"/><text class=\"amount\" x=\"-8\" y=\"").number(y + 4.0);
         html.markup("\">").count(top * half / 2).markup("</text>");
     }
 }
 
 fn column(html: &mut Html, spans: &[Span], index: usize, span: Span, top: u64) {
-    let step = (WIDTH - LEFT) / as_float(spans.len() as u64);
+    let width = (80.0 / as_float(spans.len() as u64)).min(COLUMN_WIDTH_MAX);
     let height = HEIGHT * as_float(span.count) / as_float(top);
     // Keep a single record among thousands visible.
     let height = if span.count > 0 { height.max(1.5) } else { 0.0 };
-    html.markup("<rect class=\"column\" x=\"")
-        .number(tenths(LEFT + step * as_float(index as u64) + step * 0.1));
-    html.markup("\" y=\"")
-        .number(tenths(TOP + HEIGHT - height))
-        .markup("\" width=\"")
-        .number(tenths((step * 0.8).min(80.0)));
-    html.markup("\" height=\"").number(tenths(height)).markup("\"><title>").text(&span.start.to_string());
+    html.markup("<rect class=\"column\" x=\"").number(hundredths(middle(spans, index) - width / 2.0));
+    html.markup("%\" y=\"").number(hundredths(TOP + HEIGHT - height));
+    html.markup("\" width=\"").number(hundredths(width)).markup("%\" height=\"").number(hundredths(height));
+    html.markup("\"><title>").text(&span.start.to_string());
     html.markup(": ").count(span.count).markup("</title></rect>");
 }
 
 fn time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
-    let step = (WIDTH - LEFT) / as_float(spans.len() as u64);
     let mut labels: Vec<(usize, String)> =
         spans.iter().enumerate().map(|(index, span)| (index, span.start.to_string())).collect();
     let is_midnight = |(_, time): &(usize, String)| time.ends_with("T00:00:00Z");
@@ -82,21 +72,34 @@ fn time_axis(html: &mut Html, spans: &[Span], seconds: i64) {
     if are_days && seconds < DAY {
         labels.retain(is_midnight);
     }
-    for (index, text) in labels.iter().step_by(labels.len().div_ceil(TIMES_MAX)) {
-        let x = tenths(LEFT + step * as_float(*index as u64) + step * 0.1);
+    // From the right, so that the newest label is never left out.
+    for (number, (index, text)) in labels.iter().rev().step_by(labels.len().div_ceil(TIMES_MAX)).enumerate() {
+        let x = hundredths(middle(spans, *index));
         let (day, time) = text.split_once('T').unwrap_or((text, ""));
-        time_text(html, x, TOP + HEIGHT + 18.0, day);
+        html.markup(if number % 2 == 0 { "<g class=\"time\">" } else { "<g class=\"time minor\">" });
+        html.markup("<rect class=\"tick\" width=\"1\" height=\"5\" x=\"").number(x);
+        html.markup("%\" y=\"").number(TOP + HEIGHT).markup("\"/>");
+        label(html, x, TOP + HEIGHT + 20.0, day);
         if !are_days {
-            time_text(html, x, TOP + HEIGHT + 36.0, time.get(..5).unwrap_or(time));
+            label(html, x, TOP + HEIGHT + 36.0, time.get(..5).unwrap_or(time));
         }
+        html.markup("</g>");
     }
 }
 
-/// Writes a label. At the right edge, the text ends at its position instead of beginning there.
-fn time_text(html: &mut Html, x: f64, y: f64, text: &str) {
-    let (class, x) = if x + TIME_WIDTH > WIDTH { ("time end", WIDTH) } else { ("time", x) };
-    html.markup("<text class=\"").markup(class).markup("\" x=\"").number(x).markup("\" y=\"").number(y);
-    html.markup("\">").text(text).markup("</text>");
+fn label(html: &mut Html, x: f64, y: f64, text: &str) {
+    html.markup("<text x=\"")
+        .number(x)
+        .markup("%\" y=\"")
+        .number(y)
+        .markup("\">")
+        .text(text)
+        .markup("</text>");
+}
+
+/// Returns the middle of a column, in percent.
+fn middle(spans: &[Span], index: usize) -> f64 {
+    100.0 * (as_float(index as u64) + 0.5) / as_float(spans.len() as u64)
 }
 
 /// Rounds up to 1, 2, 4, 6, 8 or 10 times a power of ten, so that half of it is a round number, too.
@@ -118,8 +121,8 @@ fn unit(seconds: i64) -> String {
     if length == 1 { name.to_owned() } else { format!("{length} {name}s") }
 }
 
-fn tenths(number: f64) -> f64 {
-    (number * 10.0).round() / 10.0
+fn hundredths(number: f64) -> f64 {
+    (number * 100.0).round() / 100.0
 }
 
 #[allow(clippy::cast_precision_loss, reason = "for pixels")]

@@ -2,6 +2,12 @@
 
 use crate::text;
 
+/// Maximum length of a name or a message, in characters. The server records no longer ones.
+const TEXT_MAX: usize = 1024;
+
+/// Length of a list's HTML after which its further items are only counted, in bytes.
+const LIST_MAX: usize = 32 * 1024;
+
 /// HTML that is being written. Markup is fixed text of this program. Text from a log goes through [`Html::text`], which
 /// escapes it; no other method accepts it.
 #[derive(Debug, Default)]
@@ -39,6 +45,35 @@ impl Html {
             }
         }
         self
+    }
+
+    /// Appends text like [`Html::text`], but leaves out the middle of a long one.
+    pub(super) fn short_text(&mut self, text: &str) -> &mut Self {
+        self.text(&text::shortened(text, TEXT_MAX))
+    }
+
+    /// Appends a list of bounded length, or nothing if there are no items.
+    pub(super) fn list<'i, T>(
+        &mut self,
+        class: &'static str,
+        items: &'i [T],
+        mut write: impl FnMut(&mut Self, &'i T),
+    ) {
+        if items.is_empty() {
+            return;
+        }
+        let end = self.0.len() + LIST_MAX;
+        self.markup("<ul class=\"").markup(class).markup("\">");
+        for (written, item) in items.iter().enumerate() {
+            if self.0.len() > end {
+                self.markup("<li>and ").count((items.len() - written) as u64);
+                self.markup(" more, which <code>etcd-warden audit show</code> prints</li>");
+                break;
+            }
+            write(self.markup("<li>"), item);
+            self.markup("</li>");
+        }
+        self.markup("</ul>");
     }
 
     /// Returns the HTML written so far, and continues with an empty text.

@@ -1,6 +1,5 @@
 //! The whole page.
 
-use std::collections::HashMap;
 use std::io::{self, Write};
 
 use base64::Engine;
@@ -10,11 +9,13 @@ use crate::audit::query::{Newest, Recorded, Summary, Time};
 
 use super::chart::chart;
 use super::html::Html;
-use super::records::record;
+use super::records::{Options, Rendered};
+use super::repeats::Groups;
 use super::tables::{Table, sentence, table};
 
 pub(crate) const STYLE: &str = include_str!("page.css");
-const SCRIPT: &str = include_str!("page.js");
+pub(crate) const LIST_SCRIPT: &str = include_str!("list.js");
+const SCRIPT: &str = concat!(include_str!("list.js"), include_str!("page.js"));
 
 /// The content of a page.
 pub struct Report<'r> {
@@ -44,35 +45,26 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
     insight(&mut html, report);
     overview(&mut html, report);
     if report.summary.records > 0 {
-        filter(&mut html, report);
-        out.write_all(html.take().as_bytes())?;
-        for (recorded, times) in without_repeats(report.newest) {
-            record(&mut html, recorded, times);
-            out.write_all(html.take().as_bytes())?;
+        let groups = group_repeats(report.newest);
+        let options = Options { about_rule: report.about_rule, is_found_rejected: false };
+        list_heading(&mut html, report, groups.newest_first().len());
+        out.write_all(html.markup("<div class=\"records\">\n").take().as_bytes())?;
+        for (_, group) in groups.newest_first() {
+            out.write_all(Rendered::new(group.newest, &options).to_html(group.times).as_bytes())?;
         }
+        html.markup("</div>\n");
         left_out(&mut html, report);
     }
-    html.markup("</main><script>").markup(SCRIPT).markup("</script></body></html>\n");
+    html.markup("</main><script type=\"module\">").markup(SCRIPT).markup("</script></body></html>\n");
     out.write_all(html.take().as_bytes())
 }
 
-/// Returns the records, newest first, with the number of times that the same manifest was sent. Tools try again and again.
-fn without_repeats(newest: &Newest) -> Vec<(&Recorded, u64)> {
-    let mut found: Vec<(&Recorded, u64)> = Vec::new();
-    let mut known: HashMap<_, usize> = HashMap::new();
-    for recorded in newest.kept().rev() {
-        let Recorded { entry, .. } = recorded;
-        let violations: Vec<_> =
-            entry.violations.iter().map(|found| (&found.field, &found.message)).collect();
-        let key = (entry.object(), &entry.object.hash, &entry.user.name, entry.decision, violations);
-        if let Some((_, times)) = known.get(&key).and_then(|index| found.get_mut(*index)) {
-            *times += 1;
-        } else {
-            known.insert(key, found.len());
-            found.push((recorded, 1));
-        }
+fn group_repeats(newest: &Newest) -> Groups<&Recorded> {
+    let mut groups = Groups::new(usize::MAX);
+    for recorded in newest.kept() {
+        groups.add(recorded, recorded);
     }
-    found
+    groups
 }
 
 fn head(html: &mut Html) {
@@ -165,23 +157,16 @@ fn overview(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     html.markup("</div>\n");
 }
 
-/// Writes the filter form. It stays hidden until the script shows it, because it does nothing without the script.
-fn filter(html: &mut Html, Report { newest, summary, .. }: &Report<'_>) {
+fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, entries: usize) {
     html.markup("<h2 id=\"records\">Records, newest first</h2>\n");
     if newest.left_out() > 0 {
         let shown = summary.records - newest.left_out();
         html.markup("<p class=\"note\">The newest ").count(shown).markup(" of ").count(summary.records);
         html.markup(plural(shown, " is", " are")).markup(" on this page; the rest is counted above.</p>\n");
     }
-    if (without_repeats(newest).len() as u64) < summary.records - newest.left_out() {
+    if (entries as u64) < summary.records - newest.left_out() {
         html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
     }
-    html.markup("<form id=\"filter\" role=\"search\" hidden><label>Text <input type=\"search\" name=\"text\" autocomplete=\"off\"></label>");
-    html.markup("<label>Rule <select name=\"rule\"><option value=\"\">all</option></select></label>");
-    html.markup(
-        "<label>Namespace <select name=\"namespace\"><option value=\"\">all</option></select></label>",
-    );
-    html.markup("<button type=\"reset\">Show all</button> <output aria-live=\"polite\"></output></form>\n");
 }
 
 fn left_out(html: &mut Html, Report { newest, command, .. }: &Report<'_>) {
@@ -250,17 +235,19 @@ mod tests {
                 record.object.hash = hash.to_owned();
             }));
         }
-        let shown = without_repeats(&newest);
+        let groups = group_repeats(&newest);
         let shown: Vec<_> =
-            shown.iter().map(|(recorded, times)| (recorded.entry.uid.as_str(), *times)).collect();
+            groups.newest_first().map(|(_, it)| (it.newest.entry.uid.as_str(), it.times)).collect();
         assert_eq!(shown, [("again", 2), ("other", 1)]);
     }
 
     #[test]
-    fn page_without_records_has_no_form_or_chart() {
+    fn page_without_records_has_no_list_or_chart() {
         let page = page_of(0, 3);
         assert!(
-            page.contains("<b>No record fits</b>") && !page.contains("<form") && !page.contains("<svg"),
+            page.contains("<b>No record fits</b>")
+                && !page.contains("class=\"records\"")
+                && !page.contains("<svg"),
             "{page}"
         );
     }
@@ -291,9 +278,9 @@ mod tests {
     #[test]
     fn policy_allows_only_own_script_and_style() {
         let page = page_of(0, 0);
-        for (element, text) in [("style", STYLE), ("script", SCRIPT)] {
+        for (element, attributes, text) in [("style", "", STYLE), ("script", " type=\"module\"", SCRIPT)] {
             assert!(page.contains(&format!("{element}-src 'sha256-{}'", digest(text))));
-            assert!(page.contains(&format!("<{element}>{text}</{element}>")));
+            assert!(page.contains(&format!("<{element}{attributes}>{text}</{element}>")));
             assert!(!text.contains("</"), "{element}");
         }
         assert!(page.contains("default-src 'none'") && !page.contains("unsafe-"));

@@ -1,77 +1,85 @@
-//! Writes each record, which the reader can expand.
+//! Writes one entry of the list of records, for the report and for the live page. The reader can expand it.
 
-use std::collections::BTreeSet;
+use crate::audit::Decision;
+use crate::audit::query::{Entry, Recorded};
 
-use serde_json::Value;
-
-use crate::audit::Before;
-use crate::audit::query::{Entry, Evidence, Recorded};
-use crate::manifest;
-use crate::text::shortened;
-
+use super::evidence::{before, manifest};
 use super::html::Html;
+use super::violations::{brief, rule_ids, violations, warnings};
 
-/// Maximum length of a manifest when shown, in bytes. A page with a thousand of them still opens at once.
-const MANIFEST_MAX: usize = 16 * 1024;
-
-/// Maximum length of the message in a closed record, in bytes.
-const MESSAGE_MAX: usize = 400;
-
-/// Maximum length of the value in that message, in characters.
-const VALUE_MAX: usize = 48;
-
-/// Maximum length of a previous value when shown, in characters.
-const BEFORE_MAX: usize = 400;
-
-/// Shortens the quoted value of a message, and leaves the explanation after it whole.
-fn with_short_value(message: &str) -> String {
-    let parts = message.split_once(": \"").and_then(|(cause, rest)| Some((cause, rest.split_once("\": ")?)));
-    parts.map_or_else(
-        || message.to_owned(),
-        |(cause, (value, why))| format!("{cause}: \"{}\": {why}", shortened(value, VALUE_MAX)),
-    )
+/// What a page knows about its records.
+pub(crate) struct Options<'o> {
+    /// Returns what a rule requires, if the rule is known.
+    pub(crate) about_rule: &'o dyn Fn(&str) -> Option<&'static str>,
+    /// Whether the page has only those records of `/mutate` whose request the CRD has rejected.
+    pub(crate) is_found_rejected: bool,
 }
 
-/// Writes one record. `times` is how often the same manifest was sent.
-pub(super) fn record(html: &mut Html, recorded: &Recorded, times: u64) {
-    let (entry, evidence) = (&recorded.entry, recorded.evidence());
-    html.markup("<details class=\"record\" data-namespace=\"").text(&entry.object.namespace);
-    html.markup("\" data-rules=\"").text(&entry.rules().join(" ")).markup("\"><summary>");
-    head(html, entry);
-    if times > 1 {
-        html.markup("<span class=\"times\">").count(times).markup(" times</span> ");
-    }
-    if let Some(violation) = entry.violations.first() {
-        let message = format!("{}: {}", violation.field, with_short_value(&violation.message));
-        html.markup("<span class=\"why\">").text(beginning(&message, MESSAGE_MAX));
-        html.markup(if message.len() > MESSAGE_MAX { "…</span>" } else { "</span>" });
-    }
-    html.markup("</summary>");
-    facts(html, entry);
-    violations(html, entry);
-    before(html, evidence.before.as_deref().unwrap_or_default());
-    manifest(html, entry, evidence);
-    html.markup("</details>\n");
+/// A record as HTML, before and after the place for the number of its repeats. Its length is bounded, whatever the
+/// record contains.
+#[derive(Debug)]
+pub(crate) struct Rendered {
+    head: String,
+    rest: String,
 }
 
-fn head(html: &mut Html, entry: &Entry) {
-    html.markup("<time>").text(&entry.time.to_the_second()).markup("</time> <span class=\"decision ");
-    html.markup(entry.decision.word()).markup("\">").markup(entry.decision.word()).markup("</span> <span>");
-    html.text(&entry.operation())
-        .markup("</span> <b>")
-        .text(&entry.object())
-        .markup("</b> <span class=\"user\">");
-    html.text(&entry.user.name).markup("</span> ");
-    for rule in entry.rules() {
-        html.markup("<code>").text(rule).markup("</code> ");
+impl Rendered {
+    /// Renders a record.
+    pub(crate) fn new(recorded: &Recorded, options: &Options<'_>) -> Self {
+        let (entry, evidence) = (&recorded.entry, recorded.evidence());
+        let mut html = Html::default();
+        html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
+        html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
+        request(&mut html, entry, options);
+        let head = html.take();
+        brief(&mut html, entry);
+        html.markup("</summary>");
+        violations(&mut html, entry, options.about_rule);
+        warnings(&mut html, entry);
+        html.markup("<div class=\"evidence\">");
+        if let Some(value) = &evidence.manifest {
+            manifest(html.markup("<div>"), entry, value);
+            html.markup("</div>");
+        }
+        html.markup("<div>");
+        before(&mut html, evidence.before.as_deref().unwrap_or_default());
+        facts(&mut html, entry);
+        Self { head, rest: html.markup("</div></div></details>\n").take() }
     }
+
+    /// Returns the entry of a request that was sent so many times.
+    pub(crate) fn to_html(&self, times: u64) -> String {
+        let mut repeats = Html::default();
+        if times > 1 {
+            repeats.markup("<span class=\"times\">").count(times).markup(" times</span> ");
+        }
+        format!("{}{}{}", self.head, repeats.take(), self.rest)
+    }
+}
+
+/// Writes when, by whom and for which object the request was made.
+fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
+    let is_by_crd = entry.decision == Decision::Found && options.is_found_rejected;
+    let decision = if is_by_crd { Decision::Rejected.word() } else { entry.decision.word() };
+    html.markup("<time>").text(&entry.time.to_the_second()).markup("</time> ");
+    html.markup("<span class=\"decision ").markup(decision).markup("\">").markup(decision).markup("</span> ");
+    html.markup("<span>").short_text(&entry.operation()).markup("</span> ");
+    html.markup("<b>").short_text(&entry.object()).markup("</b> ");
+    html.markup("<span class=\"user\">").short_text(&entry.user.name);
+    if entry.dry_run {
+        html.markup(", dry run");
+    }
+    if is_by_crd {
+        html.markup(", rejected by the CRD");
+    }
+    html.markup("</span> ");
 }
 
 fn facts(html: &mut Html, entry: &Entry) {
     let groups = entry.user.groups.join(", ");
     let code = entry.code.map(|code| code.to_string()).unwrap_or_default();
     let dry_run = if entry.dry_run { "yes: nothing would have been stored" } else { "" };
-    html.markup("<dl>");
+    html.markup("<h3>Request</h3><dl>");
     for (name, value) in [
         ("Time", entry.time.text.as_str()),
         ("Review", &entry.uid),
@@ -83,115 +91,25 @@ fn facts(html: &mut Html, entry: &Entry) {
         ("Answer", entry.message.as_deref().unwrap_or_default()),
     ] {
         if !value.is_empty() {
-            html.markup("<dt>").markup(name).markup("</dt><dd>").text(value).markup("</dd>");
+            html.markup("<dt>").markup(name).markup("</dt><dd>").short_text(value).markup("</dd>");
         }
     }
     html.markup("</dl>");
 }
 
-fn violations(html: &mut Html, entry: &Entry) {
-    if !entry.violations.is_empty() {
-        html.markup("<ul class=\"violations\">");
-        for violation in &entry.violations {
-            html.markup("<li><code class=\"field\">").text(&violation.field).markup("</code> ");
-            html.text(&violation.message).markup("</li>");
-        }
-        if entry.violations_left_out > 0 {
-            html.markup("<li>and ")
-                .count(entry.violations_left_out as u64)
-                .markup(" more, which the record leaves out</li>");
-        }
-        html.markup("</ul>");
-    }
-    if !entry.warnings.is_empty() {
-        html.markup("<ul class=\"warnings\">");
-        for warning in &entry.warnings {
-            html.markup("<li>").text(warning).markup("</li>");
-        }
-        html.markup("</ul>");
-    }
-}
-
-/// Writes what was stored before an update, only for the fields that it would have changed.
-fn before(html: &mut Html, before: &[Before]) {
-    if before.is_empty() {
-        return;
-    }
-    html.markup("<h3>Stored before</h3><ul class=\"before\">");
-    for Before { path, value } in before {
-        html.markup("<li><code class=\"field\">").text(path.as_str()).markup("</code> ");
-        match value {
-            Some(value) => {
-                html.markup("<code>").text(&shortened(&value.to_string(), BEFORE_MAX)).markup("</code>");
-            }
-            None => {
-                html.markup("nothing");
-            }
-        }
-        html.markup("</li>");
-    }
-    html.markup("</ul>");
-}
-
-fn manifest(html: &mut Html, entry: &Entry, evidence: Evidence) {
-    let Some(manifest) = evidence.manifest else { return };
-    let text = yaml(&manifest);
-    let shown = beginning(&text, MANIFEST_MAX);
-    let wrong = wrong_lines(&text, entry);
-    html.markup("<h3>Manifest</h3><pre>");
-    for (number, line) in shown.lines().enumerate() {
-        if wrong.contains(&number) {
-            let text = line.trim_start();
-            html.text(line.get(..line.len() - text.len()).unwrap_or_default());
-            html.markup("<mark>").text(text).markup("</mark>\n");
-        } else {
-            html.text(line).markup("\n");
-        }
-    }
-    html.markup("</pre>");
-    if shown.len() < text.len() {
-        html.markup("<p class=\"note\">").count((text.len() - shown.len()) as u64);
-        html.markup(if text.len() - shown.len() == 1 { " byte" } else { " bytes" });
-        html.markup(" more: <code>etcd-warden audit show ").text(&entry.uid).markup("</code></p>");
-    }
-}
-
-/// Returns the numbers of the manifest's lines, from 0, where something is wrong or missing.
-fn wrong_lines(yaml: &str, entry: &Entry) -> BTreeSet<usize> {
-    let file = manifest::read(yaml);
-    let Some(root) = file.documents.first().map(|document| document.root(yaml)) else {
-        return BTreeSet::new();
-    };
-    let starts = entry.violations.iter().map(|violation| root.at_field(&violation.field).span.start);
-    starts.map(|start| yaml.get(..start).unwrap_or_default().matches('\n').count()).collect()
-}
-
-fn yaml(manifest: &Value) -> String {
-    serde_saphyr::to_string(manifest).unwrap_or_else(|_| manifest.to_string())
-}
-
-/// Returns the first whole lines of a text, at most `most` bytes. If the first line is longer, returns its beginning.
-fn beginning(text: &str, most: usize) -> &str {
-    if text.len() <= most {
-        return text;
-    }
-    let cut = text.get(..text.floor_char_boundary(most)).unwrap_or_default();
-    cut.rfind('\n').and_then(|at| text.get(..=at)).unwrap_or(cut)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::super::evidence::{MANIFEST_MAX, beginning};
     use super::*;
     use crate::audit::query::item::tests::recorded;
-    use crate::audit::{Finding, Manifest};
+    use crate::audit::{Before, Finding, Manifest};
     use serde_json::json;
 
     const HOSTILE: &str = "<script>alert(\"1\")</script>'\u{202e}\u{2028}";
 
     fn written(change: impl FnOnce(&mut crate::audit::Record)) -> String {
-        let mut html = Html::default();
-        record(&mut html, &recorded(change), 1);
-        html.take()
+        let options = Options { about_rule: &|_| None, is_found_rejected: false };
+        Rendered::new(&recorded(change), &options).to_html(1)
     }
 
     #[test]
@@ -221,6 +139,54 @@ mod tests {
             assert!(!html.contains(forbidden), "{forbidden:?} is in {html:.3000}");
         }
         assert!(html.matches("&lt;script&gt;").count() > 12, "{html:.3000}");
+    }
+
+    fn finding(rule: &'static str, field: &str, message: &str) -> Finding {
+        Finding {
+            rule,
+            field: field.into(),
+            cause: "FieldValueInvalid",
+            message: format!("{message} [{rule}]"),
+        }
+    }
+
+    #[test]
+    fn open_record_names_each_rule_once_with_fixes() {
+        let html = written(|record| {
+            record.violations = vec![
+                finding("ports", "spec.a", "is 0; write 1"),
+                finding("labels", "spec.b", "is long"),
+                finding("ports", "spec.c", "is taken. Write another"),
+            ];
+            record.warnings = vec![
+                "would be rejected: spec.a: is 0; write 1 [ports]".into(),
+                "spec.d: is odd [even-replicas]".into(),
+            ];
+        });
+        let (closed, open) = html.split_once("<summary>").unwrap().1.split_once("</summary>").unwrap();
+        for part in [closed, open] {
+            assert_eq!((part.matches("ports").count(), part.matches("labels").count()), (1, 1), "{part}");
+            assert!(part.contains("<b>Fix:</b> write 1<"), "{part}");
+        }
+        assert!(closed.contains("and 2 more") && open.contains("<b>Fix:</b> write another<"), "{html}");
+        assert!(open.contains("[even-replicas]"), "{open}");
+    }
+
+    #[test]
+    fn entry_of_a_huge_record_is_short() {
+        let long = "\"".repeat(20_000);
+        let html = written(|record| {
+            for text in [&mut record.uid, &mut record.object.namespace, &mut record.user.name] {
+                long.clone_into(text);
+            }
+            record.violations = vec![finding("ports", &long, &long); 50];
+            record.warnings = vec!["w".into(); 50_000];
+            let before = Before { path: jsonptr::PointerBuf::from_tokens([&long]), value: None };
+            record.before = Some(vec![before; 50]);
+            record.manifest = Manifest::of(&json!({"a": vec![&long; 60]}));
+        });
+        assert!(html.len() < 300_000, "{} bytes", html.len());
+        assert_eq!(html.matches("more, which <code>etcd-warden audit show").count(), 3);
     }
 
     #[test]

@@ -1,0 +1,98 @@
+//! Writes a record's violations and warnings. Each rule is named once, and each fix has its own line.
+
+use crate::audit::query::{Entry, Found};
+use crate::diagnostics::Sentence;
+use crate::text::shortened;
+
+use super::html::Html;
+use super::tables::sentence;
+
+/// Maximum number of rules that a record names: more than the catalogue has.
+const RULES_MAX: usize = 128;
+
+/// Maximum length of a rule's id, in characters.
+const ID_MAX: usize = 64;
+
+/// Maximum length of what is wrong in a closed record, in characters.
+const PROBLEM_MAX: usize = 400;
+
+/// Maximum length of the value in that text, in characters.
+const VALUE_MAX: usize = 48;
+
+/// Number of violations whose fields are compared with the warnings: as many as the server records.
+const COMPARED_MAX: usize = 1000;
+
+/// Returns the ids of the violated rules.
+pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
+    entry.rules().into_iter().take(RULES_MAX).map(|id| shortened(id, ID_MAX)).collect()
+}
+
+/// Writes what a closed record shows: the rules, and the first violation.
+pub(super) fn brief(html: &mut Html, entry: &Entry) {
+    html.markup("<span class=\"brief\">");
+    for id in rule_ids(entry) {
+        html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
+    }
+    if let Some(first) = entry.violations.first() {
+        let Sentence { what, help } = Sentence::read(&first.message, &first.rule);
+        let what = shortened(&with_short_value(&what), PROBLEM_MAX);
+        violation(html, &first.field, &Sentence { what, help });
+        let more = (entry.violations.len() - 1).saturating_add(entry.violations_left_out);
+        if more > 0 {
+            html.markup("<span class=\"problem\">and ").count(more as u64).markup(" more</span>");
+        }
+    } else if let Some(message) = &entry.message {
+        html.markup("<span class=\"problem\">").text(&shortened(message, PROBLEM_MAX)).markup("</span>");
+    }
+    html.markup("</span>");
+}
+
+/// Writes the violations by rule, each rule with what it requires.
+pub(super) fn violations(html: &mut Html, entry: &Entry, about_rule: &dyn Fn(&str) -> Option<&'static str>) {
+    let mut sorted: Vec<&Found> = entry.violations.iter().collect();
+    sorted.sort_by_key(|found| found.rule.as_str());
+    let mut rule = None;
+    html.list("violations", &sorted, |html, found| {
+        if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
+            html.markup("<p><code class=\"rule\">").text(&shortened(&found.rule, ID_MAX)).markup("</code> ");
+            sentence(html, about_rule(&found.rule).unwrap_or_default());
+            html.markup("</p>");
+        }
+        violation(html, &found.field, &Sentence::read(&found.message, &found.rule));
+    });
+    if entry.violations_left_out > 0 {
+        html.markup("<p class=\"note\">and ").count(entry.violations_left_out as u64);
+        html.markup(" more, which the record leaves out</p>");
+    }
+}
+
+/// Writes the warnings, except those that repeat a violation: a request that isn't rejected gets one for each.
+pub(super) fn warnings(html: &mut Html, entry: &Entry) {
+    let violations = entry.violations.iter().take(COMPARED_MAX);
+    let marks: Vec<_> = violations.map(|it| (format!("{}: ", it.field), format!(" [{}]", it.rule))).collect();
+    let is_repeat = |warning: &str| {
+        let text = warning.strip_prefix("would be rejected: ").unwrap_or(warning);
+        marks.iter().any(|(field, rule)| text.starts_with(field) && text.ends_with(rule))
+    };
+    let warnings: Vec<_> = entry.warnings.iter().filter(|warning| !is_repeat(warning)).collect();
+    html.list("warnings", &warnings, |html, warning| {
+        html.short_text(warning);
+    });
+}
+
+fn violation(html: &mut Html, field: &str, Sentence { what, help }: &Sentence) {
+    html.markup("<span class=\"problem\"><code>").short_text(field).markup("</code>: ");
+    html.short_text(what).markup("</span> ");
+    if let Some(help) = help {
+        html.markup("<span class=\"fix\"><b>Fix:</b> ").short_text(help).markup("</span> ");
+    }
+}
+
+/// Shortens the quoted value of a message, and leaves the explanation after it whole.
+fn with_short_value(message: &str) -> String {
+    let parts = message.split_once(": \"").and_then(|(cause, rest)| Some((cause, rest.split_once("\": ")?)));
+    parts.map_or_else(
+        || message.to_owned(),
+        |(cause, (value, why))| format!("{cause}: \"{}\": {why}", shortened(value, VALUE_MAX)),
+    )
+}
