@@ -6,11 +6,13 @@
 //! | `fleet` | watches all Etcds, and keeps one row for each |
 //! | `recoverable` | the periods, snapshots and requests in a store |
 //! | `rejected` | follows audit logs |
+//! | `rejection` | what is kept of one record |
 //! | `page/` | the page, which the program contains |
 
 mod fleet;
 mod recoverable;
 mod rejected;
+mod rejection;
 mod routes;
 
 use std::io;

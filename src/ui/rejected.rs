@@ -1,21 +1,21 @@
 //! Follows audit logs, and keeps their newest rejections.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::rejection::Rejection;
 use crate::audit::Decision;
-use crate::audit::query::{Entry, Item, Log, LogError, Pairs};
-use crate::rules::RULES;
+use crate::audit::query::{Item, Log, LogError, Pairs, Recorded};
+use crate::audit::report::Groups;
 
-/// Number of rejections that are kept, and of the violations of each.
-const RECORDS_MAX: usize = 200;
-const VIOLATIONS_MAX: usize = 20;
+/// Number of entries that are kept. All repeats of a request are one entry.
+const ENTRIES_MAX: usize = 200;
+/// Number of records that wait for the collector. Each can have 8 MiB.
+const WAITING_MAX: usize = 8;
 /// After this time without a record, one of `/mutate` has no partner: the CRD has rejected its request.
 const QUIET: Duration = Duration::from_secs(1);
 
@@ -28,23 +28,21 @@ pub(crate) enum FollowError {
     Thread(#[from] std::io::Error),
 }
 
-#[derive(Default)]
 struct Found {
-    /// By time, and then by their number.
-    newest: BTreeMap<(Timestamp, u64), Value>,
-    count: u64,
+    groups: Groups<Rejection>,
     skipped: u64,
     /// Why later records may be missing.
     notes: Vec<String>,
 }
 
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(crate) struct Rejected(Arc<Mutex<Found>>);
 
 impl Rejected {
     /// Starts a thread for each log, and one that collects. They exit with the process.
     pub(crate) fn follow(paths: &[PathBuf]) -> Result<Self, FollowError> {
-        let (rejected, (sender, receiver)) = (Self::default(), sync_channel(64));
+        let found = Found { groups: Groups::new(ENTRIES_MAX), skipped: 0, notes: Vec::new() };
+        let (rejected, (sender, receiver)) = (Self(Arc::new(Mutex::new(found))), sync_channel(WAITING_MAX));
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
         for path in paths {
             let log = Log::open(path)?.follow();
@@ -70,12 +68,12 @@ impl Rejected {
             let next = receiver.recv_timeout(QUIET);
             let (is_quiet, is_over) = (next.is_err(), matches!(next, Err(RecvTimeoutError::Disconnected)));
             match next {
-                Ok(Ok(recorded)) => pairs.add(recorded).iter().for_each(|recorded| self.add(&recorded.entry)),
+                Ok(Ok(recorded)) => pairs.add(recorded).iter().for_each(|recorded| self.add(recorded)),
                 Ok(Err(_)) => self.found().skipped += 1,
                 Err(_) => {}
             }
             while let Some(alone) = pairs.next_alone(is_quiet) {
-                self.add(&alone.entry);
+                self.add(&alone);
             }
             if is_over {
                 return;
@@ -83,34 +81,30 @@ impl Rejected {
         }
     }
 
-    /// Keeps no manifest.
-    fn add(&self, entry: &Entry) {
-        if entry.decision == Decision::Allowed {
-            return;
-        }
-        let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|it| {
-            let about = RULES.iter().find(|rule| rule.id == it.rule).map(|rule| rule.summary);
-            json!({"rule": it.rule, "field": it.field, "message": it.message, "about": about})
-        });
-        let record = json!({
-            "time": entry.time.at.as_millisecond(), "decision": entry.decision.word(), "operation": entry.operation(),
-            "object": entry.object(), "user": entry.user.name, "dryRun": entry.dry_run,
-            "message": entry.message.as_ref().filter(|_| entry.violations.is_empty()),
-            "violations": violations.collect::<Vec<_>>(),
-            "more": entry.violations.len().saturating_sub(VIOLATIONS_MAX) + entry.violations_left_out,
-        });
-        let mut found = self.found();
-        found.count += 1;
-        let key = (entry.time.at, found.count);
-        found.newest.insert(key, record);
-        if found.newest.len() > RECORDS_MAX {
-            found.newest.pop_first();
+    fn add(&self, recorded: &Recorded) {
+        if recorded.entry.decision != Decision::Allowed {
+            let rejection = Rejection::new(recorded);
+            self.found().groups.add(recorded, rejection);
         }
     }
 
+    /// Returns the newest record of each entry, without its manifest.
     pub(super) fn to_json(&self) -> Value {
         let found = self.found();
-        json!({"records": found.newest.values().rev().collect::<Vec<_>>(), "count": found.count, "skipped": found.skipped, "notes": found.notes})
+        let records: Vec<_> =
+            found.groups.newest_first().map(|(_, it)| it.newest.to_json(it.times)).collect();
+        json!({"records": records, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes})
+    }
+
+    /// Returns all entries for a page that has seen `count` records. Only those that have changed since have HTML.
+    pub(super) fn entries_after(&self, count: u64) -> Value {
+        let found = self.found();
+        let entries = found.groups.newest_first().map(|((time, number), group)| {
+            let html = (group.last > count).then(|| group.newest.to_html(group.times));
+            json!({"id": group.first, "rank": [time.as_millisecond(), number], "times": group.times, "html": html})
+        });
+        let entries: Vec<_> = entries.collect();
+        json!({"entries": entries, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes})
     }
 }
 

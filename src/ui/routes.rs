@@ -16,13 +16,15 @@ use crate::remote::Named;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 const STYLE: &str = "text/css; charset=utf-8";
-const FILES: [(&str, &str, &str); 7] = [
+const FILES: [(&str, &str, &str); 9] = [
     ("", "text/html; charset=utf-8", include_str!("page/index.html")),
     ("report.css", STYLE, crate::audit::report::STYLE),
     ("ui.css", STYLE, include_str!("page/ui.css")),
     ("main.js", SCRIPT, include_str!("page/main.js")),
     ("dom.js", SCRIPT, include_str!("page/dom.js")),
     ("views.js", SCRIPT, include_str!("page/views.js")),
+    ("list.js", SCRIPT, crate::audit::report::LIST_SCRIPT),
+    ("rejected.js", SCRIPT, include_str!("page/rejected.js")),
     ("backups.js", SCRIPT, include_str!("page/backups.js")),
 ];
 
@@ -30,7 +32,7 @@ const HEADERS: [(&str, &str); 5] = [
     (
         "content-security-policy",
         "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; \
-         form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+         form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types entry",
     ),
     ("referrer-policy", "no-referrer"),
     ("x-content-type-options", "nosniff"),
@@ -96,6 +98,9 @@ impl Sources {
                 json!({"etcds": self.cluster.is_some(), "store": self.store.is_some(), "rejected": self.rejected.is_some()})
             }
             (["api", "rejected"], .., Some(rejected)) => rejected.to_json(),
+            (["api", "rejected", "after", count], .., Some(rejected)) if let Ok(count) = count.parse() => {
+                rejected.entries_after(count)
+            }
             (["api", "etcds"], Some((_, fleet)), ..) => fleet.to_json().await?,
             (["api", "store", until, length], _, Some((store, words)), _) => {
                 let Some(window) = Window::parse(until, length) else { return Ok(None) };

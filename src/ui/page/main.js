@@ -1,7 +1,8 @@
 // Chooses the view, and keeps it current.
 import { backups } from './backups.js';
 import { fill, h, time } from './dom.js';
-import { etcd, etcds, rejected } from './views.js';
+import { rejected } from './rejected.js';
+import { etcd, etcds } from './views.js';
 
 const PATIENCE = 20_000;
 const main = document.querySelector('main');

@@ -1,4 +1,4 @@
-// The list of Etcds, one Etcd, and the rejected manifests.
+// The list of Etcds, and one Etcd.
 import { badge, command, count, fill, h, note, table, time } from './dom.js';
 
 const PAGE = 100;
@@ -72,27 +72,6 @@ export function etcd(poll, name, backups) {
     const event = ({ time: when, reason, message, type }) => [`${time(when)} `, h('b', { class: type === 'Warning' ? 'bad' : '' }, reason), `: ${message}`];
     fill(bottom, titled('Recommendations', it.recommendations.map((advice) => command(`${advice.action}: ${advice.evidence}`, advice.command))),
       listed('Last events', (it.events ?? []).toReversed().map(event)));
-  });
-  return section;
-}
-
-function rejection({ time: when, decision, operation, object, user, dryRun, message, violations, more }) {
-  const violation = ({ rule, field, message: fix, about }) => h('li', {},
-    h('code', { class: 'field' }, field), `: ${fix}`, h('span', { class: 'why' }, 'Rule ', h('code', {}, rule), about && [': ', about.split('`').map((part, at) => (at % 2 ? h('code', {}, part) : part))]));
-  return h('article', { class: 'rejection' },
-    h('p', {}, badge(decision === 'warned' ? 'warned' : 'rejected'), ' ', h('time', {}, time(when)), ` ${operation} `, h('b', {}, object),
-      h('span', { class: 'user' }, ` by ${user}`, dryRun && ', dry run', decision === 'found' && ', by the CRD')),
-    h('ul', { class: 'violations' }, violations.map(violation), message && h('li', {}, message), more > 0 && h('li', {}, `${more} more`)));
-}
-
-export function rejected(poll) {
-  const section = h('section', {});
-  poll(section, () => 'rejected', ({ records, count: all, skipped, notes }) => {
-    fill(section,
-      h('div', {}, notes.map((text) => h('p', { class: 'insight' }, text)),
-        note(`${count(all, 'request')}${all > records.length ? `, the newest ${records.length} here` : ''}. Times are UTC. `,
-          skipped > 0 && `Skipped, since they are no records: ${count(skipped, 'line')}. `, 'etcd-warden explain RULE shows an example with its fix.')),
-      records.map(rejection));
   });
   return section;
 }

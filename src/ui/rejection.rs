@@ -1,0 +1,74 @@
+//! What the live page keeps of one record. Its size is bounded, whatever the record contains.
+
+use serde_json::{Value, json};
+
+use crate::audit::query::{Entry, Recorded};
+use crate::audit::report::{Options, Rendered};
+use crate::rules::RULES;
+use crate::text::shortened;
+
+/// Length in bytes up to which a record is kept whole.
+const WHOLE_MAX: usize = 32 * 1024;
+/// Number of violations in the JSON of a record.
+const VIOLATIONS_MAX: usize = 20;
+/// Maximum length of a text in that JSON, in characters. The server records no longer names or messages.
+const TEXT_MAX: usize = 1024;
+
+pub(super) enum Rejection {
+    /// Rendered only when a page asks: most records of a long log are displaced before that.
+    Whole(Box<Recorded>),
+    /// A record that is too long to keep.
+    Shortened { rendered: Rendered, json: Value },
+}
+
+impl Rejection {
+    pub(super) fn new(recorded: &Recorded) -> Self {
+        if recorded.line().len() <= WHOLE_MAX {
+            Self::Whole(Box::new(recorded.clone()))
+        } else {
+            Self::Shortened { rendered: render(recorded), json: describe(&recorded.entry) }
+        }
+    }
+
+    /// Returns the entry of a request that was sent so many times.
+    pub(super) fn to_html(&self, times: u64) -> String {
+        match self {
+            Self::Whole(recorded) => render(recorded).to_html(times),
+            Self::Shortened { rendered, .. } => rendered.to_html(times),
+        }
+    }
+
+    /// Returns the record without its manifest.
+    pub(super) fn to_json(&self, times: u64) -> Value {
+        let mut json = match self {
+            Self::Whole(recorded) => describe(&recorded.entry),
+            Self::Shortened { json, .. } => json.clone(),
+        };
+        if let Some(fields) = json.as_object_mut() {
+            fields.insert("times".to_owned(), times.into());
+        }
+        json
+    }
+}
+
+fn about_rule(id: &str) -> Option<&'static str> {
+    RULES.iter().find(|rule| rule.id == id).map(|rule| rule.summary)
+}
+
+fn render(recorded: &Recorded) -> Rendered {
+    Rendered::new(recorded, &Options { about_rule: &about_rule, is_found_rejected: true })
+}
+
+fn describe(entry: &Entry) -> Value {
+    let short = |text: &str| shortened(text, TEXT_MAX);
+    let violations = entry.violations.iter().take(VIOLATIONS_MAX).map(|it| {
+        json!({"rule": short(&it.rule), "field": short(&it.field), "message": short(&it.message), "about": about_rule(&it.rule)})
+    });
+    json!({
+        "time": entry.time.at.as_millisecond(), "decision": entry.decision.word(), "operation": short(&entry.operation()),
+        "object": short(&entry.object()), "user": short(&entry.user.name), "dryRun": entry.dry_run,
+        "message": entry.message.as_deref().filter(|_| entry.violations.is_empty()).map(short),
+        "violations": violations.collect::<Vec<_>>(),
+        "more": entry.violations.len().saturating_sub(VIOLATIONS_MAX).saturating_add(entry.violations_left_out),
+    })
+}
