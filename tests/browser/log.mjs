@@ -10,7 +10,7 @@ export function log(count) {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-function record(number, count) {
+export function record(number, count) {
   const rule = RULES[Math.floor(Math.sqrt(number)) % RULES.length];
   const namespace = number === 1 ? HOSTILE : `team-${number % 40}`;
   const update = rule === 'replicas-no-shrink';

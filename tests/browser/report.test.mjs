@@ -7,6 +7,7 @@ import { after, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { launch, screenshots } from './chromium.mjs';
 import { HOSTILE, log } from './log.mjs';
+import { look } from './ui.mjs';
 
 let browser;
 let folder;
@@ -119,6 +120,28 @@ test('fifty thousand records open at once', async () => {
   await page.evaluate(() => window.scrollTo(0, 0));
   await shot(page, '50000');
   await close();
+});
+
+test('on a telephone, the chart has all columns and readable labels', async () => {
+  const sample = join(folder, 'sample.html');
+  execFileSync(process.env.ETCD_WARDEN, ['audit', 'report', '--html', sample, '../audit/sample.log']);
+  for (const path of [sample, report(1), report(3), report(200)]) {
+    const { page, close } = await open(path, { viewport: { width: 390, height: 844 } });
+    const boxes = (selector) => page.locator(selector).evaluateAll((all) => all.map((it) => it.getBoundingClientRect().toJSON()));
+    const [columns, labels] = [await boxes('.column'), await boxes('figure text:visible')];
+    assert.ok(columns.length > 0 && labels.length > 2);
+    for (const { left, right } of [...columns, ...labels]) assert.ok(left >= 0 && right <= 390, `${path}: from ${left} to ${right}`);
+    for (const label of labels) {
+      assert.ok(label.height >= 12, `${path}: a label is ${label.height} pixels high`);
+      const touched = labels.filter((it) => it.left < label.right && label.left < it.right && it.top < label.bottom && label.top < it.bottom);
+      assert.deepEqual(touched, [label]);
+    }
+    if (path === sample) {
+      await page.locator('.record summary').first().click();
+      await look(page, 'report', 3000);
+    }
+    await close();
+  }
 });
 
 test('it fits a telephone, a dark room and a sheet of paper', async () => {

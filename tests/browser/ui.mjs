@@ -1,5 +1,7 @@
 // Opens the page of `etcd-warden ui`.
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { screenshots } from './chromium.mjs';
 
@@ -20,12 +22,21 @@ export async function open(browser, url) {
   return { page, close };
 }
 
+// Runs `etcd-warden ui` until the test `t` ends, and opens its page.
+export async function start(t, browser, home, ...flags) {
+  const program = spawn(process.env.ETCD_WARDEN, ['ui', ...flags], { env: { HOME: home } });
+  t.after(() => program.kill());
+  const [said] = await once(program.stdout, 'data');
+  const url = String(said).split(/\s/)[1];
+  return { program, url, ...(await open(browser, url)) };
+}
+
 // Takes screenshots that are wide and narrow, light and dark. Nothing may be wider than the window.
-export async function look(page, name) {
+export async function look(page, name, heightMax = 1800) {
   for (const [width, colorScheme] of [[390, 'dark'], [390, 'light'], [1280, 'dark'], [1280, 'light']]) {
     await page.setViewportSize({ width, height: 900 });
     await page.emulateMedia({ colorScheme });
-    const height = Math.min(await page.evaluate('document.documentElement.scrollHeight'), 1800);
+    const height = Math.min(await page.evaluate('document.documentElement.scrollHeight'), heightMax);
     await page.screenshot({ path: join(screenshots, `ui-${name}-${width}-${colorScheme}.png`), fullPage: true, clip: { x: 0, y: 0, width, height } });
     assert.ok(await page.evaluate('document.documentElement.scrollWidth') <= width, `${name} overflows ${width} pixels`);
   }

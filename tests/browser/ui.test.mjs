@@ -1,6 +1,6 @@
 // `etcd-warden ui` with an audit log, a released store, and a stand-in for the API server, which can have markup in names.
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { launch } from './chromium.mjs';
 import { HOSTILE, log } from './log.mjs';
-import { look, open, tabTo } from './ui.mjs';
+import { look, start, tabTo } from './ui.mjs';
 
 let browser;
 let folder;
@@ -23,13 +23,6 @@ after(async () => {
   await browser?.close();
   rmSync(folder, { recursive: true, force: true });
 });
-
-async function start(t, ...flags) {
-  const program = spawn(process.env.ETCD_WARDEN, ['ui', ...flags], { env: { HOME: folder } });
-  t.after(() => program.kill());
-  const [said] = await once(program.stdout, 'data');
-  return { program, ...(await open(browser, String(said).split(/\s/)[1])) };
-}
 
 function etcd(number) {
   const at = '2026-12-20T10:00:00Z';
@@ -68,7 +61,7 @@ test('2,000 Etcds: the troubled ones first, live, and old without the API server
   const cluster = { server: `http://127.0.0.1:${api.address().port}` };
   const config = { 'current-context': 'it', clusters: [{ name: 'it', cluster }], contexts: [{ name: 'it', context: { cluster: 'it' } }] };
   writeFileSync(join(folder, 'kubeconfig'), JSON.stringify(config));
-  const { page, close } = await start(t, '--kubeconfig', join(folder, 'kubeconfig'));
+  const { page, close } = await start(t, browser, folder, '--kubeconfig', join(folder, 'kubeconfig'));
 
   await page.getByText('2,000 Etcds, 4 troubled').waitFor();
   assert.deepEqual((await page.locator('tbody .decision').allTextContents()).slice(3, 5), ['down', 'healthy']);
@@ -95,7 +88,7 @@ test('an audit log and a store, without a cluster', async (t) => {
   execFileSync('tar', ['-xf', '../backup/stores/0.1.0.tar.gz', '-C', folder]);
   const store = join(folder, 'plain');
   writeFileSync(join(folder, 'audit.log'), log(300));
-  const { program, page, close } = await start(t, '--store', store, '--audit-log', join(folder, 'audit.log'));
+  const { program, page, close } = await start(t, browser, folder, '--store', store, '--audit-log', join(folder, 'audit.log'));
 
   await tabTo(page, page.getByRole('slider'));
   await page.keyboard.press('Home');
@@ -104,8 +97,8 @@ test('an audit log and a store, without a cluster', async (t) => {
   await page.getByRole('link', { name: 'Rejected manifests' }).click();
   await page.getByText('300 requests, the newest 200 here').waitFor();
   appendFileSync(join(folder, 'audit.log'), `${log(2).split('\n')[1].replace('2026-11', '2026-12')}\n`);
-  await page.locator('.rejection').first().getByText('<script>').first().waitFor();
-  assert.match(await page.locator('.rejection').first().textContent(), /spec\.replicas: .*write 0 or more.*bootstrap-peer-url-scheme/);
+  await page.locator('.record').first().getByText('<script>').first().waitFor();
+  assert.match(await page.locator('.record summary').first().textContent(), /bootstrap-peer-url-scheme spec\.replicas: .*Fix: write 0 or more/);
   await look(page, 'rejected');
   program.kill();
   await page.getByRole('alert').getByText('etcd-warden ui doesn\'t answer').waitFor();

@@ -87,7 +87,7 @@ tier_scripts() {
   go -C tests/cluster/client vet .
   actionlint .github/workflows/*.yml
   tests/browser/packages
-  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui tests/browser/{eslint.config,joining,ui,ui.test}.mjs
+  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,rejected.test,ui,ui.test}.mjs
 }
 
 # Scenarios use the optimised image if this run needs it anyway.
