@@ -134,6 +134,11 @@ impl Recorded {
         read.map(|record| record.levels).unwrap_or_default()
     }
 
+    /// Returns them as `--rule-levels` takes them.
+    pub(crate) fn describe_levels(&self) -> String {
+        self.levels().iter().map(|(rule, level)| format!("{rule}={level}")).collect::<Vec<_>>().join(", ")
+    }
+
     /// Frees unused memory, for callers that keep many records.
     pub(super) fn shrink(&mut self) {
         self.line.shrink_to_fit();
