@@ -70,12 +70,7 @@ impl Files {
     }
 
     pub(super) fn verifier(&self) -> Result<Trusted, Unusable> {
-        let chains = WebPkiServerVerifier::builder_with_provider(
-            Arc::new(self.authorities()?),
-            Arc::new(default_provider()),
-        );
-        let chains = chains.build().map_err(|error| Unusable(error.to_string()))?;
-        Ok(Trusted { chains, own: CertificateDer::pem_slice_iter(&self.ca).flatten().collect() })
+        Trusted::new(self.authorities()?, CertificateDer::pem_slice_iter(&self.ca).flatten().collect())
     }
 
     fn authorities(&self) -> Result<RootCertStore, Unusable> {
@@ -92,9 +87,18 @@ impl Files {
 
 /// Accepts what a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
 #[derive(Debug)]
-pub(super) struct Trusted {
+pub(crate) struct Trusted {
     chains: Arc<WebPkiServerVerifier>,
     own: Vec<CertificateDer<'static>>,
+}
+
+impl Trusted {
+    /// Trusts what these CAs have signed, and the `own` certificates themselves.
+    pub(crate) fn new(roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Result<Self, Unusable> {
+        let chains =
+            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
+        Ok(Self { chains: chains.build().map_err(|error| Unusable(error.to_string()))?, own })
+    }
 }
 
 impl ServerCertVerifier for Trusted {

@@ -2,6 +2,7 @@
 
 mod download;
 mod providers;
+mod trust;
 mod upload;
 
 use std::collections::BTreeMap;

@@ -10,6 +10,7 @@ use object_store::gcp::{GcpCredential, GoogleCloudStorageBuilder};
 use object_store::{Certificate, ClientOptions, StaticCredentialProvider};
 use url::Url;
 
+use super::trust::Connector;
 use super::{Credentials, Location, Provider, SERVICE_ACCOUNT, StoreError};
 
 /// Key of a Google store's URL in a Secret.
@@ -111,12 +112,6 @@ fn client(credentials: &Credentials, endpoint: Option<&str>) -> Result<ClientOpt
     if credentials.is("insecureSkipVerify") {
         options = options.with_allow_invalid_certificates(true);
     }
-    if let Some(ca) = credentials.get("trustedCaCert") {
-        let certificates = Certificate::from_pem_bundle(ca.as_bytes());
-        let certificates =
-            certificates.map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))?;
-        options = certificates.into_iter().fold(options, ClientOptions::with_root_certificate);
-    }
     Ok(options)
 }
 
@@ -183,6 +178,9 @@ pub(super) fn s3(
     if let Some(key) = credentials.get("sseCustomerKey") {
         builder = builder.with_ssec_encryption(customer_key(key)?);
     }
+    if let Some(connector) = Connector::of(credentials)? {
+        builder = builder.with_http_connector(connector);
+    }
     Ok(builder.with_client_options(options))
 }
 
@@ -194,6 +192,9 @@ pub(super) fn azure(
     let has_identity = credentials.has_only(AZURE_SETTINGS);
     let builder = if has_identity { MicrosoftAzureBuilder::from_env() } else { MicrosoftAzureBuilder::new() };
     let (mut builder, mut account) = (builder.with_client_options(options), None);
+    if let Some(connector) = Connector::of(credentials)? {
+        builder = builder.with_http_connector(connector);
+    }
     // AKS ends the URL with a slash, and the client adds another.
     if let Some(host) = builder.get_config_value(&AzureConfigKey::AuthorityHost) {
         builder = builder.with_authority_host(host.trim_end_matches('/'));

@@ -1,0 +1,153 @@
+//! Connects to a store with a `trustedCaCert`.
+//!
+//! The HTTP client of `object_store` rejects a server whose certificate is a CA itself, as `openssl req -x509` writes it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_store::client::{HttpClient, HttpConnector};
+use object_store::{ClientConfigKey, ClientOptions};
+use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
+
+use super::{Credentials, StoreError};
+use crate::etcd_client::tls::Trusted;
+
+/// The default of `object_store`.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Creates HTTP clients that trust the certificates of a Secret, and those of the system.
+#[derive(Debug)]
+pub(super) struct Connector(ClientConfig);
+
+impl Connector {
+    /// Returns `None` if the Secret has no certificates, or switches their verification off.
+    pub(super) fn of(credentials: &Credentials) -> Result<Option<Self>, StoreError> {
+        let pem = credentials.get("trustedCaCert").filter(|_| !credentials.is("insecureSkipVerify"));
+        pem.map(Self::trusting)
+            .transpose()
+            .map_err(|error| StoreError::Credentials(format!("trustedCaCert: {error}")))
+    }
+
+    fn trusting(pem: &str) -> Result<Self, Box<dyn std::error::Error>> {
+        let own: Vec<_> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<_, _>>()?;
+        let mut roots = RootCertStore::empty();
+        // The server that issues tokens has a public certificate.
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        if roots.is_empty() {
+            roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
+        }
+        for certificate in &own {
+            roots.add(certificate.clone())?;
+        }
+        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions()?;
+        let verifier = Arc::new(Trusted::new(roots, own)?);
+        Ok(Self(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
+    }
+}
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let allows_http =
+            options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
+        let client = reqwest::Client::builder()
+            .tls_backend_preconfigured(self.0.clone())
+            .user_agent(concat!("etcd-warden/", env!("CARGO_PKG_VERSION")))
+            .connect_timeout(CONNECT_TIMEOUT)
+            .https_only(!allows_http)
+            .http1_only()
+            .build();
+        client
+            .map(HttpClient::new)
+            .map_err(|error| object_store::Error::Generic { store: "HTTP", source: error.into() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::net::TcpListener;
+
+    use super::super::{Location, Store};
+    use super::*;
+    use crate::text::causes;
+
+    fn authority(host: &str) -> (CertificateParams, KeyPair) {
+        let mut params = CertificateParams::new([host.to_owned()]).unwrap();
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        params.distinguished_name.push(DnType::CommonName, "a CA");
+        (params, KeyPair::generate().unwrap())
+    }
+
+    /// Lists an empty store on a loopback port that serves this certificate. Returns the error.
+    async fn list(
+        url: &str,
+        (served, key): (&rcgen::Certificate, &KeyPair),
+        trusted: &str,
+    ) -> Option<String> {
+        let config = rustls::ServerConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![served.der().clone()], key.serialize_der().try_into().unwrap());
+        let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.unwrap()));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let endpoint = format!("https://{}", listener.local_addr().unwrap());
+        let server = tokio::spawn(async move {
+            loop {
+                let Ok(stream) = acceptor.accept(listener.accept().await.unwrap().0).await else { continue };
+                let mut lines = BufReader::new(stream).lines();
+                while lines.next_line().await.unwrap().is_some_and(|line| !line.is_empty()) {}
+                let body = "<Result><Blobs/></Result>";
+                let head =
+                    format!("HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: {}\r\n\r\n", body.len());
+                lines.get_mut().write_all((head + body).as_bytes()).await.unwrap();
+                lines.get_mut().shutdown().await.unwrap();
+            }
+        });
+        let files = [
+            ("accessKeyID", "me"),
+            ("secretAccessKey", "made-up"),
+            ("storageAccount", "me"),
+            ("storageKey", "bWFkZS11cA=="),
+            ("trustedCaCert", trusted),
+        ];
+        let credentials =
+            Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())));
+        let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
+        let listed = Store::open(location, &credentials.unwrap()).unwrap().list().await;
+        server.abort();
+        listed.err().map(|error| causes(&error))
+    }
+
+    #[tokio::test]
+    async fn self_signed_certificate_and_private_ca_are_trusted() {
+        let (params, key) = authority("127.0.0.1");
+        let ca = params.self_signed(&key).unwrap();
+        for url in ["s3://b", "azure://c"] {
+            assert_eq!(list(url, (&ca, &key), &ca.pem()).await, None, "{url}");
+        }
+        let (leaf, leaf_key) =
+            (CertificateParams::new(["127.0.0.1".to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let signed = leaf.signed_by(&leaf_key, &Issuer::new(params, key)).unwrap();
+        assert_eq!(list("s3://b", (&signed, &leaf_key), &ca.pem()).await, None);
+    }
+
+    #[tokio::test]
+    async fn other_certificate_and_other_host_are_rejected() {
+        let [(own, own_key), (other, other_key)] = ["127.0.0.1", "store.example"].map(authority);
+        let (own, other) = (own.self_signed(&own_key).unwrap(), other.self_signed(&other_key).unwrap());
+        let trusted = other.pem();
+        let errors = tokio::join!(
+            list("s3://b", (&own, &own_key), &trusted),
+            list("s3://b", (&other, &other_key), &trusted)
+        );
+        for error in [errors.0, errors.1].map(Option::unwrap) {
+            assert!(error.contains("invalid peer certificate"), "{error}");
+        }
+    }
+}
