@@ -7,7 +7,7 @@ use crate::manifest::Span;
 const STEP: usize = 4096;
 
 /// A text with a name.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Source {
     /// Its name as given: a path, or a name such as `<stdin>`.
     pub name: String,

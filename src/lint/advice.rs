@@ -41,29 +41,19 @@ fn last(field: &str) -> &str {
     field.rsplit('.').next().unwrap_or(field)
 }
 
-/// Replaces findings about values with variables, which another tool replaces before the manifest is applied.
-pub(super) fn report_variables(findings: &mut Vec<Finding>, text: &str) {
+/// Keeps one warning for each unknown value, however many rules read it.
+pub(super) fn merge_variables(findings: &mut Vec<Finding>) {
     let mut seen = HashSet::new();
-    findings.retain_mut(|finding| {
-        let Some(place) = finding.place else { return true };
-        let Some(variable) = variable(place.span.of(text)) else { return true };
-        if !seen.insert(place.span) {
-            return false;
-        }
-        *finding = Finding {
-            field: finding.field.take(),
-            object: finding.object.take(),
-            ..own::variable(place.span, variable)
-        };
-        true
+    findings.retain(|finding| {
+        finding.rule != own::VARIABLE || seen.insert(finding.place.map(|place| place.span))
     });
 }
 
-/// Returns the first variable in a text: `${NAME}`.
-fn variable(text: &str) -> Option<&str> {
-    let start = text.find("${")?;
-    let end = text.get(start..)?.find('}')?;
-    text.get(start..=start + end)
+/// Keeps one warning for a file that SOPS has encrypted.
+pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
+    let mut is_reported = false;
+    findings
+        .retain(|finding| finding.message != own::ENCRYPTED || !std::mem::replace(&mut is_reported, true));
 }
 
 /// Names `--with-controller` at the findings that are only about etcd-druid: those in the one verdict, and not in the other.
@@ -139,15 +129,6 @@ mod tests {
             (&"a".repeat(60), None),
         ] {
             assert_eq!(label(name).as_deref(), offered, "{name}");
-        }
-    }
-
-    #[test]
-    fn variables_are_found() {
-        for (text, found) in
-            [("${A}", Some("${A}")), ("http://${H}:1", Some("${H}")), ("$A", None), ("${A", None)]
-        {
-            assert_eq!(variable(text), found);
         }
     }
 }

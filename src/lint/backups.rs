@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
+use super::placeholder::may_equal;
 use crate::etcd::BackupPlace;
 
 /// The places of backups.
@@ -41,7 +42,7 @@ impl Backups {
 
     /// Returns another Etcd than this one that has its backups at a place.
     pub(super) fn other(&self, place: &BackupPlace, name: &str) -> Option<String> {
-        self.names.get(place)?.iter().find(|other| *other != name).cloned()
+        self.names.get(place)?.iter().find(|other| !may_equal(other, name)).cloned()
     }
 
     /// Returns an Etcd with whose prefix that of a place begins.

@@ -2,6 +2,7 @@
 //! webhook can report them.
 
 use super::own::{self, UNKNOWN_FIELD};
+use super::placeholder;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, Strength};
 use crate::etcd::effects::switches;
@@ -29,6 +30,12 @@ const METADATA: [&str; 15] = [
     "uid",
 ];
 
+/// Fields of earlier releases of etcd-druid, which older charts still write: their parent, their name, and the fix.
+const FORMER: [(&str, &str, &str); 2] = [
+    ("spec.etcd", "tls", "write clientUrlTls"),
+    ("spec.backup", "compactionResources", "write it as resources below snapshotCompaction"),
+];
+
 /// Returns the schema of the resource, as the CRD has it.
 fn schema() -> &'static Value {
     static SCHEMA: OnceLock<Value> = OnceLock::new();
@@ -43,6 +50,8 @@ pub(super) fn unknown(etcd: Part<'_>) -> Vec<Finding> {
     for (name, part) in etcd.fields() {
         match (name, properties.get(name)) {
             ("metadata", _) => metadata(part, &mut found),
+            // SOPS needs it to decrypt the file, and removes it then.
+            ("sops", _) => found.push(own::variable(part.location().at_key().span, &own::encrypted())),
             (_, Some(schema)) => below(part, schema, name, &mut found),
             (_, None) => found.push(finding(part, name, "", &names(properties))),
         }
@@ -67,6 +76,9 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
 }
 
 fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
+    if let Some((.., help)) = FORMER.iter().find(|former| (former.0, former.1) == (path, name)) {
+        return unknown_field(part, name, path, Some((*help).to_owned()));
+    }
     if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
         let block = path.rsplit('.').next().unwrap_or_default();
         let help = match block {
@@ -105,6 +117,9 @@ fn metadata(part: Part<'_>, found: &mut Vec<Finding>) {
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
     let location = part.location();
     let span = location.key.unwrap_or(location.span);
+    if let Some(placeholder) = placeholder::find(name) {
+        return own::variable(span, &own::not_replaced(placeholder));
+    }
     let parent = if path.is_empty() { "an Etcd" } else { path };
     let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
     let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());

@@ -1,15 +1,14 @@
 //! Validates an Etcd in a manifest as a cluster would.
 
 use super::backups::Backups;
-use super::{Lint, Validated, advice, metadata};
+use super::unknown::Unknowns;
+use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::mutate;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, TYPE_RULE};
 use crate::etcd::{BackupPlace, Etcd, KIND};
 use crate::manifest::Part;
-use crate::rules::{
-    Request, Settings, Verdict, View, Warning, bare_keys, not_allowed, overlapping_prefix, validate,
-};
+use crate::rules::{Request, Settings, Verdict, View, bare_keys, not_allowed, overlapping_prefix, validate};
 use serde_json::Value;
 use std::collections::HashMap;
 
@@ -55,8 +54,12 @@ impl Lint {
             .filter(|violation| !namespace.is_empty() || !needs_namespace(violation.rule, &violation.field));
         let known = known.map(|found| finding(Level::Error, found.rule, &found.field, &found.message));
         let mut findings: Vec<Finding> = known.collect();
-        let untyped = metadata::wrong_types(part).into_iter();
-        findings.extend(untyped.map(|(field, message)| finding(Level::Error, TYPE_RULE, &field, &message)));
+        findings.extend(metadata::wrong_types(part).into_iter().map(
+            |(field, message)| match placeholder::find(part.written(part.at_field(&field).span)) {
+                Some(found) => finding(Level::Warning, own::VARIABLE, &field, &own::not_replaced(found)),
+                None => finding(Level::Error, TYPE_RULE, &field, &message),
+            },
+        ));
         advise_quotes(&mut findings, part, validated);
         advice::offer_values(&mut findings, part);
         findings.extend(verdict.warnings.iter().map(|warning| {
@@ -95,15 +98,16 @@ impl Lint {
             None => validate(&Request::Create(&view), settings, ""),
             Some(old) => validate(&Request::Update { old, new: &view }, settings, ""),
         };
-        verdict.enforce();
         verdict.warnings.extend(near.map(|other| overlapping_prefix(&other)));
         verdict.warnings.extend(not_allowed(&view, old_view.as_ref(), settings, &self.filter.allowances));
         verdict.warnings.extend(bare_keys(&new, old));
         if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
             verdict.warnings.append(&mut verdict.ratcheted);
         }
-        let warnings: Vec<Warning> = mutation.warnings.into_iter().chain(verdict.warnings).collect();
-        Verdict { warnings, ..verdict }
+        verdict.warnings.splice(..0, mutation.warnings);
+        Unknowns::of(&new, old).excuse(&mut verdict, || validate(&Request::Create(&view), settings, ""));
+        verdict.enforce();
+        verdict
     }
 
     /// Returns the namespace of a manifest, or an empty text if it isn't known.

@@ -8,6 +8,7 @@
 mod advice;
 mod allow;
 mod backups;
+mod base;
 pub(crate) mod discovery;
 mod entries;
 mod fields;
@@ -16,30 +17,38 @@ mod manifest;
 mod metadata;
 mod moves;
 mod own;
+mod placeholder;
 mod removed;
 mod review;
 mod select;
 mod stored;
 #[cfg(test)]
 mod tests;
+mod unknown;
+mod wrapped;
 
+pub(crate) use base::complete_base;
 pub use entries::{UnknownId, entries, find, search, without_brackets};
 pub use filter::Filter;
 pub(crate) use moves::{Moved, Moves};
 pub use own::{OWN, OwnRule};
 pub(crate) use removed::Removed;
+pub(crate) use stored::Key;
 pub use stored::Stored;
 
 use crate::admission::VALUES_MAX;
 use crate::diagnostics::{Finding, Level, Report, Source};
+use crate::etcd::fields::is_within;
 use crate::manifest as reader;
 use crate::rules::{ANNOUNCEMENTS, Settings};
 use backups::Backups;
-use select::Subject;
+use select::{Manifest, Subject};
 use std::collections::{BTreeMap, HashSet};
 
 /// Number of findings in a text after which its further objects aren't validated.
 const FINDINGS_MAX: usize = 50_000;
+/// Most stored objects that a manifest with an unknown name is compared with. Each takes a validation.
+const CANDIDATES_MAX: usize = 8;
 /// The name under which the texts are counted that [`is_bulk`] skips.
 const BULK: &str = "large file without an Etcd";
 
@@ -144,6 +153,7 @@ impl Lint {
         findings.extend(file.errors.iter().map(own::syntax));
         findings.retain(|finding| self.filter.lets(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
+        advice::merge_encrypted(&mut findings);
         for finding in findings
             .iter_mut()
             .filter(|finding| self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()))
@@ -177,6 +187,15 @@ struct Validated {
 }
 
 impl Validated {
+    /// Keeps only the errors at fields that are also wrong in an update, which tolerates old mistakes.
+    fn keep_errors_of(&mut self, update: &Self) {
+        let errors = update.findings.iter().filter(|finding| finding.level == Level::Error);
+        let wrong: Vec<&str> = errors.filter_map(|error| error.field.as_deref()).collect();
+        let is_wrong = |field: &str| wrong.iter().any(|above| is_within(field, above));
+        self.findings
+            .retain(|finding| finding.level != Level::Error || finding.field.as_deref().is_none_or(is_wrong));
+    }
+
     /// Adds a warning for each error that the object has only if its join isn't complete.
     fn or_while_joining(mut self, joining: Self) -> Self {
         let place = |finding: &Finding| (finding.rule.clone(), finding.field.clone());
@@ -209,7 +228,7 @@ impl<'l> Run<'l> {
         let (text, mut found) = (source.text(), Vec::new());
         for subject in select::subjects(document.root(text)) {
             match subject {
-                Subject::Etcd(part) | Subject::Review(part)
+                Subject::Etcd(Manifest { part, .. }) | Subject::Review(part)
                     if self.findings.len() + found.len() > FINDINGS_MAX =>
                 {
                     self.counts.not_validated += 1;
@@ -217,17 +236,25 @@ impl<'l> Run<'l> {
                         found.push(own::too_many_findings(part, FINDINGS_MAX));
                     }
                 }
-                Subject::Etcd(part) if part.size() > VALUES_MAX => {
+                Subject::Etcd(Manifest { part, .. }) if part.size() > VALUES_MAX => {
                     self.counts.not_validated += 1;
                     found.push(own::too_large(part, VALUES_MAX));
                 }
-                Subject::Etcd(part) => found.extend(self.all_of_etcd(part, document, source)),
+                Subject::Etcd(etcd) => found.extend(self.all_of_etcd(etcd, document, source)),
                 Subject::Review(part) => {
                     let validated = review::validated(self.lint, part);
                     found.extend(self.counted(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
                 Subject::Foreign { part, why } => found.push(own::foreign_etcd(part, &why)),
+                Subject::Wrapped { part, within } => {
+                    self.counts.not_validated += 1;
+                    found.push(own::wrapped_etcd(part, within));
+                }
+                Subject::Unknown { field, placeholder, .. } => {
+                    self.counts.not_validated += 1;
+                    found.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
+                }
                 Subject::Other(kind) => *self.counts.passed_over.entry(kind).or_default() += 1,
             }
         }
@@ -238,18 +265,18 @@ impl<'l> Run<'l> {
     /// Returns the findings of the rules about an Etcd, and those about its text.
     fn all_of_etcd(
         &mut self,
-        part: reader::Part<'_>,
+        etcd: Manifest<'_>,
         document: &reader::Document,
         source: &Source,
     ) -> Vec<Finding> {
-        let mut found = self.etcd(part);
+        let (part, mut found) = (etcd.part, self.etcd(etcd));
         let own = fields::unknown(part).into_iter();
         let own = own.chain(own::duplicate_keys(document, part, source));
         let own = own.chain(own::replaced_bytes(document, part));
         let object = Some(manifest::described(part, self.lint.namespace.as_deref()));
         found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
         advice::merge_mistyped(&mut found);
-        advice::report_variables(&mut found, source.text());
+        advice::merge_variables(&mut found);
         for finding in &mut found {
             let field = finding.field.as_deref().filter(|field| !field.is_empty());
             finding.pointer = field.map(|field| part.pointer(field).to_string());
@@ -257,8 +284,9 @@ impl<'l> Run<'l> {
         found
     }
 
-    fn etcd(&mut self, part: reader::Part<'_>) -> Vec<Finding> {
-        let old = match self.stored.of(part, self.lint.namespace.as_deref()) {
+    fn etcd(&mut self, etcd: Manifest<'_>) -> Vec<Finding> {
+        let part = etcd.part;
+        let old = match self.stored.of(etcd, self.lint.namespace.as_deref()) {
             Ok(old) => old,
             Err(ambiguous) => {
                 self.counts.not_validated += 1;
@@ -268,11 +296,26 @@ impl<'l> Run<'l> {
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
         let mut validate = |old| self.lint.manifest(part, old, self.backups, &mut self.found_backups);
-        let joined = old.filter(|_| self.stored.is_from_git).and_then(stored::as_joined);
-        let validated = match &joined {
+        let joined = old.filter(|_| self.stored.lacks_status).and_then(stored::as_joined);
+        let mut validated = match &joined {
             Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
             None => validate(old),
         };
+        if old.is_none() {
+            let key = stored::key(etcd, self.lint.namespace.as_deref());
+            let candidates = self.stored.candidates(&key);
+            for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
+                validated.keep_errors_of(&self.lint.manifest(
+                    part,
+                    Some(candidate),
+                    self.backups,
+                    &mut Backups::default(),
+                ));
+            }
+            validated
+                .findings
+                .extend(candidates.first().map(|(placeholder, _)| own::may_be_update(part, placeholder)));
+        }
         self.counted(validated, part)
     }
 

@@ -1,13 +1,14 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
 use super::manifest::described;
-use super::select::Foreign;
+use super::placeholder;
+use super::select::{Foreign, narrow};
 use super::stored::Ambiguous;
-use crate::diagnostics::{Finding, Level, Source};
+use crate::diagnostics::{Finding, Level, Sentence, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{Entry, Kind, NOT_VALIDATED};
-use crate::text::{escaped, quoted};
+use crate::text::{escaped, quoted, shortened};
 use serde_json::Value;
 
 /// A rule that only `lint` has.
@@ -56,7 +57,8 @@ const LEFT_OUT: &str = "left-out";
 pub(super) const FOREIGN_ETCD: &str = "foreign-etcd";
 const DUPLICATE_KEY: &str = "duplicate-key";
 const TEXT_AFTER_END: &str = "text-after-end";
-const VARIABLE: &str = "variable";
+const WRAPPED_ETCD: &str = "wrapped-etcd";
+pub(super) const VARIABLE: &str = "variable";
 const ENCODING: &str = "encoding";
 const JOIN_UNKNOWN: &str = "join-unknown";
 
@@ -76,22 +78,27 @@ pub const OWN: &[OwnRule] = &[
         Level::Warning,
         "What looks like an Etcd is of a group, version or kind that isn't validated. It is an error unless the group is clearly another one."
     ),
+    own!(
+        "wrapped-etcd",
+        Level::Warning,
+        "An Etcd is within another object that may change it. It isn't validated."
+    ),
     own!("text-after-end", Level::Warning, "There is text after `...`, which kubectl ignores."),
     own!(
         "variable",
         Level::Warning,
-        "A value contains a variable such as `${NAME}`, which another tool replaces. It isn't validated."
+        "A value isn't known yet: it has a placeholder such as `${NAME}`, or SOPS has encrypted it. It isn't validated."
     ),
     own!("encoding", Level::Warning, "A key or a value has bytes that aren't UTF-8: kubectl replaces them."),
     own!(
         "join-unknown",
         Level::Warning,
-        "With `--against`: a change is rejected until the join is complete, and Git has no status."
+        "With `--against` or `--complete`: a change is rejected until the join is complete, and Git has no status."
     ),
     own!(
         "etcd-removed",
         Level::Warning,
-        "With `--against`: an Etcd is gone from the files, or has another name or namespace."
+        "With `--against` or `--complete`: an Etcd is gone from the files, or has another name or namespace."
     ),
     own!("allow", Level::Warning, "An `allow` comment isn't written as one, or names what can't be allowed."),
 ];
@@ -147,9 +154,63 @@ pub(super) fn text_after_end(span: Span, text: &str) -> Finding {
     at(Level::Warning, TEXT_AFTER_END, span, message, Some("begin another document with \"---\"".to_owned()))
 }
 
-pub(super) fn variable(span: Span, variable: &str) -> Finding {
-    let message = format!("{} isn't replaced yet: this value isn't validated", escaped(variable));
-    at(Level::Warning, VARIABLE, span, message, Some(REPLACE_VARIABLES.to_owned()))
+/// What is wrong with a file that SOPS has encrypted.
+pub(super) const ENCRYPTED: &str = "SOPS has encrypted values of this file: they aren't validated";
+/// Maximum length of a placeholder in a message, in characters.
+const PLACEHOLDER_MAX: usize = 60;
+
+/// Returns the message about a file that SOPS has encrypted.
+pub(super) fn encrypted() -> String {
+    format!("{ENCRYPTED}; lint the output of `sops -d`")
+}
+
+/// Returns the message about a value with a placeholder.
+pub(super) fn not_replaced(placeholder: &str) -> String {
+    about(placeholder, "isn't replaced yet: this value isn't validated")
+}
+
+/// Returns the message about a value whose former one has a placeholder.
+pub(super) fn was_not_replaced(placeholder: &str) -> String {
+    about(placeholder, "isn't replaced in the former value: this change isn't validated")
+}
+
+/// Returns the message about an Etcd that can't be told from another one.
+pub(super) fn may_be_renamed(placeholder: &str) -> String {
+    about(
+        placeholder,
+        "isn't replaced yet: this Etcd may be renamed or removed, and its change isn't validated",
+    )
+}
+
+fn about(placeholder: &str, what: &str) -> String {
+    if placeholder::is_encrypted(placeholder) {
+        return encrypted();
+    }
+    format!("{} {what}; {REPLACE_VARIABLES}", escaped(&shortened(placeholder, PLACEHOLDER_MAX)))
+}
+
+/// Reports one of these messages at a place.
+pub(super) fn variable(span: Span, message: &str) -> Finding {
+    let Sentence { what, help } = Sentence::read(message, VARIABLE);
+    at(Level::Warning, VARIABLE, span, what, help)
+}
+
+/// Reports a manifest that a placeholder keeps from being paired with a stored object.
+pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
+    let is_in_namespace = part.written(part.at_field("metadata.namespace").span).contains(placeholder);
+    let place = part.at_field(if is_in_namespace { "metadata.namespace" } else { "metadata.name" });
+    variable(
+        place.span,
+        &about(placeholder, "isn't replaced yet: this may be an update, which isn't validated"),
+    )
+}
+
+/// Reports an Etcd within an object of this kind.
+pub(super) fn wrapped_etcd(part: Part<'_>, within: &str) -> Finding {
+    let place = part.field("kind").map_or_else(|| part.location().at_key(), |kind| kind.location());
+    let message = format!("an Etcd within this {} isn't validated", escaped(within));
+    let help = "lint the manifest that is applied in the end".to_owned();
+    at(Level::Warning, WRAPPED_ETCD, place.span, message, Some(help))
 }
 
 /// Reports an object that looks like an Etcd but isn't validated. Without this finding, it would seem to be valid.
@@ -188,6 +249,7 @@ pub(super) fn foreign_etcd(part: Part<'_>, why: &Foreign<'_>) -> Finding {
 
 /// Whether an `apiVersion` has the group of another operator, and not a mistyped one of ours.
 fn is_of_others(version: &str) -> bool {
+    let version = narrow(version);
     let group = version.split_once('/').map_or("", |(group, _)| group);
     let is_alike = || strsim::normalized_damerau_levenshtein(&group.to_lowercase(), GROUP) >= 0.8;
     group.contains('.') && (group.len() > 2 * GROUP.len() || !is_alike())

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use super::manifest::described;
 use super::select::{self, Subject};
-use super::stored::{Key, key};
-use super::{Counts, Lint, Linted};
+use super::stored::{Key, Stored, hiding_placeholder, key, shown};
+use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest as reader;
 use crate::text::{escaped, quoted};
@@ -28,35 +28,62 @@ impl Removed {
     pub(crate) fn by_move(key: &Key, to: &Path) -> Self {
         Self { gone: [key.clone()].into(), added: Vec::new(), elsewhere: Some(to.display().to_string()) }
     }
+
+    /// Compares all former Etcds with all present ones. A namespace that only one side names counts as another one.
+    pub(crate) fn between(former: &Stored, present: &HashSet<Key>) -> Self {
+        let gone = former.keys().filter(|key| !present.contains(*key)).cloned().collect();
+        let added = present.iter().filter(|key| !former.objects.contains_key(*key)).cloned();
+        let mut added: Vec<Key> = added.collect();
+        added.sort();
+        Self { gone, added, elsewhere: None }
+    }
+
+    /// Says what has become of an Etcd, and what to do.
+    fn fate(&self, gone: &Key) -> String {
+        const SKIP: &str = "if you mean that, lint with --skip etcd-removed";
+        if let Some(file) = &self.elsewhere {
+            let file = quoted(file);
+            return format!(
+                "moves to {file}, which isn't checked: a tool that prunes these files deletes its cluster; {SKIP}"
+            );
+        }
+        let namesakes: Vec<&Key> = self.added.iter().filter(|added| added.1 == gone.1).collect();
+        let successor = match (namesakes.as_slice(), self.added.as_slice()) {
+            ([namesake], _) => *namesake,
+            (_, [only]) if self.gone.len() == 1 => only,
+            _ => return format!("is removed: a tool that prunes deletes its cluster; {SKIP}"),
+        };
+        let new = quoted(&shown(successor));
+        if successor.1 == gone.1 && (successor.0.is_empty() || gone.0.is_empty()) {
+            return format!(
+                "becomes {new}: if that is another namespace, a tool that prunes deletes its cluster; give the namespace of \
+                 manifests without one with --namespace"
+            );
+        }
+        format!(
+            "is renamed to {new}: that is a new cluster without this one's data, and a tool that prunes deletes this one; {SKIP}"
+        )
+    }
 }
 
 impl Lint {
     /// Returns a finding for each of them, at its place in the former text of the file.
     pub(crate) fn removed(&self, former: Source, removed: &Removed) -> Linted {
-        let what = match (removed.gone.len(), removed.added.as_slice()) {
-            _ if let Some(file) = &removed.elsewhere => {
-                format!(
-                    "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
-                    quoted(file)
-                )
-            }
-            (1, [(namespace, name)]) => format!(
-                "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
-                quoted(format!("{namespace}/{name}").trim_start_matches('/'))
-            ),
-            _ => "is removed: a tool that prunes deletes its cluster".to_owned(),
-        };
         let namespace = self.namespace.as_deref();
-        let file = reader::read(former.text());
+        let file = reader::read(if removed.gone.is_empty() { "" } else { former.text() });
         let subjects =
             file.documents.iter().flat_map(|document| select::subjects(document.root(former.text())));
         let findings = subjects.filter_map(|subject| {
-            let Subject::Etcd(part) = subject else { return None };
-            let object = removed.gone.contains(&key(part, namespace)).then(|| described(part, namespace))?;
-            let message = format!("{} {what}; if you mean that, lint with --skip {ID}", escaped(&object));
+            let Subject::Etcd(manifest) = subject else { return None };
+            let gone = removed.gone.get(&key(manifest, namespace))?;
+            let object = described(manifest.part, namespace);
+            let (id, message) = match removed.added.iter().find_map(|added| hiding_placeholder(added, gone)) {
+                Some(placeholder) => (own::VARIABLE, own::may_be_renamed(placeholder)),
+                None => (ID, format!("{} {}", escaped(&object), removed.fate(gone))),
+            };
             Some(Finding {
                 object: Some(object),
-                ..Finding::of_field(Level::Warning, ID, NAME, &message, part.at_field(NAME))
+                ..Finding::of_field(Level::Warning, id, NAME, &message, manifest.part.at_field(NAME))
             })
         });
         let findings = findings.collect();

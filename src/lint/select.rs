@@ -1,5 +1,6 @@
 //! Selects the objects of a document that are validated.
 
+use super::{placeholder, wrapped};
 use crate::etcd::{GROUP, KIND, VERSION};
 use crate::manifest::Part;
 
@@ -13,7 +14,7 @@ const ALIKE: f64 = 0.7;
 /// What is done with an object.
 pub(super) enum Subject<'d> {
     /// It is validated as a manifest.
-    Etcd(Part<'d>),
+    Etcd(Manifest<'d>),
     /// It is validated as a review.
     Review(Part<'d>),
     /// It looks like an Etcd, but no rule applies to it.
@@ -23,8 +24,32 @@ pub(super) enum Subject<'d> {
         /// Why no rule applies to it.
         why: Foreign<'d>,
     },
+    /// It is within another object, and may not be complete there.
+    Wrapped {
+        /// The Etcd, or the string that contains it.
+        part: Part<'d>,
+        /// The kind of the other object.
+        within: &'d str,
+    },
+    /// It may be an Etcd, but its `kind` or its `apiVersion` isn't known yet.
+    Unknown {
+        /// The object.
+        part: Part<'d>,
+        /// That field.
+        field: Part<'d>,
+        /// The placeholder in it.
+        placeholder: &'d str,
+    },
     /// It is skipped. Contains its kind.
     Other(String),
+}
+
+/// An Etcd that is validated.
+#[derive(Clone, Copy)]
+pub(super) struct Manifest<'d> {
+    pub(super) part: Part<'d>,
+    /// The object that contains it, and whose controller creates it.
+    pub(super) wrapper: Option<Part<'d>>,
 }
 
 /// Why an object that looks like an Etcd isn't validated.
@@ -50,11 +75,14 @@ pub(super) fn subjects(root: Part<'_>) -> Vec<Subject<'_>> {
 type Inherited<'d> = Option<(&'d str, &'d str)>;
 
 fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject<'d>>) {
-    let (kind, api_version) = match (text(part, "kind"), inherited) {
+    let (kind, api_version) = match (part.text_of("kind"), inherited) {
         (None, Some((kind, api_version))) => (Some(kind), api_version),
-        (kind, _) => (kind, text(part, "apiVersion").unwrap_or_default()),
+        (kind, _) => (kind, part.text_of("apiVersion").unwrap_or_default()),
     };
     let items = part.field("items").filter(Part::is_list);
+    if let Some(unknown) = unknown_type(part) {
+        return found.push(unknown);
+    }
     match (kind, items) {
         (Some(kind), Some(items)) if kind.ends_with("List") => {
             let of_items = kind.strip_suffix("List").filter(|kind| !kind.is_empty());
@@ -71,8 +99,19 @@ fn collect<'d>(part: Part<'d>, inherited: Inherited<'d>, found: &mut Vec<Subject
     }
 }
 
-fn text<'d>(part: Part<'d>, name: &str) -> Option<&'d str> {
-    part.field(name).and_then(|field| field.text())
+/// Recognizes an object that may be an Etcd once a placeholder in its `kind` or its `apiVersion` is replaced.
+fn unknown_type(part: Part<'_>) -> Option<Subject<'_>> {
+    let (kind, api_version) = (part.text_of("kind")?, part.text_of("apiVersion")?);
+    let unknown = |name| {
+        let field = part.field(name)?;
+        Some(Subject::Unknown { part, field, placeholder: placeholder::find(field.text()?)? })
+    };
+    // SOPS encrypts both by default, but no keys.
+    let has = |name| part.field("spec").is_some_and(|spec| spec.field(name).is_some());
+    let is_alike = kind == KIND || is_ours(api_version) || (has("replicas") && !has("template"));
+    let may_be = placeholder::may_equal(kind, KIND)
+        && placeholder::may_equal(api_version, &format!("{GROUP}/{VERSION}"));
+    unknown("kind").or_else(|| unknown("apiVersion")).filter(|_| is_alike && may_be)
 }
 
 /// Whether a review is a response: a webhook has already answered it, and the request is gone.
@@ -82,29 +121,60 @@ fn is_answer(review: Part<'_>) -> bool {
 
 fn etcd<'d>(part: Part<'d>, api_version: &'d str) -> Subject<'d> {
     match api_version.split_once('/') {
-        Some((GROUP, VERSION)) => Subject::Etcd(part),
+        Some((GROUP, VERSION)) => Subject::Etcd(Manifest { part, wrapper: None }),
         _ => Subject::Foreign { part, why: Foreign::Version(api_version) },
     }
 }
 
 fn is_ours(api_version: &str) -> bool {
-    api_version.split_once('/').is_some_and(|(group, _)| group == GROUP)
+    narrow(api_version).split_once('/').is_some_and(|(group, _)| group == GROUP)
+}
+
+/// Replaces the full-width forms of ASCII characters, as East Asian input methods type them, and removes white space.
+pub(super) fn narrow(text: &str) -> String {
+    const OFFSET: u32 = 'Ａ' as u32 - 'A' as u32;
+    let narrow = |character: char| match character {
+        '！'..='～' => char::from_u32(u32::from(character) - OFFSET),
+        _ => Some(character).filter(|character| !character.is_whitespace()),
+    };
+    text.chars().filter_map(narrow).collect()
 }
 
 fn is_nearly_etcd(kind: &str) -> bool {
-    strsim::normalized_damerau_levenshtein(&kind.to_lowercase(), &KIND.to_lowercase()) >= ALIKE
+    strsim::normalized_damerau_levenshtein(&narrow(kind).to_lowercase(), &KIND.to_lowercase()) >= ALIKE
 }
 
 /// Skips an object, unless it contains Etcds that would be overlooked.
-fn other<'d>(part: Part<'d>, kind: Option<&str>) -> Vec<Subject<'d>> {
-    let hidden: Vec<Subject<'d>> = listed(part, kind)
+fn other<'d>(part: Part<'d>, kind: Option<&'d str>) -> Vec<Subject<'d>> {
+    let mut hidden: Vec<Subject<'d>> = listed(part, kind)
         .into_iter()
         .flat_map(|list| list.items())
-        .filter(|item| text(*item, "kind") == Some(KIND))
-        .filter(|item| text(*item, "apiVersion").is_some_and(is_ours))
+        .filter(|item| item.text_of("kind") == Some(KIND))
+        .filter(|item| item.text_of("apiVersion").is_some_and(is_ours))
         .map(|part| Subject::Foreign { part, why: Foreign::Listed })
         .collect();
-    if hidden.is_empty() { vec![Subject::Other(kind.unwrap_or(WITHOUT_KIND).to_owned())] } else { hidden }
+    let kind = kind.unwrap_or(WITHOUT_KIND);
+    if hidden.is_empty() {
+        hidden = unwrapped(part);
+    }
+    if hidden.is_empty() {
+        hidden.extend(wrapped::search(part).into_iter().map(|part| Subject::Wrapped { part, within: kind }));
+    }
+    if hidden.is_empty() { vec![Subject::Other(kind.to_owned())] } else { hidden }
+}
+
+/// Returns the Etcds among the whole manifests in an object.
+fn unwrapped(object: Part<'_>) -> Vec<Subject<'_>> {
+    let mut found: Vec<Subject<'_>> = wrapped::manifests(object).into_iter().flat_map(subjects).collect();
+    found.retain(|subject| !matches!(subject, Subject::Other(_)));
+    for subject in &mut found {
+        if let Subject::Etcd(manifest) = subject
+            && !wrapped::is_template(object)
+        {
+            manifest.wrapper = Some(object);
+        }
+    }
+    found
 }
 
 /// Returns the items of an object that was probably meant as a list of objects.

@@ -1,6 +1,7 @@
 //! Finds the stored objects that manifests replace.
 
-use super::select::{self, Subject};
+use super::placeholder::{self, may_equal};
+use super::select::{self, Manifest, Subject};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::Source;
 use crate::etcd::BOOTSTRAPPED;
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use std::collections::HashMap;
 use std::sync::OnceLock;
 
-/// Namespace and name of an object.
+/// Namespace and name of an object. The name of a wrapped Etcd includes its wrapper, since each may be for another cluster.
 pub(crate) type Key = (String, String);
 
 /// The stored objects that manifests replace.
@@ -19,9 +20,11 @@ pub struct Stored {
     /// Objects that may have moved here, with the files that they may be from.
     pub(super) unclear: HashMap<Key, Vec<String>>,
     /// Whether the objects are former manifests, whose status says nothing about the cluster.
-    pub(super) is_from_git: bool,
+    pub(super) lacks_status: bool,
     /// The sorted namespaces of the objects with each name, from the first lookup on.
     namespaces: OnceLock<HashMap<String, Vec<String>>>,
+    /// The keys with a placeholder, from the first lookup on.
+    unknown: OnceLock<Vec<Key>>,
 }
 
 /// Why it isn't clear which object a manifest replaces.
@@ -46,21 +49,41 @@ impl Stored {
         }
         self.unclear.extend(others.unclear.clone());
         self.namespaces.take();
+        self.unknown.take();
         self
     }
 
+    /// Returns the keys of the objects.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.objects.keys()
+    }
+
+    /// Whether an object has been in a cluster, and so isn't only a former manifest.
+    pub(crate) fn is_from_cluster(&self) -> bool {
+        self.objects.values().any(|object| {
+            object.pointer("/metadata/uid").is_some() || object.pointer("/status/conditions").is_some()
+        })
+    }
+
     /// Marks the objects as former manifests.
-    pub(crate) fn in_git(self) -> Self {
-        Self { is_from_git: true, ..self }
+    pub(crate) fn without_status(self) -> Self {
+        Self { lacks_status: true, ..self }
     }
 
     /// Returns the object that a manifest replaces, or `None` if there is none. One of the two may have no namespace.
     pub(super) fn of(
         &self,
-        manifest: Part<'_>,
+        manifest: Manifest<'_>,
         namespace: Option<&str>,
     ) -> Result<Option<&Value>, Ambiguous<'_>> {
-        let key = key(manifest, namespace);
+        match self.with_key(key(manifest, namespace))? {
+            // A cluster stores an Etcd without its wrapper.
+            None if manifest.wrapper.is_some() => self.with_key(own_key(manifest.part, namespace)),
+            found => Ok(found),
+        }
+    }
+
+    fn with_key(&self, key: Key) -> Result<Option<&Value>, Ambiguous<'_>> {
         if let Some(files) = self.unclear.get(&key) {
             return Err(Ambiguous::Files(files));
         }
@@ -69,6 +92,22 @@ impl Stored {
             [only] => Ok(self.objects.get(&(only.clone(), key.1))),
             several => Err(Ambiguous::Namespaces(several.iter().map(String::as_str).collect())),
         }
+    }
+
+    /// Returns the objects that a manifest may replace once the placeholders in names and namespaces are replaced, each
+    /// with such a placeholder.
+    pub(super) fn candidates<'s>(&'s self, key: &'s Key) -> Vec<(&'s str, &'s Value)> {
+        let is_unknown =
+            |key: &&Key| placeholder::find(&key.0).or_else(|| placeholder::find(&key.1)).is_some();
+        let mut keys: Vec<&Key> = if is_unknown(&key) {
+            self.keys().collect()
+        } else {
+            self.unknown.get_or_init(|| self.keys().filter(is_unknown).cloned().collect()).iter().collect()
+        };
+        keys.sort_unstable();
+        keys.into_iter()
+            .filter_map(|other| hiding_placeholder(key, other).zip(self.objects.get(other)))
+            .collect()
     }
 
     /// Returns the namespaces of the objects that a key may mean. Either side can leave out its namespace.
@@ -102,10 +141,15 @@ impl Lint {
         let roots = file.documents.iter().map(|document| document.root(source.text()));
         for subject in roots.flat_map(select::subjects) {
             match subject {
-                Subject::Etcd(part) => {
-                    objects.insert(key(part, self.namespace.as_deref()), part.value());
+                Subject::Etcd(manifest) => {
+                    objects.insert(key(manifest, self.namespace.as_deref()), manifest.part.value());
                 }
                 Subject::Foreign { part, why } => findings.push(own::foreign_etcd(part, &why)),
+                Subject::Wrapped { part, within } => findings.push(own::wrapped_etcd(part, within)),
+                Subject::Unknown { part, field, placeholder } => {
+                    objects.insert(own_key(part, self.namespace.as_deref()), part.value());
+                    findings.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
+                }
                 Subject::Review(_) | Subject::Other(_) => {}
             }
         }
@@ -123,9 +167,34 @@ pub(super) fn as_joined(manifest: &Value) -> Option<Value> {
     Some(joined)
 }
 
-pub(super) fn key(object: Part<'_>, namespace: Option<&str>) -> Key {
+pub(super) fn key(manifest: Manifest<'_>, namespace: Option<&str>) -> Key {
+    let (namespace, name) = own_key(manifest.part, namespace);
+    let Some(wrapper) = manifest.wrapper else { return (namespace, name) };
+    let kind = wrapper.text_of("kind").unwrap_or_default();
+    (namespace, format!("{name} in {kind} {}", shown(&own_key(wrapper, None))))
+}
+
+/// Returns the placeholder that hides whether two keys mean the same object. Returns `None` if they certainly don't.
+pub(super) fn hiding_placeholder<'k>(one: &'k Key, other: &'k Key) -> Option<&'k str> {
+    let may_share_namespace = one.0.is_empty() || other.0.is_empty() || may_equal(&one.0, &other.0);
+    if !may_share_namespace || !may_equal(&one.1, &other.1) {
+        return None;
+    }
+    let mut differing =
+        [(&one.1, &other.1), (&one.0, &other.0)].into_iter().filter(|(one, other)| one != other);
+    differing.find_map(|(one, other)| placeholder::find(one).or_else(|| placeholder::find(other)))
+}
+
+/// Returns a key as people write it.
+pub(super) fn shown((namespace, name): &Key) -> String {
+    if namespace.is_empty() { name.clone() } else { format!("{namespace}/{name}") }
+}
+
+fn own_key(object: Part<'_>, namespace: Option<&str>) -> Key {
     let metadata = object.field("metadata");
     let text = |name: &str| metadata?.field(name)?.text().filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();
-    (namespace.to_owned(), text("name").unwrap_or_default().to_owned())
+    // One placeholder may stand for all metadata.
+    let name = text("name").or_else(|| metadata?.text());
+    (namespace.to_owned(), name.unwrap_or_default().to_owned())
 }

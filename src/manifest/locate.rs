@@ -107,6 +107,11 @@ impl<'d> Part<'d> {
         self.scalar().and_then(serde_json::Value::as_str)
     }
 
+    /// Returns a field of the value if that is a string.
+    pub(crate) fn text_of(&self, name: &str) -> Option<&'d str> {
+        self.field(name)?.text()
+    }
+
     /// Returns the position of the value.
     pub fn location(&self) -> Location {
         locate(self.text, self.child, self.child.alias, self.child.key, false)

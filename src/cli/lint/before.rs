@@ -3,10 +3,11 @@
 use super::Args;
 use crate::cli::Failure;
 use crate::diagnostics::{Level, Source};
-use crate::lint::discovery::files::Input;
+use crate::lint::discovery::files::{EMPTY_PIPE, Input};
 use crate::lint::discovery::git::Revision;
-use crate::lint::{Lint, Linted, Stored};
-use std::path::PathBuf;
+use crate::lint::{Key, Lint, Linted, Removed, Stored};
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 
 /// What the manifests replace.
 pub(super) enum Before {
@@ -14,6 +15,8 @@ pub(super) enum Before {
     Nothing,
     /// The same stored objects for every file, and the findings in their text.
     Same(Box<Stored>, Linted),
+    /// The same, and the manifests replace all of these objects.
+    Complete(Box<Stored>, Linted),
     /// What each file contained at a revision.
     At(Revision),
 }
@@ -23,19 +26,44 @@ impl Before {
     pub(super) fn read(args: &Args, lint: &Lint, inputs: &[Input]) -> Result<Self, Failure> {
         match (&args.old, &args.against) {
             (None, None) => Ok(Self::Nothing),
-            (Some(old), _) => {
-                let input = Input::of(old);
-                let usage = |why: String| Failure::Usage(format!("--old {}: {why}", old.display()));
-                let text = input.read().map_err(usage)?;
-                let (stored, linted) = lint.stored(Source::new(&input.name, text));
-                if stored.is_empty() && !linted.unreadable {
-                    return Err(usage(no_etcd(&linted)));
-                }
-                Ok(Self::Same(Box::new(stored), linted))
-            }
+            (Some(old), _) => Self::read_old(old, args.complete, lint)
+                .map_err(|why| Failure::Usage(format!("--old {}: {why}", old.display()))),
             (None, Some(revision)) => {
                 Revision::look_at(revision, inputs).map(Self::At).map_err(Failure::Usage)
             }
+        }
+    }
+
+    fn read_old(path: &Path, is_complete: bool, lint: &Lint) -> Result<Self, String> {
+        let input = Input::of(path);
+        let text = input.read()?;
+        if input.is_empty_pipe(&text) {
+            return Err(EMPTY_PIPE.to_owned());
+        }
+        let (stored, linted) = lint.stored(Source::new(&input.name, text));
+        if is_complete {
+            let stored = if stored.is_from_cluster() { stored } else { stored.without_status() };
+            return Ok(Self::Complete(Box::new(stored), linted));
+        }
+        if stored.is_empty() && !linted.unreadable {
+            return Err(no_etcd(&linted));
+        }
+        Ok(Self::Same(Box::new(stored), linted))
+    }
+
+    /// Returns the keys of the Etcds in a file's text, if they are needed to find the removed ones.
+    pub(super) fn present(&self, lint: &Lint, text: &str) -> Vec<Key> {
+        match self {
+            Self::Complete(..) => lint.stored(Source::new("", text)).0.keys().cloned().collect(),
+            Self::Nothing | Self::Same(..) | Self::At(_) => Vec::new(),
+        }
+    }
+
+    /// Counts the changed kustomizations, whose effects a comparison of files doesn't show.
+    pub(super) fn changed_kustomizations(&self, inputs: &[Input]) -> usize {
+        match self {
+            Self::At(revision) => revision.changed_kustomizations(inputs),
+            Self::Nothing | Self::Same(..) | Self::Complete(..) => 0,
         }
     }
 
@@ -49,12 +77,12 @@ impl Before {
         let source = |text| Source::new(&input.name, text);
         match self {
             Self::Nothing => (lint.text(source(text), &Stored::default()), None),
-            Self::Same(stored, _) => (lint.text(source(text), stored), None),
+            Self::Same(stored, _) | Self::Complete(stored, _) => (lint.text(source(text), stored), None),
             Self::At(revision) => match revision.text(input, &text) {
                 Ok(old) => {
                     let is_unchanged = old == text;
                     let (stored, before) = lint.stored(Source::new(revision.place(input), old));
-                    let stored = stored.in_git();
+                    let stored = stored.without_status();
                     let mut linted = lint.text(source(text.clone()), &stored);
                     if linted.counts.creations > 0
                         && let Some(moved) = revision.moved_to(input, lint)
@@ -70,13 +98,23 @@ impl Before {
         }
     }
 
-    /// Returns the findings in the stored objects that every file is compared with, or those about the Etcds that are gone from
-    /// these paths.
-    pub(super) fn into_said(self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
-        match self {
-            Self::Nothing => Vec::new(),
-            Self::Same(_, linted) => vec![linted],
-            Self::At(revision) => revision.removed(paths, inputs, lint),
+    /// Returns the findings in the stored objects that every file is compared with, and those about the Etcds that are gone
+    /// from these paths. `present` has the Etcds of the inputs, unless one of those can't be read: its Etcds would look removed.
+    pub(super) fn into_said(
+        self,
+        paths: &[PathBuf],
+        inputs: &[Input],
+        present: Option<&HashSet<Key>>,
+        lint: &Lint,
+    ) -> Vec<Linted> {
+        match (self, present) {
+            (Self::Nothing, _) | (Self::At(_), None) => Vec::new(),
+            (Self::Same(_, linted), _) | (Self::Complete(_, linted), None) => vec![linted],
+            (Self::Complete(stored, linted), Some(present)) => {
+                let removed = lint.removed(linted.report.source.clone(), &Removed::between(&stored, present));
+                vec![linted, removed]
+            }
+            (Self::At(revision), Some(_)) => revision.removed(paths, inputs, lint),
         }
     }
 }

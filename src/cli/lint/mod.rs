@@ -10,8 +10,9 @@ use super::output::ColorArgs;
 use super::rules::{NamesNothing, given, names_nothing};
 use crate::diagnostics::Source;
 use crate::etcd::is_rfc1123_label;
-use crate::lint::discovery::{files, git, helm, kustomize};
-use crate::lint::{Filter, Lint, Linted};
+use crate::lint::discovery::kustomize::Kustomizations;
+use crate::lint::discovery::{files, git, helm};
+use crate::lint::{Filter, Key, Lint, Linted, complete_base};
 use crate::rules::{Entry, Settings};
 use before::Before;
 use clap::ValueEnum;
@@ -28,6 +29,7 @@ Examples:
   etcd-warden lint manifests/ etcd.yaml
   helm template chart | etcd-warden lint --deny warnings -
   kubectl get etcd main -o yaml | etcd-warden lint --old - main.yaml
+  kustomize build prod | etcd-warden lint --deny warnings --old before.yaml --complete -
   etcd-warden lint --against origin/main --format github manifests/
   etcd-warden lint --format sarif . > etcd-warden.sarif
 
@@ -37,12 +39,18 @@ To allow a warning, write a comment next to the value or above it:
 Exit status: 0 without mistakes, 1 with mistakes, 2 if an input can't be read or is empty.")]
 pub(super) struct Args {
     /// Files or folders with .yaml, .yml and .json files. - means standard input
-    #[arg(value_name = "PATH", required = true)]
+    #[arg(value_name = "PATH", required_unless_present = "filename")]
     paths: Vec<PathBuf>,
+    /// The same as PATH, as for kubectl
+    #[arg(long, short, value_name = "PATH", help_heading = INPUT)]
+    filename: Vec<PathBuf>,
 
     /// File with the stored objects, or -. Checks the manifests as updates of these objects
     #[arg(long, value_name = "FILE", help_heading = UPDATES, conflicts_with = "against")]
     old: Option<PathBuf>,
+    /// The manifests replace all of --old: reports the Etcds that are gone or renamed
+    #[arg(long, help_heading = UPDATES, requires = "old", conflicts_with = "against")]
+    complete: bool,
     /// Git revision. Checks each file as an update of what it contained then
     #[arg(long, value_name = "REVISION", help_heading = UPDATES)]
     against: Option<String>,
@@ -76,6 +84,7 @@ pub(super) struct Args {
     color: ColorArgs,
 }
 
+const INPUT: &str = "Input";
 const UPDATES: &str = "Updates";
 const RULES: &str = "Rules";
 const OUTPUT: &str = "Output";
@@ -102,12 +111,13 @@ enum Format {
 
 /// Validates the inputs that the flags name, and prints the findings. The error contains the exit status.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let mut inputs = files::find(&args.paths);
+    let paths = [args.filename.as_slice(), &args.paths].concat();
+    let mut inputs = files::find(&paths);
     if matches!(args.format, Format::Sarif | Format::Github) {
         git::name_by_repository(&mut inputs);
     }
     let uses_stdin = |path: &Path| path == Path::new(files::STDIN);
-    if args.old.as_deref().is_some_and(uses_stdin) && args.paths.iter().any(|path| uses_stdin(path)) {
+    if args.old.as_deref().is_some_and(uses_stdin) && paths.iter().any(|path| uses_stdin(path)) {
         return Err(Failure::Usage("standard input can be read once: --old or PATH is a file".to_owned()));
     }
     let lint = lint(args)?;
@@ -115,14 +125,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         // A job uploads the document also after a failure, and must not find an empty file.
         if args.format == Format::Sarif {
             let name = inputs.first().map_or(".", |input| input.name.as_str());
-            output::print(
-                args,
-                &Found { files: vec![lint.unreadable(name, &failure.to_string())], before: None },
-            )?;
+            let files = vec![lint.unreadable(name, &failure.to_string())];
+            output::print(args, &Found { files, ..Found::default() })?;
         }
         Err(failure)
     })?;
-    let found = validate(&lint, &args.paths, &inputs, &kustomize::patches(&inputs), before);
+    let found = validate(&lint, &paths, &inputs, before);
     output::print(args, &found)?;
     match status(&found) {
         0 => Ok(()),
@@ -131,11 +139,16 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 /// All findings.
+#[derive(Default)]
 struct Found {
     /// Those in each file.
     files: Vec<Linted>,
     /// Those in what the files were compared with; `None` if they weren't.
     before: Option<Vec<Linted>>,
+    /// How many files lack fields that a kustomize overlay sets.
+    bases: usize,
+    /// How many kustomizations have changed since the revision.
+    changed_kustomizations: usize,
 }
 
 impl Found {
@@ -173,21 +186,32 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     Ok(lint)
 }
 
+/// The result for one input.
+struct Checked {
+    linted: Linted,
+    /// The findings in its former text, if they matter.
+    former: Option<Linted>,
+    /// Its Etcds, as far as they are needed. `None` if they aren't known.
+    present: Option<Vec<Key>>,
+    /// Whether it lacks fields that a kustomize overlay sets.
+    is_base: bool,
+}
+
+impl From<Linted> for Checked {
+    fn from(linted: Linted) -> Self {
+        Self { present: (!linted.unreadable).then(Vec::new), linted, former: None, is_base: false }
+    }
+}
+
 /// Validates all inputs, several at a time, and keeps their order.
-fn validate(
-    lint: &Lint,
-    paths: &[PathBuf],
-    inputs: &[Input],
-    patches: &HashSet<PathBuf>,
-    before: Before,
-) -> Found {
+fn validate(lint: &Lint, paths: &[PathBuf], inputs: &[Input], before: Before) -> Found {
+    let kustomizations = &Kustomizations::near(inputs);
     let workers = thread::available_parallelism().map_or(1, usize::from);
     let share = inputs.len().div_ceil(workers).max(1);
-    let validated: Vec<(Linted, Option<Linted>)> = thread::scope(|scope| {
+    let checked: Vec<Checked> = thread::scope(|scope| {
         let before = &before;
         let work = move |inputs: &[Input]| {
-            let is_patch = |input: &Input| input.path().is_some_and(|path| patches.contains(path));
-            inputs.iter().map(|input| one(lint, input, is_patch(input), before)).collect::<Vec<_>>()
+            inputs.iter().map(|input| one(lint, input, kustomizations, before)).collect::<Vec<_>>()
         };
         let started: Vec<_> =
             inputs.chunks(share).map(|inputs| (inputs, scope.spawn(move || work(inputs)))).collect();
@@ -197,32 +221,57 @@ fn validate(
         });
         ended.flatten().collect()
     });
-    let (files, of_files): (Vec<Linted>, Vec<Option<Linted>>) = validated.into_iter().unzip();
-    // An Etcd in a file that can't be read would look removed.
-    let (paths, inputs) =
-        if files.iter().any(|linted| linted.unreadable) { Default::default() } else { (paths, inputs) };
+    let bases = checked.iter().filter(|file| file.is_base).count();
+    let changed_kustomizations = before.changed_kustomizations(inputs);
+    let present: Option<Vec<&Vec<Key>>> = checked.iter().map(|file| file.present.as_ref()).collect();
+    let present: Option<HashSet<Key>> = present.map(|files| files.into_iter().flatten().cloned().collect());
+    let (files, former): (Vec<_>, Vec<_>) =
+        checked.into_iter().map(|file| (file.linted, file.former)).unzip();
     let before = before.is_something().then(|| {
-        before.into_said(paths, inputs, lint).into_iter().chain(of_files.into_iter().flatten()).collect()
+        let said = before.into_said(paths, inputs, present.as_ref(), lint);
+        said.into_iter().chain(former.into_iter().flatten()).collect()
     });
-    Found { files, before }
+    Found { files, before, bases, changed_kustomizations }
 }
 
-fn one(lint: &Lint, input: &Input, is_patch: bool, before: &Before) -> (Linted, Option<Linted>) {
+fn one(lint: &Lint, input: &Input, kustomizations: &Kustomizations, before: &Before) -> Checked {
     static LARGE: Mutex<()> = Mutex::new(());
     let _alone = input.is_large().then(|| LARGE.lock());
-    let (mut linted, former) = match input.read() {
-        Ok(text) if is_patch => (lint.patch(Source::new(&input.name, text)), None),
-        Ok(text) if input.path().is_some_and(|path| helm::is_template(path, &text)) => {
-            (lint.template(Source::new(&input.name, text)), None)
+    let mut checked: Checked = match input.read() {
+        // kustomize prints nothing once the last resource is gone.
+        Ok(text) if input.is_empty_pipe(&text) => {
+            Checked { present: Some(Vec::new()), ..lint.unreadable(&input.name, files::EMPTY_PIPE).into() }
         }
-        Ok(text) => before.validate(lint, input, text),
-        Err(why) => (lint.unreadable(&input.name, &why), None),
+        Ok(text) if input.path().is_some_and(|path| kustomizations.is_patch(path)) => {
+            lint.patch(Source::new(&input.name, text)).into()
+        }
+        Ok(text) if input.path().is_some_and(|path| helm::is_template(path, &text)) => {
+            lint.template(Source::new(&input.name, text)).into()
+        }
+        Ok(text) => manifests(lint, input, text, kustomizations, before),
+        Err(why) => lint.unreadable(&input.name, &why).into(),
     };
     // Only findings need the text.
-    if linted.report.findings.is_empty() {
-        linted.report.source = Source::new(&input.name, "");
+    if checked.linted.report.findings.is_empty() {
+        checked.linted.report.source = Source::new(&input.name, "");
     }
-    (linted, former)
+    checked
+}
+
+/// Validates a file that is neither a patch nor a template.
+fn manifests(
+    lint: &Lint,
+    input: &Input,
+    text: String,
+    kustomizations: &Kustomizations,
+    before: &Before,
+) -> Checked {
+    let present = before.present(lint, &text);
+    let (mut linted, former) = before.validate(lint, input, text);
+    let path = input.path().filter(|_| !linted.report.findings.is_empty());
+    let patches = path.and_then(|path| kustomizations.patches_of(path));
+    let is_base = patches.is_some_and(|patches| complete_base(&mut linted, &patches));
+    Checked { present: (!linted.unreadable).then_some(present), linted, former, is_base }
 }
 
 /// Returns the exit status: 2 if something can't be read, else 1 if there are errors, else 0.

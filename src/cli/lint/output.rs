@@ -31,6 +31,7 @@ struct Summary {
     warnings: usize,
     left_out: usize,
     kustomize_patches: usize,
+    kustomize_bases: usize,
     helm_templates: usize,
     passed_over: BTreeMap<String, usize>,
 }
@@ -41,6 +42,7 @@ struct Summary {
 struct Compared {
     updates: usize,
     old_unreadable: usize,
+    changed_kustomizations: usize,
 }
 
 /// The JSON document.
@@ -129,6 +131,7 @@ fn summary(found: &Found) -> Summary {
     let compared = found.before.as_ref().map(|before| Compared {
         updates: sum(|counts| counts.updates),
         old_unreadable: before.iter().filter(|linted| linted.unreadable).count(),
+        changed_kustomizations: found.changed_kustomizations,
     });
     Summary {
         files: files.len(),
@@ -140,6 +143,7 @@ fn summary(found: &Found) -> Summary {
         warnings: count(found, Level::Warning),
         left_out: sum(|counts| counts.left_out),
         kustomize_patches: sum(|counts| counts.patches),
+        kustomize_bases: found.bases,
         helm_templates: sum(|counts| counts.templates),
         passed_over,
     }
@@ -174,16 +178,26 @@ fn sentence(summary: &Summary) -> String {
     }
     line.push('\n');
     for (count, one, several, command) in [
-        (summary.kustomize_patches, "kustomize patch", "kustomize patches", "kustomize build ."),
-        (summary.helm_templates, "Helm template", "Helm templates", "helm template ."),
+        (summary.kustomize_patches, "kustomize patch not", "kustomize patches not", "kustomize build ."),
+        (
+            summary.kustomize_bases,
+            "kustomize base partly",
+            "kustomize bases partly",
+            "kustomize build OVERLAY",
+        ),
+        (summary.helm_templates, "Helm template not", "Helm templates not", "helm template ."),
     ] {
         let what = if count == 1 { one } else { several };
         if count > 0 {
             let _ = writeln!(
                 line,
-                "{count} {what} not validated: lint the result with `{command} | etcd-warden lint -`"
+                "{count} {what} validated: lint the result with `{command} | etcd-warden lint -`"
             );
         }
+    }
+    if let Some(compared) = summary.compared.as_ref().filter(|compared| compared.changed_kustomizations > 0) {
+        let changed = counted(compared.changed_kustomizations, "changed kustomization");
+        let _ = writeln!(line, "{changed} not compared: lint the build with `--old FORMER_BUILD --complete`");
     }
     line
 }

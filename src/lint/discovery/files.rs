@@ -5,12 +5,17 @@ use std::collections::HashSet;
 use std::ffi::OsStr;
 use std::fs;
 use std::io::{self, Read};
+use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use walkdir::{DirEntry, WalkDir};
 
 /// The path that means standard input on a command line.
 pub(crate) const STDIN: &str = "-";
 const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
+/// How the names of files begin that programs leave next to a manifest: the lock of Emacs, and the attributes of macOS.
+const LEFTOVERS: [&str; 2] = [".#", "._"];
+/// Why a pipe without text isn't linted.
+pub(crate) const EMPTY_PIPE: &str = "is empty: nothing to lint, as when the command before the pipe fails";
 /// Maximum size of a file. It is many times more than an API server accepts.
 const SIZE_MAX: u64 = 64 * 1024 * 1024;
 /// Maximum number of lines in a file. The start of each is kept.
@@ -76,11 +81,13 @@ impl Input {
             Origin::File(path) => fs::File::open(path).and_then(bounded),
             Origin::Unreadable(why) => return Err(why.clone()),
         };
-        let text = text(bytes.map_err(|error| self.cannot_be_read(&error))?)?;
-        if self.is_stdin() && text.trim().is_empty() {
-            return Err("is empty: nothing to lint, as when the command before the pipe fails".to_owned());
-        }
-        Ok(text)
+        text(bytes.map_err(|error| self.cannot_be_read(&error))?)
+    }
+
+    /// Whether it is a pipe that had no text. The command before it may have failed.
+    pub(crate) fn is_empty_pipe(&self, text: &str) -> bool {
+        let is_pipe = |path| fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo());
+        text.trim().is_empty() && self.path().is_none_or(is_pipe)
     }
 
     fn cannot_be_read(&self, error: &io::Error) -> String {
@@ -125,8 +132,11 @@ fn text(bytes: Vec<u8>) -> Result<String, String> {
 /// first name.
 pub(crate) fn find(paths: &[PathBuf]) -> Vec<Input> {
     let mut seen = HashSet::new();
+    // pre-commit and `git ls-files` name leftovers, too. Someone who names nothing else means them.
+    let has_others = paths.iter().any(|path| !is_leftover(path));
     paths
         .iter()
+        .filter(|path| !(has_others && is_leftover(path)))
         .flat_map(|path| if path.is_dir() { in_folder(path) } else { vec![Input::of(path)] })
         .filter(|input| seen.insert(input.identity()))
         .collect()
@@ -142,6 +152,7 @@ fn in_folder(folder: &Path) -> Vec<Input> {
             Ok(entry) => {
                 (entry.file_type().is_file() && is_manifest(entry.path())).then(|| Input::of(entry.path()))
             }
+            Err(error) if error.path().is_some_and(is_leftover) => None,
             Err(error) => Some(Input::failed(error.path().unwrap_or(folder), not_entered(&error))),
         })
         .collect();
@@ -168,7 +179,7 @@ fn not_entered(error: &walkdir::Error) -> String {
 }
 
 /// Whether to read an entry. Hidden folders, such as `.git` and those of other tools, contain no manifests.
-fn is_shown(entry: &DirEntry) -> bool {
+pub(super) fn is_shown(entry: &DirEntry) -> bool {
     let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
     entry.depth() == 0 || !(is_hidden && entry.file_type().is_dir())
 }
@@ -176,5 +187,10 @@ fn is_shown(entry: &DirEntry) -> bool {
 /// Whether a file's name is that of a manifest.
 pub(crate) fn is_manifest(path: &Path) -> bool {
     let extension = path.extension().and_then(OsStr::to_str).map(str::to_lowercase);
-    extension.is_some_and(|extension| EXTENSIONS.contains(&extension.as_str()))
+    extension.is_some_and(|extension| EXTENSIONS.contains(&extension.as_str())) && !is_leftover(path)
+}
+
+fn is_leftover(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+    LEFTOVERS.iter().any(|start| name.starts_with(start.as_bytes()))
 }

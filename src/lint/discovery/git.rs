@@ -6,6 +6,7 @@ use crate::diagnostics::Source;
 use crate::etcd::KIND;
 use crate::lint::{Lint, Linted, Moved, Moves, Removed, Stored};
 use crate::manifest;
+use std::cell::LazyCell;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 use std::ffi::{OsStr, OsString};
@@ -140,9 +141,10 @@ impl Revision {
             };
             let left =
                 left.iter().map(|(file, removed)| (*file, removed)).filter(|(file, _)| is_within(file, true));
+            let patches = LazyCell::new(|| repository.former_patches());
             for (file, removed) in moved.removed.iter().filter(|(file, _)| is_within(file, false)).chain(left)
             {
-                if !kustomize::is_patch(file, |file| repository.former_text(file)) {
+                if !patches.contains(file) {
                     let text = repository.former_text(file).unwrap_or_default();
                     found.push(
                         lint.removed(Source::new(format!("{}:{}", self.name, file.display()), text), removed),
@@ -151,6 +153,16 @@ impl Revision {
             }
         }
         found
+    }
+
+    /// Counts the inputs that are kustomizations, and have changed.
+    pub(crate) fn changed_kustomizations(&self, inputs: &[Input]) -> usize {
+        let files = inputs.iter().filter_map(|input| self.find(input));
+        files
+            .filter(|(repository, file)| {
+                kustomize::is_kustomization(file) && repository.changed.contains_key(file)
+            })
+            .count()
     }
 
     /// Returns the text of a file at the revision: the present text if it hasn't changed, an empty one if it didn't
@@ -257,7 +269,10 @@ impl Repository {
         let mut contents = contents(&answer);
         for file in wanted {
             let missing = || format!("--against {revision}: Git has no content of {}", file.display());
-            changed.insert(file.to_owned(), contents.next().ok_or_else(missing)?.to_vec());
+            let content = contents.next().ok_or_else(missing)?;
+            let decrypted =
+                manifest::is_git_crypt(content).then(|| checked_out(&root, &commit, file)).flatten();
+            changed.insert(file.to_owned(), decrypted.unwrap_or_else(|| content.to_vec()));
         }
         let known = blobs.into_iter().map(|(file, (is_link, _))| (file.to_owned(), is_link)).collect();
         Ok(Self { root, commit, known, changed, moved: OnceLock::new() })
@@ -266,6 +281,14 @@ impl Repository {
     fn former_text(&self, file: &Path) -> Option<String> {
         let unchanged = || Input::of(&self.root.join(file)).read();
         self.changed.get(file).cloned().map_or_else(unchanged, manifest::decode).ok()
+    }
+
+    /// Returns the files that were patches of a kustomization.
+    fn former_patches(&self) -> HashSet<PathBuf> {
+        let kustomizations = self.known.keys().filter(|file| kustomize::is_kustomization(file));
+        kustomizations
+            .flat_map(|file| kustomize::patches_in(file, &self.former_text(file).unwrap_or_default()))
+            .collect()
     }
 
     fn moved(&self, lint: &Lint) -> &Moved {
@@ -285,6 +308,13 @@ impl Repository {
         }
         moves.finish()
     }
+}
+
+/// Returns a file of a commit as a checkout would write it. In a repository that is unlocked, git-crypt decrypts it.
+fn checked_out(root: &Path, commit: &str, file: &Path) -> Option<Vec<u8>> {
+    let mut object = OsString::from(format!("{commit}:"));
+    object.push(file);
+    git(root, [OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
 }
 
 /// Returns the contents in the output of `git cat-file --batch`: for each object a line with its type and size, the

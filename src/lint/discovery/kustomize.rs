@@ -1,59 +1,164 @@
-//! Finds the files that a kustomization uses as patches. They contain parts of objects, so they can't be validated alone.
+//! Finds the files that kustomize combines with others: patches, and the bases that they complete.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
-use super::files::Input;
-use crate::manifest;
+use walkdir::WalkDir;
+
+use super::files::{Input, is_shown};
+use crate::etcd::KIND;
+use crate::manifest::{self, Part};
 
 const NAMES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// How many folders above a patch its kustomization can be, such as for `patches/prod/replicas.yaml`.
 const FOLDERS_ABOVE: usize = 3;
+/// How deep kustomizations are searched next to a file's folder, such as `overlays/prod` next to `base`.
+const FOLDERS_BESIDE: usize = 2;
 
-/// Returns those inputs that a kustomization near them uses as patches.
-pub(crate) fn patches(inputs: &[Input]) -> HashSet<PathBuf> {
-    let mut known: HashMap<PathBuf, HashSet<PathBuf>> = HashMap::new();
-    let mut found = HashSet::new();
-    for path in inputs.iter().filter_map(Input::path) {
-        let Ok(file) = fs::canonicalize(path) else { continue };
-        let folders = file.ancestors().skip(1).take(FOLDERS_ABOVE + 1);
-        let is_patch = folders
-            .map(Path::to_owned)
-            .any(|folder| known.entry(folder.clone()).or_insert_with(|| named(&folder)).contains(&file));
-        if is_patch {
-            found.insert(path.to_owned());
+/// What a kustomization names.
+#[derive(Default)]
+struct Kustomization {
+    /// The files and the folders that it includes.
+    resources: Vec<PathBuf>,
+    /// The folders whose patches also apply to its resources.
+    components: Vec<PathBuf>,
+    patches: Vec<Patch>,
+}
+
+/// An entry in a list of patches or replacements.
+struct Patch {
+    /// The entry itself, with its target, and with the patch if that is written in place.
+    entry: String,
+    file: Option<PathBuf>,
+}
+
+impl Kustomization {
+    /// Parses a kustomization. `resolve` turns the paths in it into those of files.
+    fn parse(text: &str, resolve: impl Fn(&str) -> Option<PathBuf>) -> Self {
+        let text = text.trim_start_matches('\u{feff}');
+        let file = manifest::read(text);
+        let Some(root) = file.documents.first().map(|document| document.root(text)) else {
+            return Self::default();
+        };
+        let entries = |lists: &[&str]| -> Vec<Part<'_>> {
+            lists.iter().filter_map(|name| root.field(name)).flat_map(|list| list.items()).collect()
+        };
+        // An entry is a path, or an object with one.
+        let path = |entry: &Part<'_>| resolve(entry.text().or_else(|| entry.text_of("path"))?);
+        let patches = entries(&["patches", "patchesStrategicMerge", "patchesJson6902", "replacements"]);
+        Self {
+            resources: entries(&["resources", "bases"]).iter().filter_map(path).collect(),
+            components: entries(&["components"]).iter().filter_map(path).collect(),
+            patches: patches
+                .iter()
+                .map(|entry| Patch { entry: entry.value().to_string(), file: path(entry) })
+                .collect(),
         }
     }
-    found
+
+    fn read(folder: &Path) -> Option<Self> {
+        let file = NAMES.iter().map(|name| folder.join(name)).find(|file| file.is_file())?;
+        let text = Input::of(&file).read().ok()?;
+        Some(Self::parse(&text, |path| fs::canonicalize(folder.join(path)).ok()))
+    }
+
+    fn patch_files(&self) -> impl Iterator<Item = PathBuf> {
+        self.patches.iter().filter_map(|patch| patch.file.clone())
+    }
 }
 
-/// Whether a kustomization near a file uses it as a patch. The files needn't exist any more: `read` returns their texts.
-pub(crate) fn is_patch(file: &Path, read: impl Fn(&Path) -> Option<String>) -> bool {
-    file.ancestors().skip(1).take(FOLDERS_ABOVE + 1).any(|folder| {
-        let text = NAMES.iter().find_map(|name| read(&folder.join(name))).unwrap_or_default();
-        files(&text).iter().any(|patch| folder.join(patch.trim_start_matches("./")) == file)
-    })
+/// The kustomizations among and near the inputs.
+pub(crate) struct Kustomizations {
+    by_folder: HashMap<PathBuf, Kustomization>,
+    patches: HashSet<PathBuf>,
+    /// For each file and folder, the folders of the kustomizations that include it.
+    includers: HashMap<PathBuf, Vec<PathBuf>>,
 }
 
-/// Returns the patches that the kustomization in a folder names.
-fn named(folder: &Path) -> HashSet<PathBuf> {
-    let text = NAMES.iter().find_map(|name| Input::of(&folder.join(name)).read().ok()).unwrap_or_default();
-    let files = files(text.trim_start_matches('\u{feff}')).into_iter();
-    files.filter_map(|file| fs::canonicalize(folder.join(file)).ok()).collect()
+impl Kustomizations {
+    /// Reads those in the folders of the inputs, above them and next to them.
+    pub(crate) fn near(inputs: &[Input]) -> Self {
+        let files = inputs.iter().filter_map(|input| fs::canonicalize(input.path()?).ok());
+        let own: HashSet<PathBuf> = files.filter_map(|file| Some(file.parent()?.to_owned())).collect();
+        let above =
+            own.iter().flat_map(|folder| folder.ancestors().take(FOLDERS_ABOVE + 1)).map(Path::to_owned);
+        let parents: HashSet<&Path> = own.iter().flat_map(|folder| parents(folder)).collect();
+        let folders: HashSet<PathBuf> = above.chain(parents.into_iter().flat_map(subfolders)).collect();
+        let read =
+            folders.into_iter().filter_map(|folder| Kustomization::read(&folder).map(|read| (folder, read)));
+        let by_folder: HashMap<PathBuf, Kustomization> = read.collect();
+        let mut includers: HashMap<PathBuf, Vec<PathBuf>> = HashMap::new();
+        for (folder, kustomization) in &by_folder {
+            for included in kustomization.resources.iter().chain(&kustomization.components) {
+                includers.entry(included.clone()).or_default().push(folder.clone());
+            }
+        }
+        Self {
+            patches: by_folder.values().flat_map(Kustomization::patch_files).collect(),
+            by_folder,
+            includers,
+        }
+    }
+
+    /// Whether a kustomization uses a file as a patch.
+    pub(crate) fn is_patch(&self, path: &Path) -> bool {
+        !self.patches.is_empty() && fs::canonicalize(path).is_ok_and(|file| self.patches.contains(&file))
+    }
+
+    /// Returns the texts of the patches for Etcds that apply to a file. Returns `None` if no kustomization includes it.
+    pub(crate) fn patches_of(&self, path: &Path) -> Option<Vec<String>> {
+        let mut open: Vec<&PathBuf> = self.includers.get(&fs::canonicalize(path).ok()?)?.iter().collect();
+        let mut folders = BTreeSet::new();
+        while let Some(folder) = open.pop() {
+            if folders.insert(folder) {
+                open.extend(self.includers.get(folder).into_iter().flatten());
+            }
+        }
+        let overlays: Vec<&Kustomization> =
+            folders.iter().filter_map(|folder| self.by_folder.get(*folder)).collect();
+        let components = overlays.iter().flat_map(|overlay| &overlay.components);
+        let components: Vec<Kustomization> =
+            components.filter_map(|folder| Kustomization::read(folder)).collect();
+        let texts = overlays.into_iter().chain(&components).flat_map(|found| &found.patches).map(|patch| {
+            let text = patch.file.as_ref().and_then(|file| Input::of(file).read().ok());
+            format!("{}\n{}", patch.entry, text.unwrap_or_default())
+        });
+        Some(texts.filter(|text| text.contains(KIND)).collect())
+    }
 }
 
-fn files(kustomization: &str) -> Vec<String> {
-    let file = manifest::read(kustomization);
-    let roots = file.documents.iter().map(|document| document.root(kustomization));
-    let patches = roots.flat_map(|root| {
-        let lists = ["patches", "patchesStrategicMerge", "patchesJson6902"].map(|name| root.field(name));
-        lists.into_iter().flatten().flat_map(|list| list.items().collect::<Vec<_>>()).collect::<Vec<_>>()
-    });
-    // An entry is a path, or an object with one. A patch can also be written in place.
-    patches
-        .filter_map(|patch| patch.text().or_else(|| patch.field("path")?.text()).map(str::to_owned))
-        .collect()
+/// Returns the folders in which those next to a folder are searched: up to two above it in a Git repository, otherwise one.
+fn parents(folder: &Path) -> impl Iterator<Item = &Path> {
+    let to_root = folder.ancestors().position(|above| above.join(".git").exists());
+    folder.ancestors().take(1 + to_root.map_or(1, |steps| steps.min(FOLDERS_BESIDE)))
+}
+
+fn subfolders(folder: &Path) -> impl Iterator<Item = PathBuf> {
+    let entries = WalkDir::new(folder).max_depth(FOLDERS_BESIDE).into_iter();
+    let folders = entries.filter_entry(|entry| entry.file_type().is_dir() && is_shown(entry));
+    folders.flatten().map(walkdir::DirEntry::into_path)
+}
+
+/// Whether a file's name is that of a kustomization.
+pub(super) fn is_kustomization(file: &Path) -> bool {
+    NAMES.iter().any(|name| file.ends_with(name))
+}
+
+/// Returns the patches that the text of a kustomization names. The files needn't exist any more.
+pub(super) fn patches_in(file: &Path, text: &str) -> Vec<PathBuf> {
+    let resolve = |path: &str| {
+        let mut resolved = file.parent()?.to_owned();
+        for component in Path::new(path).components() {
+            match component {
+                Component::CurDir => {}
+                Component::ParentDir => resolved = resolved.parent()?.to_owned(),
+                name => resolved.push(name),
+            }
+        }
+        Some(resolved)
+    };
+    Kustomization::parse(text, resolve).patch_files().collect()
 }
 
 #[cfg(test)]
@@ -62,9 +167,10 @@ mod tests {
 
     #[test]
     fn patches_are_found_in_every_notation() {
-        let text = "patches:\n- path: a.yaml\n- patch: |-\n    kind: Etcd\npatchesStrategicMerge: [b.yaml]\n\
+        let files = |text| patches_in(Path::new("prod/kustomization.yaml"), text);
+        let text = "\u{feff}patches:\n- path: ./a.yaml\n- patch: |-\n    kind: Etcd\npatchesStrategicMerge: [../b.yaml]\n\
                     patchesJson6902:\n- target: {kind: Etcd}\n  path: c.yaml\nresources: [d.yaml]\n";
-        assert_eq!(files(text), ["a.yaml", "b.yaml", "c.yaml"]);
+        assert_eq!(files(text), ["prod/a.yaml", "b.yaml", "prod/c.yaml"].map(PathBuf::from));
         assert!(files("").is_empty() && files("{{").is_empty());
     }
 }

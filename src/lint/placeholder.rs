@@ -1,0 +1,122 @@
+//! Recognizes placeholders: parts of a text that another tool replaces before a manifest is applied.
+
+use std::ops::Range;
+
+/// How the values that SOPS has encrypted begin.
+const ENCRYPTED: &str = "ENC[";
+
+/// The beginning and the end of placeholders. Of two beginnings at one place, the first one counts.
+const DELIMITED: [(&str, &str); 7] = [
+    ("${{", "}}"),   // OpenShift's templates
+    ("${", "}"),     // envsubst, Flux
+    ("$(", ")"),     // kustomize's vars, make, Azure Pipelines
+    ("<path:", ">"), // argocd-vault-plugin
+    ("<secret:", ">"),
+    ("<vault:", ">"),
+    (ENCRYPTED, "]"),
+];
+
+/// Returns the first placeholder in a text.
+pub(super) fn find(text: &str) -> Option<&str> {
+    text.get(locate(text)?)
+}
+
+/// Returns the first `<key>` in a text. It is a placeholder only for argocd-vault-plugin, and only if an annotation names
+/// the secret. Elsewhere, someone has forgotten to fill in an example.
+pub(super) fn find_key(text: &str) -> Option<&str> {
+    text.get(delimited(text, "<", ">")?)
+}
+
+/// Whether a placeholder is a value that SOPS has encrypted.
+pub(super) fn is_encrypted(placeholder: &str) -> bool {
+    placeholder.starts_with(ENCRYPTED)
+}
+
+/// Whether two texts may be equal once their placeholders are replaced.
+pub(super) fn may_equal(one: &str, other: &str) -> bool {
+    match (known_ends(one), known_ends(other)) {
+        (None, None) => one == other,
+        (Some((start, end)), None) => other.starts_with(start) && other.ends_with(end),
+        (None, Some((start, end))) => one.starts_with(start) && one.ends_with(end),
+        (Some(one), Some(other)) => {
+            (one.0.starts_with(other.0) || other.0.starts_with(one.0))
+                && (one.1.ends_with(other.1) || other.1.ends_with(one.1))
+        }
+    }
+}
+
+/// Returns what is before the first placeholder of a text, and what is behind it unless that has another one.
+fn known_ends(text: &str) -> Option<(&str, &str)> {
+    let first = locate(text)?;
+    let rest = text.get(first.end..).filter(|rest| locate(rest).is_none());
+    Some((text.get(..first.start)?, rest.unwrap_or_default()))
+}
+
+fn locate(text: &str) -> Option<Range<usize>> {
+    if is_reference(text) {
+        return Some(0..text.len());
+    }
+    let all = DELIMITED.iter().filter_map(|(open, close)| delimited(text, open, close));
+    all.chain(shell_variable(text)).min_by_key(|found| found.start)
+}
+
+fn delimited(text: &str, open: &str, close: &str) -> Option<Range<usize>> {
+    let start = text.find(open)?;
+    let length = text.get(start + open.len()..)?.find(close).filter(|length| *length > 0)?;
+    Some(start..start + open.len() + length + close.len())
+}
+
+/// Finds `$NAME`.
+fn shell_variable(text: &str) -> Option<Range<usize>> {
+    text.match_indices('$').find_map(|(start, _)| {
+        let rest = text.get(start + 1..)?;
+        let length = rest.bytes().take_while(|byte| byte.is_ascii_alphanumeric() || *byte == b'_').count();
+        (length > 0 && !rest.starts_with(|first: char| first.is_ascii_digit()))
+            .then(|| start..start + 1 + length)
+    })
+}
+
+/// Whether a whole text refers to a secret, as for vals, 1Password and Bank-Vaults. `vault:1.20` is an image.
+fn is_reference(text: &str) -> bool {
+    (text.starts_with("ref+") && text.contains("://"))
+        || text.starts_with("op://")
+        || (text.trim_start_matches('>').starts_with("vault:") && text.contains('#'))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn first_placeholder_is_found() {
+        for (text, found) in [
+            ("http://${H}:${P}", Some("${H}")),
+            ("$A_1-${B}", Some("$A_1")),
+            ("${{A}}", Some("${{A}}")),
+            ("a$ $(B)", Some("$(B)")),
+            ("vault:kv/data/x#key", Some("vault:kv/data/x#key")),
+            ("vault:1.20", None),
+            ("${A", None),
+            ("${}", None),
+            ("5$", None),
+            ("$5", None),
+            ("<bucket>", None),
+        ] {
+            assert_eq!(find(text), found, "{text}");
+        }
+    }
+
+    #[test]
+    fn texts_may_be_equal_if_their_known_ends_fit() {
+        for (one, other, expected) in [
+            ("main", "other", false),
+            ("${A}", "main", true),
+            ("db-${A}", "db-prod", true),
+            ("db-${A}", "main", false),
+            ("${A}-db", "${B}-events", false),
+            ("db-${A}", "${B}-events", true),
+        ] {
+            assert_eq!((may_equal(one, other), may_equal(other, one)), (expected, expected), "{one} {other}");
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! Finds the fields of an object whose values aren't known yet.
+
+use serde_json::Value;
+
+use crate::etcd::raw::at;
+use crate::lint::placeholder;
+use crate::text::escaped;
+
+/// The annotation with which argocd-vault-plugin replaces each `<key>`.
+const VAULT_PATH: &str = "avp.kubernetes.io/path";
+
+/// A field with a placeholder in its value or in its key.
+pub(super) struct Unknown<'v> {
+    /// The keys and indices that lead to it, as messages write them.
+    steps: Vec<String>,
+    /// Its Kubernetes field path.
+    pub(super) field: String,
+    pub(super) placeholder: &'v str,
+    /// The value with the placeholder. `None` if that is in the key.
+    pub(super) value: Option<&'v str>,
+    pub(super) counterpart: Counterpart,
+}
+
+/// What the other object of an update has in the same place.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Counterpart {
+    /// It lacks the field. An item of a list never counts as absent, since it may have moved.
+    Absent,
+    Same,
+    Different,
+}
+
+/// Where an unknown field is, seen from a field path.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Relation {
+    /// It is that field, or contains it.
+    Covers,
+    Within,
+    Apart,
+}
+
+impl Unknown<'_> {
+    /// Compares its place with a field path, in which `*` is any key or index.
+    pub(super) fn relation(&self, mut path: &str) -> Relation {
+        for step in &self.steps {
+            if path.is_empty() {
+                return Relation::Within;
+            }
+            let Some(rest) = strip_step(path, step).or_else(|| strip_step(path, "*")) else {
+                return Relation::Apart;
+            };
+            path = rest;
+        }
+        Relation::Covers
+    }
+
+    /// Returns its own key.
+    pub(super) fn key(&self) -> &str {
+        self.steps.last().map_or("", String::as_str)
+    }
+
+    /// Whether it is in the spec, and not in a part of it that holds free text.
+    pub(super) fn is_setting(&self) -> bool {
+        let is_text = |step: &String| matches!(step.as_str(), "labels" | "annotations" | "env");
+        self.field.starts_with("spec") && !self.steps.iter().any(is_text)
+    }
+}
+
+fn strip_step<'p>(path: &'p str, step: &str) -> Option<&'p str> {
+    if let Some(inner) = path.strip_prefix('[') {
+        return inner.strip_prefix(step)?.strip_prefix(']');
+    }
+    let rest = path.strip_prefix('.').unwrap_or(path).strip_prefix(step)?;
+    (rest.is_empty() || rest.starts_with(['.', '['])).then_some(rest)
+}
+
+/// Returns the unknown fields of an object. `other` is the other object of an update.
+pub(super) fn find<'v>(object: &'v Value, other: Option<&Value>) -> Vec<Unknown<'v>> {
+    let replaces_keys = at(object, "metadata.annotations").get(VAULT_PATH).is_some();
+    let mut search = Search { replaces_keys, steps: Vec::new(), found: Vec::new() };
+    search.visit(object, other);
+    search.found
+}
+
+enum Step<'v> {
+    Key(&'v str),
+    Index(usize),
+}
+
+struct Search<'v> {
+    /// Whether `<key>` is a placeholder.
+    replaces_keys: bool,
+    steps: Vec<Step<'v>>,
+    found: Vec<Unknown<'v>>,
+}
+
+impl<'v> Search<'v> {
+    fn visit(&mut self, value: &'v Value, other: Option<&Value>) {
+        match value {
+            Value::String(text) => {
+                if let Some(placeholder) = self.placeholder_in(text) {
+                    self.add(placeholder, Some(text), counterpart(value, other));
+                }
+            }
+            Value::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    self.steps.push(Step::Index(index));
+                    self.visit(item, other.map(|other| other.get(index).unwrap_or(&Value::Null)));
+                    self.steps.pop();
+                }
+            }
+            Value::Object(fields) => {
+                for (key, field) in fields {
+                    self.steps.push(Step::Key(key));
+                    let other = other.and_then(|other| {
+                        other.get(key).or_else(|| self.is_in_list().then_some(&Value::Null))
+                    });
+                    match placeholder::find(key) {
+                        Some(placeholder) => self.add(placeholder, None, counterpart(field, other)),
+                        None => self.visit(field, other),
+                    }
+                    self.steps.pop();
+                }
+            }
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+        }
+    }
+
+    fn is_in_list(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::Index(_)))
+    }
+
+    fn placeholder_in(&self, text: &'v str) -> Option<&'v str> {
+        // Here the kubelet replaces `$(NAME)`, and the rules know that.
+        let is_expanded = matches!(
+            self.steps.as_slice(),
+            [.., Step::Key("env"), Step::Index(_), Step::Key("value")] | [.., Step::Key("subPathExpr")]
+        );
+        let found =
+            if is_expanded { text.split("$(").find_map(placeholder::find) } else { placeholder::find(text) };
+        found.or_else(|| placeholder::find_key(text).filter(|_| self.replaces_keys))
+    }
+
+    fn add(&mut self, placeholder: &'v str, value: Option<&'v str>, counterpart: Counterpart) {
+        let (mut steps, mut field) = (Vec::new(), String::new());
+        for step in &self.steps {
+            let (name, is_plain) = match step {
+                Step::Key(key) => (escaped(key), !key.contains(['.', '['])),
+                Step::Index(index) => (index.to_string(), false),
+            };
+            field.extend(if is_plain { [".", &name, ""] } else { ["[", &name, "]"] });
+            steps.push(name);
+        }
+        let field = field.trim_start_matches('.').to_owned();
+        self.found.push(Unknown { steps, field, placeholder, value, counterpart });
+    }
+}
+
+fn counterpart(value: &Value, other: Option<&Value>) -> Counterpart {
+    match other {
+        None => Counterpart::Absent,
+        Some(other) if other == value => Counterpart::Same,
+        Some(_) => Counterpart::Different,
+    }
+}
