@@ -9,7 +9,11 @@ mod controller;
 #[cfg(test)]
 mod formats;
 #[cfg(test)]
+mod layouts;
+#[cfg(test)]
 mod limits;
+#[cfg(test)]
+mod placeholders;
 #[cfg(test)]
 mod process;
 #[cfg(test)]
@@ -23,8 +27,15 @@ mod reviews;
 #[cfg(test)]
 mod saved;
 #[cfg(test)]
+#[path = "../support/spec_values.rs"]
+mod spec_values;
+#[cfg(test)]
+mod streams;
+#[cfg(test)]
 mod underlined;
 #[cfg(test)]
 mod verdicts;
+#[cfg(test)]
+mod wrapped;
 #[cfg(test)]
 mod written;

@@ -13,6 +13,15 @@ pub struct Run {
     pub err: String,
 }
 
+impl Run {
+    /// Returns level and rule of each finding in the text format, such as `error[type]`.
+    pub fn found(&self) -> Vec<&str> {
+        let headings =
+            self.out.lines().filter(|line| line.starts_with("error[") || line.starts_with("warning["));
+        headings.filter_map(|line| line.split(':').next()).collect()
+    }
+}
+
 /// Returns the project's folder.
 pub fn project() -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR"))

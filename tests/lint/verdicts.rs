@@ -15,9 +15,9 @@ use std::path::PathBuf;
 /// Ids of rules.
 type Ids = BTreeSet<String>;
 
-struct Fixture {
-    path: PathBuf,
-    settings: fn() -> Settings,
+pub struct Fixture {
+    pub path: PathBuf,
+    pub settings: fn() -> Settings,
 }
 
 fn settings(flags: &str) -> fn() -> Settings {
@@ -35,7 +35,7 @@ fn settings(flags: &str) -> fn() -> Settings {
     }
 }
 
-fn fixtures() -> Vec<Fixture> {
+pub fn fixtures() -> Vec<Fixture> {
     let mut found = Vec::new();
     for folder in fs::read_dir(project().join("fixtures")).unwrap().map(|entry| entry.unwrap().path()) {
         let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
@@ -145,7 +145,7 @@ fn patch(answer: &Value) -> json_patch::Patch {
 }
 
 /// Returns the request of a fixture if a manifest can cause it.
-fn manifest_request(path: &PathBuf) -> Option<Value> {
+pub fn manifest_request(path: &PathBuf) -> Option<Value> {
     let review: Value = serde_json::from_slice(&fs::read(path).unwrap()).ok()?;
     let request = review["request"].clone();
     let is_etcd =
