@@ -90,27 +90,34 @@ spec:
       - name: server
         image: etcd-warden:0.2.0
         imagePullPolicy: IfNotPresent
-        args:
-        - serve
-        # All addresses of the pod, of either family.
-        - --listen=[::]:9443
-        - --probes-listen=[::]:8080
+        args: [serve]
+        # Flags are variables here: an argument would override the variable that an overlay or Helm sets.
+        env:
+        # All addresses of the pod, of either family. Change `ports` along with them.
+        - name: ETCD_WARDEN_LISTEN
+          value: "[::]:9443"
+        - name: ETCD_WARDEN_PROBES_LISTEN
+          value: "[::]:8080"
         # Longer than endpoints and the API server's idle connections take to hear that the pod is going.
-        - --drain-time=10s
+        - name: ETCD_WARDEN_DRAIN_TIME
+          value: 10s
         # The registrations have timeoutSeconds 5, so no review takes longer than 4.
-        - --shutdown-grace=5s
+        - name: ETCD_WARDEN_SHUTDOWN_GRACE
+          value: 5s
         # What strangers can take of the memory limit: 48 MiB for each of 3 long reviews (more than 64 KiB, which is rare),
         # 44 MiB for short ones, and 124 KiB for each of 512 connections: 250 MiB. The Etcds of the cluster take up to
         # 64 MiB, twice that while they are listed again; audit records and log lines that wait for the disk 36 MiB. The rest
         # is for the program itself, and for what the kernel holds of connections.
-        - --max-concurrent=3
-        - --max-connections=512
+        - name: ETCD_WARDEN_MAX_CONCURRENT
+          value: "3"
+        - name: ETCD_WARDEN_MAX_CONNECTIONS
+          value: "512"
         # Both end in the container's log, a JSON object a line: audit records from standard output, log lines from
         # standard error.
-        - --audit-log=-
-        - --log-format=json
-        # Flags that components and overlays set: variables merge by name, arguments don't.
-        env:
+        - name: ETCD_WARDEN_AUDIT_LOG
+          value: "-"
+        - name: ETCD_WARDEN_LOG_FORMAT
+          value: json
         - name: ETCD_WARDEN_NAMESPACE
           valueFrom:
             fieldRef:

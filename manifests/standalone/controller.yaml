@@ -49,13 +49,14 @@ spec:
       - name: controller
         image: etcd-warden:0.2.0
         imagePullPolicy: IfNotPresent
-        args:
-        - controller
-        # All addresses of the pod, of either family.
-        - --probes-listen=[::]:8080
-        - --log-format=json
-        # Flags that overlays set: variables merge by name, arguments don't.
+        args: [controller]
+        # Flags are variables here: an argument would override the variable that an overlay or Helm sets.
         env:
+        # All addresses of the pod, of either family. Change `ports` along with it.
+        - name: ETCD_WARDEN_PROBES_LISTEN
+          value: "[::]:8080"
+        - name: ETCD_WARDEN_LOG_FORMAT
+          value: json
         - name: ETCD_WARDEN_NAMESPACE
           valueFrom:
             fieldRef:

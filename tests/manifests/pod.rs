@@ -1,6 +1,6 @@
-//! Tests the server's pod: its arguments, limits and security settings.
+//! Tests the server's pod: its flags, limits and security settings.
 
-use super::yaml::{NAME, documents, flags, help, help_of, list, object, objects, path, text};
+use super::yaml::{NAME, documents, flags, help_of, list, object, objects, path, text};
 use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
@@ -38,16 +38,16 @@ fn container() -> Value {
     deployment()["spec"]["template"]["spec"]["containers"][0].clone()
 }
 
-fn arguments() -> Vec<String> {
-    list(&container()["args"]).iter().map(|argument| text(argument).to_owned()).collect()
+/// Returns the value that a Deployment gives to a flag.
+fn setting(deployment: &Value, flag: &str) -> String {
+    let variable = format!("ETCD_WARDEN_{}", flag.to_uppercase().replace('-', "_"));
+    let found = variables(deployment).into_iter().find(|(name, _)| *name == variable);
+    found.and_then(|(_, value)| value).unwrap_or_else(|| panic!("no {variable}"))
 }
 
-/// Returns the number that a flag is set to: seconds or a count.
+/// Returns the number that a flag of the server is set to: seconds or a count.
 fn number(flag: &str) -> u64 {
-    let begin = format!("--{flag}=");
-    let value = arguments().into_iter().find_map(|argument| argument.strip_prefix(&begin).map(str::to_owned));
-    let value = value.unwrap_or_else(|| panic!("no --{flag}"));
-    value.trim_end_matches('s').parse().expect("a number")
+    setting(&deployment(), flag).trim_end_matches('s').parse().expect("a number")
 }
 
 /// Returns the environment variables of the server in a Deployment, or in a patch of one.
@@ -71,33 +71,29 @@ fn all_variables() -> Vec<(String, Option<String>)> {
 }
 
 #[test]
-fn every_flag_and_variable_exists() {
-    let known = flags(&help());
-    let of_variable = |name: &str| {
-        let flag = name.strip_prefix("ETCD_WARDEN_").unwrap_or_else(|| panic!("{name} is none of ours"));
-        flag.to_lowercase().replace('_', "-")
-    };
-    let arguments = arguments();
-    let used = arguments.iter().filter_map(|argument| argument.strip_prefix("--")?.split('=').next());
-    let used = used.map(str::to_owned);
-    for flag in used.chain(all_variables().iter().map(|(name, _)| of_variable(name))) {
-        assert!(known.contains(&flag), "no --{flag}");
+fn every_variable_belongs_to_a_flag() {
+    for (command, variables) in [("serve", all_variables()), ("controller", variables(&controller()))] {
+        let known = flags(&help_of(command));
+        for (name, _) in variables {
+            let flag = name.strip_prefix("ETCD_WARDEN_").unwrap_or_else(|| panic!("{name} is none of ours"));
+            assert!(known.contains(&flag.to_lowercase().replace('_', "-")), "{command} has no {name}");
+        }
     }
-    let (known, controller) = (flags(&help_of("controller")), controller());
-    let arguments = list(&controller["spec"]["template"]["spec"]["containers"][0]["args"]).iter();
-    let used = arguments.filter_map(|argument| text(argument).strip_prefix("--")?.split('=').next());
-    let of_variables = variables(&controller).into_iter().map(|(name, _)| of_variable(&name));
-    for flag in used.map(str::to_owned).chain(of_variables) {
-        assert!(known.contains(&flag), "no --{flag} of controller");
-    }
+}
+
+/// An argument would override the variable that an overlay or the chart sets.
+#[test]
+fn no_flag_is_an_argument() {
+    assert_eq!(container()["args"], json!(["serve"]));
+    assert_eq!(controller()["spec"]["template"]["spec"]["containers"][0]["args"], json!(["controller"]));
 }
 
 /// The program reports an invalid log filter only if all other arguments are valid. A kubeconfig replaces the cluster
 /// in which the pod would run, and the program doesn't read it before.
 #[test]
-fn arguments_are_valid() {
+fn variables_are_valid() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-    command.args(arguments()).args(["--kubeconfig=no-such-file", "--log-level=["]);
+    command.args(["serve", "--kubeconfig=no-such-file", "--log-level=["]);
     for (name, value) in variables(&deployment()) {
         command.env(name, value.unwrap_or_else(|| NAME.to_owned()));
     }
@@ -244,9 +240,14 @@ fn referenced_ports_are_open() {
     for port in used {
         assert!(named.contains(&text(port)), "{port}");
     }
-    for (name, flag) in [("https", "--listen="), ("probes", "--probes-listen=")] {
-        let argument = arguments().into_iter().find(|argument| argument.starts_with(flag)).expect(flag);
-        let port = list(&container["ports"]).iter().find(|port| port["name"] == name).expect(name);
-        assert!(argument.ends_with(&format!(":{}", port["containerPort"])), "{argument} {port}");
+    for (deployment, name, flag) in [
+        (deployment(), "https", "listen"),
+        (deployment(), "probes", "probes-listen"),
+        (controller(), "probes", "probes-listen"),
+    ] {
+        let address = setting(&deployment, flag);
+        let ports = list(&deployment["spec"]["template"]["spec"]["containers"][0]["ports"]);
+        let port = ports.iter().find(|port| port["name"] == name).expect(name);
+        assert!(address.ends_with(&format!(":{}", port["containerPort"])), "{address} {port}");
     }
 }
