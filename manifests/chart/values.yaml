@@ -13,11 +13,16 @@ openshift: false
 # amd64 or arm64, if the image has only one architecture. Servers, controllers and members then run only on such nodes.
 architecture: ""
 
-# The image of Etcds without spec.etcd.image: any with etcd 3.5, 3.6 or 3.7. A change restarts their members, one at a time.
+# The image of Etcds without spec.etcd.image, with etcd 3.5.20 or a later 3.5, 3.6 or 3.7. A change restarts their members,
+# one at a time. Not with nextToDruid.
 etcdImage: gcr.io/etcd-development/etcd:v3.6.16
 
 # Turns rejections into warnings, and allows changes while no server answers. For the first days.
 warnOnly: false
+
+# Levels of single rules: entries [NAMESPACE/]ID=LEVEL, with the level reject, warn or off. A list, or a string that
+# separates them by commas, spaces or line breaks, as from `--set-file ruleLevels=rule-levels.txt`. `#` begins a comment.
+ruleLevels: ""
 
 # Lets cert-manager issue the server's certificate. Otherwise the server does it itself.
 certManager: false
@@ -31,16 +36,51 @@ docsUrl: ""
 # Restricts who can reach the pods, and what they can reach.
 networkPolicy: false
 
+# Both webhook configurations.
+webhooks:
+  # Label selectors. The server doesn't see the Etcds that they exclude, and whoever may set the label can bypass it.
+  namespaceSelector: {}
+  objectSelector: {}
+  # The CA of your own certificate, in PEM. Only with `certificates: files` in server.flags, and without certManager.
+  caBundle: ""
+
 # The admission server.
 server:
   replicas: 2
-  # Flags without their dashes, for example `allowed-images: registry.example/etcd/`.
+  # Flags of `etcd-warden serve` without their dashes, for example `allowed-images: [registry.example/etcd/]`.
   flags: {}
-  # Fields of the pod, for example nodeSelector or tolerations.
+  # More environment variables, each with `name`, and `value` or `valueFrom`. Flags can refer to them as $(NAME).
+  env: []
+  # Merged with yours; null removes an entry. No CPU limit: a throttled server misses the API server's deadline.
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  # More volumes and their mounts, for the files that flags name. The root file system is read-only.
+  volumes: []
+  volumeMounts: []
+  podAnnotations: {}
+  podLabels: {}
+  serviceAccount:
+    annotations: {}
+  # Other fields of the pod's spec, for example nodeSelector or tolerations. null removes a field.
   pod: {}
 
-# The controller, which runs the clusters. Not with nextToDruid.
+# The controller, which runs the clusters. Its values work like the server's. Not with nextToDruid.
 controller:
   replicas: 2
+  # Flags of `etcd-warden controller`. The server also gets volume-types, service-accounts and local-stores.
   flags: {}
+  env: []
+  resources:
+    requests: {cpu: 50m, memory: 64Mi}
+    limits: {memory: 512Mi}
+  volumes: []
+  volumeMounts: []
+  podAnnotations: {}
+  podLabels: {}
+  serviceAccount:
+    annotations: {}
   pod: {}
+
+# Don't set or copy this. It tells the chart whether these defaults are its own: `--reuse-values` keeps an earlier chart's.
+defaultsChecksum: ""

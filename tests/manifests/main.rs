@@ -9,6 +9,7 @@
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 #[cfg(test)]
+mod chart;
 #[cfg(test)]
 mod monitoring;
 #[cfg(test)]

@@ -11,27 +11,71 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- $text | replace "inject-ca-from: etcd-warden/" (printf "inject-ca-from: %s/" $namespace) -}}
 {{- end -}}
 
-{{/* Writes what `settings` says into a Deployment: replicas, flags as variables, fields of the pod. */}}
-{{- define "etcd-warden.deployment" -}}
-{{- $deployment := .object -}}
-{{- $pod := $deployment.spec.template.spec -}}
-{{- $container := first $pod.containers -}}
-{{- $variables := .variables -}}
-{{- range $flag, $value := .settings.flags -}}
-{{- $_ := set $variables (printf "ETCD_WARDEN_%s" ($flag | upper | replace "-" "_")) (toString $value) -}}
+{{/* Validates the values. Takes a map with `root`, and adds `objects`, and the processes `server` and `controller`. */}}
+{{- define "etcd-warden.objects" -}}
+{{- $values := .root.Values -}}
+{{- $_ := set . "defaults" (.root.Files.Get "combined/defaults.yaml" | required "the chart has no combined/defaults.yaml: package it with manifests/chart/package" | fromYaml) -}}
+{{- $_ := set . "program" (.root.Files.Get "program.yaml" | fromYaml) -}}
+{{- include "etcd-warden.validateValues" . -}}
+{{- range $name := list "server" "controller" -}}
+  {{- $given := get $values $name | default (get $.defaults $name) | deepCopy -}}
+  {{- $_ := set $ $name (dict "name" $name "values" $given "known" (get $.program $name) "settings" dict "env" list) -}}
+  {{- include "etcd-warden.readFlags" (dict "process" (get $ $name) "program" $.program) -}}
 {{- end -}}
-{{- $env := list -}}
-{{- range $container.env -}}
-{{- if not (hasKey $variables .name) }}{{ $env = append $env . }}{{ end -}}
+{{- include "etcd-warden.deriveFlags" . -}}
+
+{{- $way := "standalone" -}}
+{{- if $values.nextToDruid }}{{ $way = "next-to-druid" }}{{ end -}}
+{{- if $values.certManager }}{{ $way = print $way "-cert-manager" }}{{ end -}}
+{{- $names := list $way -}}
+{{- if $values.monitoring }}{{ $names = append $names "monitoring" }}{{ end -}}
+{{- if $values.networkPolicy }}{{ $names = append $names "network-policy" }}{{ end -}}
+{{- $objects := list -}}
+{{- range $name := $names -}}
+  {{- range splitList "\n---\n" (include "etcd-warden.manifests" (dict "root" $.root "name" $name)) -}}
+    {{- $object := fromYaml . -}}
+    {{- with $object.Error }}{{ fail . }}{{ end -}}
+    {{- /* Helm creates the namespace: --create-namespace. And a budget can't keep one of one server running. */ -}}
+    {{- $isUseless := and (eq $object.kind "PodDisruptionBudget") (eq (int $.server.values.replicas) 1) -}}
+    {{- if not (or (eq $object.kind "Namespace") $isUseless) -}}
+      {{- include "etcd-warden.object" (set (pick $ "root" "defaults" "server" "controller") "object" $object) -}}
+      {{- $objects = append $objects $object -}}
+    {{- end -}}
+  {{- end -}}
 {{- end -}}
-{{- range $name, $value := $variables -}}
-{{- $env = append $env (dict "name" $name "value" $value) -}}
+{{- include "etcd-warden.validateServer" . -}}
+{{- $_ := set . "objects" $objects -}}
 {{- end -}}
-{{- $_ := set $container "env" $env -}}
-{{- $_ := set $container "image" .root.Values.image -}}
-{{- $_ := set $deployment.spec "replicas" .settings.replicas -}}
-{{- with .root.Values.architecture }}{{ $_ := set $pod "nodeSelector" (dict "kubernetes.io/arch" .) }}{{ end -}}
-{{- with .root.Values.imagePullSecrets }}{{ $_ := set $pod "imagePullSecrets" . }}{{ end -}}
-{{- if .root.Values.openshift }}{{ $_ := set $pod "securityContext" (omit $pod.securityContext "runAsUser" "runAsGroup" "fsGroup") }}{{ end -}}
-{{- $_ := set $deployment.spec.template "spec" (mergeOverwrite $pod .settings.pod) -}}
+
+{{/* Writes the values into one `object`. */}}
+{{- define "etcd-warden.object" -}}
+{{- $values := .root.Values -}}
+{{- $object := .object -}}
+{{- $process := eq $object.metadata.name "etcd-warden-controller" | ternary .controller .server -}}
+{{- if eq $object.kind "Deployment" -}}
+  {{- include "etcd-warden.deployment" (dict "root" .root "object" $object "process" $process) -}}
+{{- else if eq $object.kind "ServiceAccount" -}}
+  {{- include "etcd-warden.mergeTexts" (dict "into" $object.metadata "field" "annotations" "from" ($process.values.serviceAccount).annotations) -}}
+{{- else if eq $object.kind "ResourceQuota" -}}
+  {{- /* During a rollout, the pods that terminate count too. */ -}}
+  {{- $replicas := add (.server.values.replicas | default .defaults.server.replicas) (.controller.values.replicas | default .defaults.controller.replicas) -}}
+  {{- $_ := set $object.spec.hard "pods" (max $object.spec.hard.pods (mul 3 $replicas) | toString) -}}
+{{- else if hasSuffix "WebhookConfiguration" $object.kind -}}
+  {{- range $webhook := $object.webhooks -}}
+    {{- if $values.warnOnly }}{{ $_ := set $webhook "failurePolicy" "Ignore" }}{{ end -}}
+    {{- with ($values.webhooks).caBundle }}{{ $_ := set $webhook.clientConfig "caBundle" (b64enc .) }}{{ end -}}
+    {{- range $field, $given := pick ($values.webhooks | default dict) "namespaceSelector" "objectSelector" -}}
+      {{- $selector := pick $given "matchExpressions" -}}
+      {{- include "etcd-warden.mergeTexts" (dict "into" $selector "field" "matchLabels" "from" $given.matchLabels) -}}
+      {{- with $selector }}{{ $_ := set $webhook $field . }}{{ end -}}
+    {{- end -}}
+  {{- end -}}
+{{- else if and $values.docsUrl (eq $object.kind "PrometheusRule") -}}
+  {{- range $group := $object.spec.groups -}}
+    {{- range $rule := $group.rules -}}
+      {{- $page := $rule.annotations.runbook | trimPrefix "docs/" | replace ".md" ".html" -}}
+      {{- $_ := set $rule.annotations "runbook_url" (printf "%s/%s" (trimSuffix "/" $values.docsUrl) $page) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
 {{- end -}}

@@ -1,0 +1,65 @@
+{{/* Validates the values as a whole. Each template takes the context that "etcd-warden.objects" creates. */}}
+
+{{- define "etcd-warden.validateValues" -}}
+{{- $values := .root.Values -}}
+{{- $release := .root.Release -}}
+{{- if ne (toString $values.defaultsChecksum) .defaults.defaultsChecksum -}}
+  {{- $command := printf "helm upgrade %s %s-%s.tgz --namespace %s --reset-then-reuse-values --set image=%s --wait" $release.Name .root.Chart.Name .root.Chart.Version $release.Namespace .defaults.image -}}
+  {{- fail (printf "the defaults are those of another chart, and would keep its image. Replace --reuse-values, and give the path of this chart:\n\n  %s\n\nIf your values are a copy of a chart's values.yaml, remove defaultsChecksum and all that you haven't changed, and add -f with that file instead of --reset-then-reuse-values" $command) -}}
+{{- end -}}
+{{- if not $values.image }}{{ fail "image is null: name etcd-warden's image, or remove the value" }}{{ end -}}
+
+{{- include "etcd-warden.rejectUnknown" (dict "path" "" "given" (omit $values "global") "known" .defaults) -}}
+{{- include "etcd-warden.rejectUnknown" (dict "path" "webhooks." "given" $values.webhooks "known" .defaults.webhooks) -}}
+{{- range $name := list "server" "controller" -}}
+  {{- $given := get $values $name | default dict -}}
+  {{- $known := get $.defaults $name -}}
+  {{- $hint := printf ". Fields of the pod's spec belong below %s.pod, and flags below %s.flags" $name $name -}}
+  {{- include "etcd-warden.rejectUnknown" (dict "path" (print $name ".") "given" $given "known" $known "hint" $hint) -}}
+  {{- include "etcd-warden.rejectUnknown" (dict "path" (print $name ".serviceAccount.") "given" $given.serviceAccount "known" $known.serviceAccount) -}}
+{{- end -}}
+
+{{- if $values.nextToDruid -}}
+  {{- $fix := "has no effect with nextToDruid, where etcd-druid runs the clusters and no controller is installed: remove it" -}}
+  {{- range $key, $value := $values.controller -}}
+    {{- if and $value (ne (toJson $value) (toJson (get $.defaults.controller $key))) }}{{ fail (printf "controller.%s %s" $key $fix) }}{{ end -}}
+  {{- end -}}
+  {{- if and $values.etcdImage (ne $values.etcdImage .defaults.etcdImage) }}{{ fail (print "etcdImage " $fix) }}{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Rejects the keys of `given` that `known` doesn't have. */}}
+{{- define "etcd-warden.rejectUnknown" -}}
+{{- $names := keys .known | sortAlpha -}}
+{{- range $key, $value := .given -}}
+  {{- if not (or (has $key $names) (kindIs "invalid" $value)) -}}
+    {{- $suggestion := include "etcd-warden.suggest" (dict "name" $key "names" $names) -}}
+    {{- fail (printf "%s%s is no value of this chart%s: use one of %s%s" $.path $key $suggestion (without $names "defaultsChecksum" | join ", ") ($.hint | default "")) -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Validates the rule levels in `text`, and prints their entries with commas. A server with a wrong entry doesn't start. */}}
+{{- define "etcd-warden.ruleLevels" -}}
+{{- $entries := regexFindAll `[^,\s]+` (regexReplaceAll `#[^\n]*` .text "") -1 -}}
+{{- range $entry := $entries -}}
+  {{- $where := printf "%s has the entry %q" $.source $entry -}}
+  {{- if not (regexMatch `^([^/=]+/)?[^/=]+=[^/=]+$` $entry) -}}
+    {{- fail (printf "%s: write ID=LEVEL or NAMESPACE/ID=LEVEL, without spaces" $where) -}}
+  {{- end -}}
+  {{- $level := splitList "=" $entry | last -}}
+  {{- $path := splitList "=" $entry | first | splitList "/" -}}
+  {{- $id := last $path -}}
+  {{- if and (rest $path) (not (regexMatch `^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$` (first $path))) -}}
+    {{- fail (printf "%s: %s is no name of a namespace: write one, or leave it out for all namespaces" $where (first $path)) -}}
+  {{- else if not (has $level (list "reject" "deny" "warn" "off")) -}}
+    {{- fail (printf "%s: %s is no level: write reject, warn or off" $where $level) -}}
+  {{- else if eq $id "*" -}}
+    {{- if ne $level "warn" }}{{ fail (printf "%s: * only takes warn: write *=warn, or name the rules" $where) }}{{ end -}}
+  {{- else if not (has $id $.ids) -}}
+    {{- $suggestion := include "etcd-warden.suggest" (dict "name" $id "names" $.ids) -}}
+    {{- fail (printf "%s: %s is no rule or warning%s: `etcd-warden explain` lists the ids" $where $id $suggestion) -}}
+  {{- end -}}
+{{- end -}}
+{{- join "," $entries -}}
+{{- end -}}
