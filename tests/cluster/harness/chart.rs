@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::PathBuf;
 use std::process::Command;
 
 use serde_json::Value;
@@ -12,49 +11,86 @@ use super::bed::script;
 use super::installed::HOME;
 use super::{Bed, Output};
 
-/// The chart of this source tree, as a release contains it.
+/// The image of a packaged chart, which `with_image` loads into a bed.
+pub const IMAGE: &str = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
+
+/// What `manifests/chart/package` reads.
+const SOURCES: [&str; 3] = ["manifests", "Cargo.toml", "LICENSE"];
+
+/// A chart, in a folder with its sources.
 pub struct Chart {
     folder: TempDir,
-    helm: PathBuf,
+    /// A `PATH` with Helm and kubectl.
+    path: String,
 }
 
 impl Chart {
-    /// Packages the chart.
+    /// Packages the chart of this source tree.
     #[track_caller]
     pub fn package() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let package = concat!(env!("CARGO_MANIFEST_DIR"), "/manifests/chart/package");
-        let image = concat!("etcd-warden:", env!("CARGO_PKG_VERSION"));
-        Output::of(Command::new(package).arg(image).arg(folder.path()), "").ok();
-        let helm = Output::of(&mut script(&["tool", "helm"]), "").ok();
-        Self { folder, helm: helm.trim_end().into() }
+        let chart = Self::sources();
+        chart.run(&format!("manifests/chart/package {IMAGE} target"), None).ok();
+        chart
     }
 
-    fn command(&self, verb: &str, namespace: &str, arguments: &[&str]) -> Command {
-        let mut command = Command::new(&self.helm);
-        command.env("HELM_CACHE_HOME", self.folder.path()).env("HELM_CONFIG_HOME", self.folder.path());
-        let chart = self.folder.path().join(concat!("etcd-warden-", env!("CARGO_PKG_VERSION"), ".tgz"));
-        command.args([verb, "etcd-warden"]).arg(chart).args(["--namespace", namespace]).args(arguments);
+    /// Copies the sources of this tree's chart, and packages nothing yet.
+    #[track_caller]
+    pub fn sources() -> Self {
+        Self::unpack(&format!("tar -c {}", SOURCES.join(" ")))
+    }
+
+    /// Copies the sources of a commit's chart from Git, and packages nothing yet.
+    #[track_caller]
+    pub fn sources_of(commit: &str) -> Self {
+        Self::unpack(&format!("git archive {commit} {}", SOURCES.join(" ")))
+    }
+
+    #[track_caller]
+    fn unpack(archive: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let mut shell = Command::new("bash");
+        shell.args(["-o", "pipefail", "-c", &format!(r#"{archive} | tar -x -C "$0""#)]).arg(folder.path());
+        Output::of(shell.current_dir(env!("CARGO_MANIFEST_DIR")), "").ok();
+        let [helm, kubectl] = ["helm", "kubectl"].map(|tool| {
+            let program = Output::of(&mut script(&["tool", tool]), "").ok();
+            program.rsplit_once('/').unwrap().0.to_owned()
+        });
+        Self { folder, path: format!("{helm}:{kubectl}:/usr/bin:/bin") }
+    }
+
+    fn command(&self, program: &str, bed: Option<&Bed>) -> Command {
+        let mut command = Command::new(program);
+        let folder = self.folder.path();
+        command.current_dir(folder).env_clear().env("PATH", &self.path).env("HOME", folder);
+        command.envs(bed.map(|bed| ("KUBECONFIG", bed.kubeconfig())));
         command
     }
 
-    /// Returns what Helm would install into a namespace, or its error.
+    fn helm(&self, verb: &str, bed: Option<&Bed>, arguments: &[&str], input: &str) -> Output {
+        let chart = concat!("target/etcd-warden-", env!("CARGO_PKG_VERSION"), ".tgz");
+        let mut helm = self.command("helm", bed);
+        Output::of(helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments), input)
+    }
+
+    /// Runs commands in the folder of the sources, as a reader of the manual does.
+    pub fn run(&self, commands: &str, bed: Option<&Bed>) -> Output {
+        Output::of(self.command("bash", bed).args(["-euo", "pipefail", "-c", commands]), "")
+    }
+
+    /// Returns what Helm would install into a namespace with values for `--set`, or its error.
     pub fn template(&self, namespace: &str, values: &[&str]) -> Output {
         let values: Vec<&str> = values.iter().flat_map(|value| ["--set", value]).collect();
-        Output::of(&mut self.command("template", namespace, &values), "")
+        self.helm("template", None, &[&["--namespace", namespace], &values[..]].concat(), "")
     }
 
-    /// Runs `helm install` or `helm upgrade` on a bed.
+    /// Returns what Helm would install with a file of values that has this text, or its error.
+    pub fn template_with(&self, values: &str) -> Output {
+        self.helm("template", None, &["--values", "-"], values)
+    }
+
+    /// Runs `helm install` or `helm upgrade` on a bed. Paths in the arguments must be absolute.
     pub fn apply(&self, bed: &Bed, verb: &str, arguments: &[&str]) -> Output {
-        Output::of(self.command(verb, HOME, arguments).env("KUBECONFIG", bed.kubeconfig()), "")
-    }
-
-    /// Removes the release. The namespace stays.
-    pub fn uninstall(&self, bed: &Bed) -> Output {
-        let mut command = Command::new(&self.helm);
-        command.env("KUBECONFIG", bed.kubeconfig());
-        command.args(["uninstall", "etcd-warden", "--wait", "--timeout=120s", "--namespace", HOME]);
-        Output::of(&mut command, "")
+        self.helm(verb, Some(bed), arguments, "")
     }
 }
 

@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::chart::Chart;
 use super::strict::Strict;
-use super::{Bed, Namespace, Options, Output, eventually, mislabelled};
+use super::{Bed, IMAGE_3_6, Namespace, Options, Output, eventually, mislabelled};
 
 /// The server's namespace.
 pub const HOME: &str = "etcd-warden";
@@ -54,6 +55,19 @@ impl Installed {
     /// Starts an installation without a controller, to which a scenario may do anything.
     pub fn start() -> Self {
         Self::with(&Options::default(), VALIDATING)
+    }
+
+    /// Starts an installation with a controller, by `helm install` with more arguments, such as
+    /// `["--set", "ruleLevels=shop/ports=warn"]`. Returns when the server reports the rule `labels`, so don't turn that off.
+    #[track_caller]
+    pub fn start_with_helm(chart: &Chart, arguments: &[&str]) -> Self {
+        let installed = Self::on(with_image(&Options::default()), &manifests("standalone"));
+        let etcd = format!("--set=etcdImage={IMAGE_3_6}");
+        chart
+            .apply(&installed.bed, "install", &[&["--create-namespace", "--wait", &etcd], arguments].concat())
+            .ok();
+        installed.rejects();
+        installed
     }
 
     /// Starts an installation whose DNS and waits between members take as long as in production.

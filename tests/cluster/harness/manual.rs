@@ -1,4 +1,4 @@
-//! Runs the commands of the pages on migration and troubleshooting, on a machine that resolves the names in a bed.
+//! Runs the commands of the pages on installation, migration and troubleshooting, on a machine that resolves the names in a bed.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -8,8 +8,11 @@ use serde_json::{Value, json};
 
 use super::{Namespace, Output, spec};
 
-const PAGES: &str =
-    concat!(include_str!("../../../docs/migrate.md"), include_str!("../../../docs/troubleshooting.md"));
+const PAGES: &str = concat!(
+    include_str!("../../../docs/install.md"),
+    include_str!("../../../docs/migrate.md"),
+    include_str!("../../../docs/troubleshooting.md")
+);
 
 /// A person's shell.
 pub struct Shell<'a> {

@@ -1,14 +1,31 @@
-//! The Helm chart installs the same as the manifests. `installed.rs` installs it on a cluster.
+//! The Helm chart installs the same as the manifests, and each value takes effect or is rejected.
+//! `installed.rs` installs it on a cluster.
 
 use std::collections::BTreeMap;
+use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::harness::Output;
 use crate::harness::chart::{Chart, kustomized, objects};
 use crate::harness::installed::HOME;
 
 const SERVER: &str = "Deployment/etcd-warden/etcd-warden";
 const CONTROLLER: &str = "Deployment/etcd-warden/etcd-warden-controller";
+
+/// Values that the server and the controller both take.
+const POD: &str = r#"{
+  flags: {probes-listen: "0.0.0.0:8081", log-level: $(LEVEL)},
+  env: [
+    {name: LEVEL, valueFrom: {configMapKeyRef: {name: a, key: b}}},
+    {name: ETCD_WARDEN_LOG_FORMAT, valueFrom: {secretKeyRef: {name: c, key: d}}}],
+  resources: {requests: {cpu: null}, limits: {memory: 1Gi}},
+  volumes: [{name: extra, emptyDir: {}}],
+  volumeMounts: [{name: extra, mountPath: /extra}],
+  podAnnotations: {example.com/port: 1000000},
+  podLabels: {audited: true},
+  serviceAccount: {annotations: {example.com/role: warden}},
+  pod: {priorityClassName: null}}"#;
 
 /// Returns the objects that Helm would install with these values.
 #[track_caller]
@@ -44,6 +61,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         (&["architecture=arm64"], "standalone", &["arm64"]),
         (&["architecture=amd64", "nextToDruid=true"], "next-to-druid", &["amd64"]),
         (&["certManager=true"], "standalone", &["cert-manager"]),
+        (&["openshift=true"], "standalone", &["openshift"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
         (&["monitoring=true", "networkPolicy=true"], "standalone", &["monitoring", "network-policy"]),
     ] {
@@ -137,5 +155,139 @@ fn mistakes_in_values_are_errors(chart: &Chart) {
     ] {
         let error = chart.template(HOME, &[value]).rejected();
         assert!(error.contains(expected), "{value}: {error}");
+    }
+}
+
+/// Returns the objects that Helm would install with a file of values.
+#[track_caller]
+fn rendered_with(chart: &Chart, values: &str) -> BTreeMap<String, Value> {
+    objects(&chart.template_with(values).ok())
+}
+
+#[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
+fn values_take_effect() {
+    let chart = Chart::package();
+    for (name, deployment, account) in
+        [("server", SERVER, "etcd-warden"), ("controller", CONTROLLER, "etcd-warden-controller")]
+    {
+        let made = rendered_with(&chart, &format!("{name}: {}", POD));
+        values_reach_the_pod(&made[deployment]["spec"]["template"]);
+        let account = &made[&format!("ServiceAccount/etcd-warden/{account}")];
+        assert_eq!(account["metadata"]["annotations"], json!({"example.com/role": "warden"}));
+    }
+    values_reach_the_other_objects(&chart);
+    let page = include_str!("../../../docs/install.md");
+    let examples: Vec<&str> = page.split("```yaml\n").filter(|rest| rest.starts_with("server:")).collect();
+    assert_eq!(examples.len(), 2);
+    for example in examples {
+        chart.template_with(example.split("```").next().unwrap()).ok();
+    }
+}
+
+fn values_reach_the_pod(template: &Value) {
+    let (metadata, pod) = (&template["metadata"], &template["spec"]);
+    assert_eq!(metadata["annotations"]["example.com/port"], "1000000");
+    assert_eq!(metadata["labels"]["audited"], "true");
+    assert_eq!(metadata["labels"]["app.kubernetes.io/name"], "etcd-warden");
+    assert_eq!(pod["priorityClassName"], Value::Null);
+    assert_eq!(pod["volumes"], json!([{"name": "extra", "emptyDir": {}}]));
+    let container = &pod["containers"][0];
+    assert_eq!(container["volumeMounts"], json!([{"name": "extra", "mountPath": "/extra"}]));
+    assert_eq!(container["resources"], json!({"requests": {"memory": "64Mi"}, "limits": {"memory": "1Gi"}}));
+    let ports = container["ports"].as_array().unwrap();
+    assert!(ports.contains(&json!({"name": "probes", "containerPort": 8081})), "{ports:?}");
+    let position = |variable: Value| {
+        let position = container["env"].as_array().unwrap().iter().position(|other| *other == variable);
+        position.unwrap_or_else(|| panic!("no {variable} in {}", container["env"]))
+    };
+    let level =
+        position(json!({"name": "LEVEL", "valueFrom": {"configMapKeyRef": {"name": "a", "key": "b"}}}));
+    let flag = position(json!({"name": "ETCD_WARDEN_LOG_LEVEL", "value": "$(LEVEL)"}));
+    assert!(level < flag, "Kubernetes only expands earlier variables");
+    position(
+        json!({"name": "ETCD_WARDEN_LOG_FORMAT", "valueFrom": {"secretKeyRef": {"name": "c", "key": "d"}}}),
+    );
+    assert_eq!(container["env"].to_string().matches("ETCD_WARDEN_LOG_FORMAT").count(), 1);
+}
+
+fn values_reach_the_other_objects(chart: &Chart) {
+    let selector = json!({"matchExpressions": [{"key": "team", "operator": "NotIn", "values": ["a"]}]});
+    let values = json!({
+        "webhooks": {
+            "namespaceSelector": selector,
+            "objectSelector": {"matchLabels": {"checked": true}},
+            "caBundle": "-----BEGIN CERTIFICATE-----",
+        },
+        "server": {
+            "replicas": 1,
+            "flags": {"certificates": "files", "tls-cert": "/own/tls.crt", "tls-key": "/own/tls.key"},
+            "volumes": [{"name": "own", "secret": {"secretName": "own"}}],
+            "volumeMounts": [{"name": "own", "mountPath": "/own"}],
+        },
+        "controller": {"replicas": 29},
+    });
+    let made = rendered_with(chart, &values.to_string());
+    for kind in ["Validating", "Mutating"] {
+        let webhook = &made[&format!("{kind}WebhookConfiguration//etcd-warden")]["webhooks"][0];
+        assert_eq!(webhook["namespaceSelector"], selector);
+        assert_eq!(webhook["objectSelector"], json!({"matchLabels": {"checked": "true"}}));
+        assert_eq!(webhook["clientConfig"]["caBundle"], "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0tLS0t");
+    }
+    assert!(!made.contains_key("PodDisruptionBudget/etcd-warden/etcd-warden"));
+    assert_eq!(made["ResourceQuota/etcd-warden/etcd-warden-critical"]["spec"]["hard"]["pods"], "90");
+
+    let made =
+        rendered_with(chart, "{certManager: true, server: {pod: {volumes: [{name: a, emptyDir: {}}]}}}");
+    let volumes = &made[SERVER]["spec"]["template"]["spec"]["volumes"];
+    assert_eq!([&volumes[0]["name"], &volumes[1]["name"]], ["tls", "a"]);
+}
+
+/// The cases of `chart-values.yaml`.
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Cases {
+    /// Values, and variables of the server or the controller that they must give.
+    accepted: Vec<(String, BTreeMap<String, BTreeMap<String, Value>>)>,
+    /// Values, and parts of their error.
+    rejected: Vec<(String, Vec<String>)>,
+}
+
+fn cases() -> Cases {
+    serde_saphyr::from_str(include_str!("../manifests/chart-values.yaml")).unwrap()
+}
+
+#[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
+fn flags_become_variables_that_the_program_accepts() {
+    let chart = Chart::package();
+    for (values, processes) in cases().accepted {
+        let made = rendered_with(&chart, &values);
+        for (command, expected) in processes {
+            let variables = variables(&made[if command == "serve" { SERVER } else { CONTROLLER }]);
+            for (name, value) in expected {
+                let found = variables.get(format!("ETCD_WARDEN_{name}").as_str());
+                assert_eq!(found.copied().unwrap_or(&Value::Null), &value, "{values}: {name}");
+            }
+            // The program checks the log filter last, before it opens anything.
+            let mut program = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
+            program.args([&command, "--kubeconfig=no-such-file", "--log-level=["]).env_clear();
+            program.envs(variables.iter().filter_map(|(name, value)| Some((name, value.as_str()?))));
+            let error = Output::of(&mut program, "").rejected();
+            assert!(error.contains("is no filter"), "{values}: {error}");
+        }
+    }
+}
+
+#[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
+fn values_without_effect_are_rejected_with_their_fix() {
+    let chart = Chart::package();
+    for (values, parts) in cases().rejected {
+        let output = chart.template_with(&values);
+        assert!(!output.status.success(), "{values} is accepted");
+        for part in parts {
+            assert!(output.stderr.contains(&part), "{values}: no {part:?} in {}", output.stderr);
+        }
     }
 }

@@ -6,11 +6,18 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use crate::harness::api::Api;
-use crate::harness::chart::Chart;
+use crate::harness::chart::{Chart, IMAGE};
 use crate::harness::installed::{HOME, manifests, with_image};
-use crate::harness::{Bed, Installed, Namespace, Options, eventually, fixture};
+use crate::harness::{Bed, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture};
 
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
+
+/// The image in the manual's commands, and the one from which the scenarios upgrade to it.
+const NEW_IMAGE: &str = concat!("registry.example/etcd-warden:", env!("CARGO_PKG_VERSION"));
+const OLD_IMAGE: &str = "registry.example/etcd-warden:earlier";
+
+/// The commit of the last release.
+const RELEASED: &str = "e4811943";
 
 /// A removal waits until the servers have drained.
 const REMOVED: Duration = Duration::from_mins(2);
@@ -25,8 +32,7 @@ const CLUSTER_WIDE: &str = "namespaces,validatingwebhookconfigurations,mutatingw
 #[test]
 #[ignore = "needs a test bed: tests/run smoke"]
 fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
-    let bed = with_image(&Options::default());
-    let installed = Installed::on(bed, &manifests("standalone"));
+    let installed = prepare_bed();
     let bed = &installed.bed;
     let shop = installed.namespace();
     // An etcd cluster that the server doesn't manage.
@@ -55,6 +61,16 @@ fn from_an_empty_cluster_to_the_first_verdicts_and_to_nothing_left() {
     the_namespace_first_with_an_etcd_in_it(&installed, &shop);
     assert!(bed.kubectl(&["get", "customresourcedefinition", "etcds.druid.gardener.cloud"]).status.success());
     shop.kubectl(&["get", "etcd", "sound"]).ok();
+}
+
+/// Starts a bed that has the images which the manual and the manifests name.
+fn prepare_bed() -> Installed {
+    let bed = with_image(&Options::default());
+    let values: Value = serde_saphyr::from_str(include_str!("../../../manifests/chart/values.yaml")).unwrap();
+    let own = format!("docker.io/library/{IMAGE}");
+    bed.containerd(&["images", "tag", &own, NEW_IMAGE, OLD_IMAGE]).ok();
+    bed.containerd(&["images", "tag", IMAGE_3_6, values["etcdImage"].as_str().unwrap()]).ok();
+    Installed::on(bed, &manifests("standalone"))
 }
 
 fn create(shop: &Namespace<'_>, name: &str) {
@@ -215,25 +231,111 @@ fn writes_pass(shop: &Namespace<'_>) {
     shop.kubectl(&["delete", "etcd", "unjudged"]).ok();
 }
 
-/// Installs the Helm chart, which takes over the definition and its Etcds.
-fn with_helm(installed: &Installed, chart: &Chart) {
-    let values = ["--set", "etcdImage=docker.io/local/etcd:3.6"];
-    let install = [&["--create-namespace", "--take-ownership", "--wait"], &values[..]].concat();
-    chart.apply(&installed.bed, "install", &install).ok();
-    installed.validates();
+/// Runs the first commands below a heading of the manual, with this image, and with more arguments for Helm.
+fn follow(installed: &Installed, chart: &Chart, heading: &str, image: &str, arguments: &str) -> Output {
+    let architecture = "--output=jsonpath={.status.nodeInfo.architecture}";
+    let architecture = installed.kubectl(&["get", "node/node-1", architecture]).ok();
+    let commands = Shell::block(heading, 0).replace(NEW_IMAGE, image).replace("amd64", &architecture);
+    chart.run(&format!("helm() {{ command helm \"$@\" {arguments}; }}\n{commands}"), Some(&installed.bed))
+}
+
+/// Follows the manual's upgrade, and checks that all pods and the members' agent get the new image.
+fn upgrade_with_helm(installed: &Installed, chart: &Chart) {
+    let images = || {
+        let agent = "{.items[*].spec.containers[0].env[?(@.name=='ETCD_WARDEN_AGENT_IMAGE')].value}";
+        let output = format!("--output=jsonpath={{.items[*].spec.containers[0].image}} {agent}");
+        installed.kubectl(&["get", "pods", &output]).ok()
+    };
+    let before = images();
+    assert!(before.contains(OLD_IMAGE) && !before.contains(NEW_IMAGE), "{before}");
     stays(installed, || {
-        chart.apply(&installed.bed, "upgrade", &values).ok();
+        follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, "").ok();
+    });
+    eventually(REMOVED, "two servers, two controllers and their agents have the new image", || {
+        let images = images();
+        if images == [NEW_IMAGE; 6].join(" ") { Ok(()) } else { Err(images) }
+    });
+}
+
+/// Checks that each server listens on port 10250, and that the API server reaches one there.
+fn servers_listen_on_10250(installed: &Installed) {
+    installed.validates();
+    let logs = installed.logs();
+    assert_eq!(logs.matches(r#""https":"[::]:10250""#).count(), 2, "{logs}");
+}
+
+/// Installs, configures and upgrades the Helm chart, which takes over the definition and its Etcds.
+fn with_helm(installed: &Installed, chart: &Chart) {
+    follow(installed, chart, "With Helm", OLD_IMAGE, "--take-ownership").ok();
+    follow(installed, chart, "Settings with Helm", OLD_IMAGE, "--set warnOnly=false").ok();
+    upgrade_with_helm(installed, chart);
+    servers_listen_on_10250(installed);
+    eventually(SOON, "a server has written the rejection to its audit log", || {
+        let find =
+            ["find", "/var/lib/kubelet/", "-path", "*empty-dir/audit/audit.log", "-exec", "cat", "{}", "+"];
+        installed.bed.exec(&find).stdout.contains("[labels]")
+    });
+}
+
+/// The released manifests have flags as arguments, so their chart ignores these flags in its values.
+#[test]
+#[ignore = "needs a test bed and Git's history: tests/run rollouts"]
+fn released_manifests_and_chart_can_be_upgraded() {
+    let (installed, released) = (prepare_bed(), Chart::sources_of(RELEASED));
+    let bed = &installed.bed;
+    let apply = format!(
+        "for folder in crd standalone; do
+           kubectl kustomize manifests/$folder | sed 's/ etcd-warden:[0-9.]*$/ {IMAGE}/' | kubectl apply -f -
+         done"
+    );
+    released.run(&apply, Some(bed)).ok();
+    installed.validates();
+    what_is_applied_again_stays(&installed);
+    installed.validates();
+    let arguments = "--output=jsonpath={.items[*].spec.template.spec.containers[0].args}";
+    assert_eq!(installed.kubectl(&["get", "deployments", arguments]).ok(), r#"["serve"] ["controller"]"#);
+    remove(bed, "standalone");
+
+    let ignored = "--take-ownership --set 'server.flags.listen=[::]:10250'";
+    follow(&installed, &released, "With Helm", OLD_IMAGE, ignored).ok();
+    installed.validates();
+    assert!(installed.logs().contains(r#""https":"[::]:9443""#));
+    let chart = Chart::package();
+    let error = chart.apply(bed, "upgrade", &["--reuse-values"]).rejected();
+    assert!(error.contains(&format!("--reset-then-reuse-values --set image={IMAGE}")), "{error}");
+    upgrade_with_helm(&installed, &chart);
+    servers_listen_on_10250(&installed);
+    chart.apply(bed, "upgrade", &["--reuse-values", "--set=warnOnly=false"]).ok();
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn mounted_client_ca_shuts_out_other_clients() {
+    let chart = Chart::package();
+    let installed = Installed::start_with_helm(&chart, &["--set=server.replicas=1"]);
+    // Any CA will do, as this API server has no client certificate.
+    let values = json!({
+        "flags": {"client-ca": "/client-ca/ca.crt"},
+        "volumes": [{"name": "client-ca", "configMap": {"name": "kube-root-ca.crt"}}],
+        "volumeMounts": [{"name": "client-ca", "mountPath": "/client-ca"}],
+    });
+    let values = format!("--set-json=server={values}");
+    chart.apply(&installed.bed, "upgrade", &["--reset-then-reuse-values", "--wait", &values]).ok();
+    let etcd = fixture("bootstrap-members/accepted-one-member.json").to_string();
+    eventually(REMOVED, "the server demands a certificate", || {
+        let create = ["--namespace=default", "create", "--dry-run=server", "--filename=-"];
+        let stderr = installed.bed.kubectl_with(&create, &etcd).stderr;
+        if stderr.contains("tls: certificate required") { Ok(()) } else { Err(stderr) }
     });
 }
 
 fn servers_first_and_then_their_registration(installed: &Installed, shop: &Namespace<'_>) {
-    let chart = Chart::package();
+    let chart = Chart::sources();
     with_helm(installed, &chart);
     installed.kubectl(&["delete", "deployment", "etcd-warden", "--cascade=foreground"]).ok();
     let stderr = shop.kubectl(&["delete", "etcd", "sound"]).rejected();
     assert!(stderr.contains("failed calling webhook \"validate.etcd-warden.dev\""), "{stderr}");
-    chart.uninstall(&installed.bed).ok();
-    installed.bed.kubectl(&["delete", "namespace", HOME]).ok();
+    follow(installed, &chart, "Uninstall with Helm", NEW_IMAGE, "").ok();
     nothing_calls_us(&installed.bed);
     writes_pass(shop);
 }
