@@ -21,7 +21,7 @@
 //! | `moment` | a moment to recover, as text | `member`, `time` |
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd`, `moment` |
-//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `manifest`, `time` |
+//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `diagnostics`, `manifest`, `time` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `credentials`, `etcd`, `rules` |
 //! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `audit`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd`, `rules` |

@@ -865,8 +865,8 @@ spec:
                   rule: "!has(self.image) || !has(oldSelf.image) || self.image == oldSelf.image || !self.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || !oldSelf.image.matches(':v?3\\\\.(0|[1-9][0-9]{0,3})(\\\\.(0|[1-9][0-9]*))*([-+_][^:/@]*)?(@[^@]*)?$') || (int(self.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) - int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2))) in (has(self.allowDowngrade) && self.allowDowngrade && int(oldSelf.image.find(':v?3\\\\.[0-9]{1,4}[^/:@]*(@[^@]*)?$').find('3\\\\.[0-9]{1,4}').substring(2)) >= 6 ? [-1, 0, 1] : [0, 1])"
               externallyManagedMemberAddresses:
                 description: >-
-                  IP addresses of members that run outside of the Etcd's pods, one for each
-                  replica.
+                  Host names or IP addresses of members that run outside of the Etcd's pods, one
+                  for each replica.
                 items:
                   type: string
                 type: array

@@ -35,7 +35,7 @@ impl Neighbours {
         name: &str,
         all: &BackupPlaces<P>,
     ) -> Self {
-        Self { same: all.other(place, name), near: all.near(place) }
+        Self { same: all.names_at(place).find(|other| *other != name).cloned(), near: all.near(place) }
     }
 }
 

@@ -45,9 +45,9 @@ impl<P: Borrow<BackupPlace> + Clone + Eq + Hash> BackupPlaces<P> {
         !self.near.is_empty() || self.names.values().any(|names| names.len() > 1)
     }
 
-    /// Returns another Etcd than this one that has its backups at a place.
-    pub(crate) fn other(&self, place: &BackupPlace, name: &str) -> Option<String> {
-        self.names.get(place)?.iter().find(|other| *other != name).cloned()
+    /// Lists the Etcds that have their backups at a place, by name.
+    pub(crate) fn names_at(&self, place: &BackupPlace) -> impl Iterator<Item = &String> {
+        self.names.get(place).into_iter().flatten()
     }
 
     /// Returns an Etcd with whose prefix that of a place begins.

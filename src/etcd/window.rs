@@ -20,7 +20,7 @@ resource! {
     impl 'a;
     /// `spec.maintenanceWindow`.
     pub(crate) struct Window<'a>, OwnedWindow = "an object" {
-        /// When it opens: a cron expression as in a CronJob, such as "0 2 * * SUN".
+        /// When it opens: a cron expression, such as "0 2 * * SUN".
         #[effect(Nothing)]
         "schedule" => schedule: Text<'a>,
         /// How long it stays open: 30m to 31d.

@@ -1,14 +1,13 @@
 //! Validates an Etcd in a manifest as a cluster would.
 
-use super::backups::Backups;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
-use crate::admission::mutate;
+use crate::admission::{mutate, validate_write};
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, TYPE_RULE};
-use crate::etcd::{BackupPlace, Etcd, KIND};
+use crate::etcd::{BackupPlace, BackupPlaces, Etcd, KIND};
 use crate::manifest::Part;
-use crate::rules::{Request, Settings, Verdict, View, bare_keys, not_allowed, overlapping_prefix, validate};
+use crate::rules::{self, Findings, Settings, Verdict, View, Violation, bare_keys, overlapping_prefix};
 use serde_json::Value;
 use std::collections::HashMap;
 
@@ -23,8 +22,8 @@ impl Lint {
         &self,
         part: Part<'_>,
         old: Option<&Value>,
-        backups: &Backups,
-        found_backups: &mut Backups,
+        backups: &BackupPlaces,
+        found_backups: &mut BackupPlaces,
     ) -> Validated {
         let manifest = part.value();
         let namespace = self.namespace_of(&manifest);
@@ -52,7 +51,8 @@ impl Lint {
         let violations = verdict.violations.iter();
         let known = violations
             .filter(|violation| !namespace.is_empty() || !needs_namespace(violation.rule, &violation.field));
-        let known = known.map(|found| finding(Level::Error, found.rule, &found.field, &found.message));
+        let known = known
+            .map(|found| finding(self.level(found, &namespace), found.rule, &found.field, &found.message));
         let mut findings: Vec<Finding> = known.collect();
         findings.extend(metadata::wrong_types(part).into_iter().map(
             |(field, message)| match placeholder::find(part.written(part.at_field(&field).span)) {
@@ -72,13 +72,14 @@ impl Lint {
         Validated { findings, left_out: verdict.more_violations, is_rejected: false }
     }
 
+    /// Validates a manifest. Its violations include those of the rules with the level `warn`.
     fn verdict(
         &self,
         settings: &Settings,
         mut new: Value,
         old: Option<&Value>,
         namespace: &str,
-        backups: &Backups,
+        backups: &BackupPlaces,
     ) -> Verdict {
         let text = new.to_string();
         let old_text = old.map(Value::to_string);
@@ -91,28 +92,35 @@ impl Lint {
         let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
         let place = view.new_backup_place(old_view.as_ref());
         let own = name(&view);
-        view.backup_place_of = place.as_ref().and_then(|place| backups.other(place, &own));
+        let is_other = |name: &&String| !placeholder::may_equal(name, &own);
+        view.backup_place_of =
+            place.as_ref().and_then(|place| backups.names_at(place).find(is_other).cloned());
         let near =
             place.filter(|_| settings.controller_user.is_none()).and_then(|place| backups.near(&place));
-        let mut verdict = match &old_view {
-            None => validate(&Request::Create(&view), settings, ""),
-            Some(old) => validate(&Request::Update { old, new: &view }, settings, ""),
+        let validate = |old: Option<&View<'_>>, more_warnings| {
+            let Findings { mut verdict, tolerated } =
+                validate_write(&view, old, "", (settings, &self.filter.options), more_warnings);
+            verdict.violations.extend(tolerated);
+            verdict
         };
-        verdict.warnings.extend(near.map(|other| overlapping_prefix(&other)));
-        verdict.warnings.extend(not_allowed(
-            &view,
-            old_view.as_ref(),
-            settings,
-            &self.filter.options.allowances,
-        ));
-        verdict.warnings.extend(bare_keys(&new, old));
+        let more_warnings =
+            near.iter().map(|other| overlapping_prefix(other)).chain(bare_keys(&new, old)).collect();
+        let mut verdict = validate(old_view.as_ref(), more_warnings);
         if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
             verdict.warnings.append(&mut verdict.ratcheted);
         }
         verdict.warnings.splice(..0, mutation.warnings);
-        Unknowns::of(&new, old).excuse(&mut verdict, || validate(&Request::Create(&view), settings, ""));
-        verdict.enforce();
+        Unknowns::of(&new, old).excuse(&mut verdict, || validate(None, Vec::new()));
+        if verdict.violations.iter().any(|found| self.level(found, namespace) == Level::Error) {
+            verdict.enforce();
+        }
         verdict
+    }
+
+    /// Returns the level of a violation in a namespace.
+    fn level(&self, violation: &Violation, namespace: &str) -> Level {
+        let changed = self.filter.options.levels.in_namespace(namespace).changed(violation.rule);
+        if changed == Some(rules::Level::Warn) { Level::Warning } else { Level::Error }
     }
 
     /// Returns the namespace of a manifest, or an empty text if it isn't known.

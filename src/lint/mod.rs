@@ -7,7 +7,6 @@
 
 mod advice;
 mod allow;
-mod backups;
 mod base;
 pub(crate) mod discovery;
 mod entries;
@@ -38,10 +37,10 @@ pub use stored::Stored;
 
 use crate::admission::VALUES_MAX;
 use crate::diagnostics::{Finding, Level, Report, Source};
+use crate::etcd::BackupPlaces;
 use crate::etcd::fields::is_within;
 use crate::manifest as reader;
 use crate::rules::{ANNOUNCEMENTS, Settings};
-use backups::Backups;
 use select::{Manifest, Subject};
 use std::collections::{BTreeMap, HashSet};
 
@@ -115,7 +114,7 @@ impl Lint {
             return Linted { report: Report { source, findings: Vec::new() }, counts, unreadable: false };
         }
         let file = reader::read(source.text());
-        let none = Backups::default();
+        let none = BackupPlaces::default();
         let Run { mut findings, mut counts, mut found_backups, .. } =
             Run::of(self, &file, &source, stored, &none);
         if found_backups.compare() {
@@ -168,9 +167,10 @@ impl Lint {
 struct Run<'l> {
     lint: &'l Lint,
     stored: &'l Stored,
-    /// The places of all backups, once it is known that two Etcds share one.
-    backups: &'l Backups,
-    found_backups: Backups,
+    /// The places of all backups in the text, once it is known that two Etcds share one. Manifests in different files may be
+    /// for different clusters, where equal names of Secrets mean nothing.
+    backups: &'l BackupPlaces,
+    found_backups: BackupPlaces,
     findings: Vec<Finding>,
     counts: Counts,
     /// Whether it has reported that there are too many findings.
@@ -213,9 +213,9 @@ impl<'l> Run<'l> {
         file: &reader::File,
         source: &Source,
         stored: &'l Stored,
-        backups: &'l Backups,
+        backups: &'l BackupPlaces,
     ) -> Self {
-        let (found_backups, findings, counts) = (Backups::default(), Vec::new(), Counts::default());
+        let (found_backups, findings, counts) = (BackupPlaces::default(), Vec::new(), Counts::default());
         let mut run = Self { lint, stored, backups, found_backups, findings, counts, is_full: false };
         for document in &file.documents {
             run.document(document, source);
@@ -309,7 +309,7 @@ impl<'l> Run<'l> {
                     part,
                     Some(candidate),
                     self.backups,
-                    &mut Backups::default(),
+                    &mut BackupPlaces::default(),
                 ));
             }
             validated

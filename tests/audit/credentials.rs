@@ -1,6 +1,10 @@
 //! Plants secrets in every field that can hold a literal variable, a URL or an annotation, and looks for them in all outputs.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::process::Stdio;
+use std::time::Instant;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -9,6 +13,8 @@ use serde_json::{Value, json};
 
 use super::logs::Logged;
 use super::reviews::{create, delete, etcd, update};
+use super::support::process::command;
+use super::support::{SOON, STEP};
 
 /// Every word of a secret repeats this, so that a search also finds a part of one.
 const MARK: &str = "qzxj";
@@ -130,7 +136,7 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 #[track_caller]
-pub(crate) fn assert_no_secret(what: &str, output: &str) {
+fn assert_no_secret(what: &str, output: &str) {
     assert!(output.len() > 100, "{what}: {output}");
     let has_secret = |line: &&str| line.to_lowercase().contains(MARK) || line.contains(&NUMBER.to_string());
     assert_eq!(output.lines().find(has_secret), None, "{what}");
@@ -152,6 +158,33 @@ fn assert_no_command_prints_a_secret(log: &Logged, uid: &str) {
     }
 }
 
+/// Waits until the live page has read so many rejections.
+fn assert_page_shows_no_secret(log: &Logged, count: usize) {
+    let mut ui = command(&log.path(""));
+    let mut ui =
+        ui.args(["ui", "--no-cluster", "--audit-log=audit.log"]).stdout(Stdio::piped()).spawn().unwrap();
+    let mut line = String::new();
+    BufReader::new(ui.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+    let url = line.split_whitespace().find_map(|word| word.strip_prefix("http://")).unwrap();
+    let (address, token) = url.split_once('/').unwrap();
+    let get = |path: &str| {
+        let (mut stream, mut answer) = (TcpStream::connect(address).unwrap(), String::new());
+        write!(stream, "GET /{token}{path} HTTP/1.0\r\nHost: {address}\r\n\r\n").unwrap();
+        stream.read_to_string(&mut answer).unwrap();
+        answer
+    };
+    let (end, has_all) =
+        (Instant::now() + SOON, || get("api/rejected").matches("\"decision\"").count() == count);
+    while !has_all() && Instant::now() < end {
+        std::thread::sleep(STEP);
+    }
+    let (is_complete, answers) = (has_all(), ["api/rejected", "api/rejected/after/0"].map(get));
+    ui.kill().unwrap();
+    ui.wait().unwrap();
+    assert!(is_complete && answers[1].contains("AWS_SECRET_ACCESS_KEY"), "{answers:?}");
+    assert_no_secret("ui", &answers.concat());
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_planted_secret_is_recorded_or_changes_a_replay() {
     let reviews = reviews();
@@ -160,6 +193,7 @@ async fn no_planted_secret_is_recorded_or_changes_a_replay() {
         let text = fs::read_to_string(log.path("audit.log")).unwrap();
         assert!(text.lines().count() > reviews.len() * 3 / 4);
         assert_no_secret("the log", &text);
+        assert_no_secret("the report", &log.audit(&["report", "--html=-", "audit.log"]).out);
         let run = log.audit(&[&["replay", "--output=json", "audit.log"], flags].concat());
         let replayed: Value = serde_json::from_str(&run.out).unwrap();
         assert_eq!((run.status, &replayed["differences"]), (0, &json!([])));
@@ -202,6 +236,7 @@ fn no_command_prints_the_secrets_in_a_log_of_0_2_0() {
     let text = include_str!("../compat/0.2.0/audit.log");
     let (log, lines) = (Logged::of(text), text.lines().count());
     assert_eq!(log.records().len(), lines);
+    assert_page_shows_no_secret(&log, lines);
     for line in text.lines() {
         assert!(line.contains(MARK) || line.contains(&NUMBER.to_string()), "{line}");
         let record: Value = serde_json::from_str(line).unwrap();

@@ -23,6 +23,10 @@ pub struct Fixture {
 fn settings(flags: &str) -> fn() -> Settings {
     match flags.trim() {
         "" | "--enforcement warn" => Settings::default,
+        // The library has neither. `tests/audit/levels.rs` compares the commands with levels.
+        flags if flags.starts_with("--rule-levels ") || flags.starts_with("--stored-etcds ") => {
+            Settings::default
+        }
         "--deletion-protection" => || Settings { deletion_protection: true, ..Settings::default() },
         flags if flags.starts_with("--allowed-images ") => {
             || Settings { allowed_images: vec!["registry.example/etcd/".into()], ..Settings::default() }

@@ -7,7 +7,8 @@ use super::Failure;
 use super::cluster::AllowanceArgs;
 use super::ids::IdParser;
 use super::output::ColorArgs;
-use super::rules::{NamesNothing, given, names_nothing};
+use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
+use crate::admission::Options;
 use crate::diagnostics::Source;
 use crate::etcd::is_rfc1123_label;
 use crate::lint::discovery::kustomize::Kustomizations;
@@ -55,6 +56,8 @@ pub(super) struct Args {
     #[arg(long, value_name = "REVISION", help_heading = UPDATES)]
     against: Option<String>,
 
+    #[command(flatten)]
+    levels: LevelArgs,
     /// Checks only these rules and warnings, comma-separated [default: all]
     #[arg(long, value_name = "IDS", help_heading = RULES, value_delimiter = ',', value_parser = IdParser, hide_possible_values = true)]
     rule: Vec<Entry>,
@@ -181,7 +184,7 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     };
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.options.allowances = args.allowed.allowances();
+    lint.filter.options = Options { allowances: args.allowed.allowances(), levels: args.levels.levels()? };
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }

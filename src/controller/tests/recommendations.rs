@@ -16,7 +16,12 @@ fn each_recommendation_needs_its_evidence() {
     }
     let found = |world: &World| recommend(world, &Target::of(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
-    let cases: [(&str, &str, Change); 9] = [
+    let cases: [(&str, &str, Change); 10] = [
+        ("UsersNotIsolated", "etcd:v3.6.14", |world| {
+            let users =
+                json!({"tls": {}, "authentication": {"users": [{"name": "shop", "read": ["/shop/"]}]}});
+            world.etcd.spec.security = serde_json::from_value(users).unwrap();
+        }),
         ("KnownDataFault", "etcd:v3.5.26", |world| {
             of(&mut world.pods[1]).etcd_version = Some("3.5.21".to_owned());
         }),

@@ -63,6 +63,8 @@ const READS: &[(&str, &str, &[&str])] = &[
     ("volumes", "iscsi.secretRef", &["../chapAuthDiscovery", "../chapAuthSession"]),
     ("volume-mounts", "volumeMounts.name", &["spec.volumes[*].name"]),
     ("volume-mounts", ".recursiveReadOnly", &["../readOnly"]),
+    ("annotations", "apparmor", &["spec.backup.store.provider", "spec.runAsRoot"]),
+    ("require-tls", "", SCHEMES),
     // Warnings.
     ("druid-prefix", "", &[STORE]),
     ("weak-security", "", SCHEMES),
