@@ -133,8 +133,8 @@ tier_agent() { run_tests 6 tests/cluster/bed build etcd; }
 tier_install() { tests/install; }
 # Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
 tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
-tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 cert-manager prometheus; }
-tier_druid() { run_tests 2 prepare_beds; }
+tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 helm cert-manager prometheus; }
+tier_druid() { run_tests 2 prepare_beds helm; }
 # Every single write must be answered in time, so each scenario has the machine to itself.
 tier_rollouts() { run_tests 1 prepare_rollouts; }
 tier_apps() { run_tests 1 prepare_apps; }
