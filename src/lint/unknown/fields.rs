@@ -103,6 +103,11 @@ impl<'v> Search<'v> {
                 }
             }
             Value::Array(items) => {
+                // An entry that only one of two lists has may be what a placeholder in both stands for.
+                let is_resized =
+                    other.and_then(Value::as_array).is_some_and(|other| other.len() != items.len());
+                let other =
+                    if is_resized && items.iter().all(Value::is_string) { Some(&Value::Null) } else { other };
                 for (index, item) in items.iter().enumerate() {
                     self.steps.push(Step::Index(index));
                     self.visit(item, other.map(|other| other.get(index).unwrap_or(&Value::Null)));
