@@ -243,12 +243,14 @@ fn values_reach_the_other_objects(chart: &Chart) {
     assert_eq!([&volumes[0]["name"], &volumes[1]["name"]], ["tls", "a"]);
 }
 
+type VariablesByCommand = BTreeMap<String, BTreeMap<String, Value>>;
+
 /// The cases of `chart-values.yaml`.
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Cases {
     /// Values, and variables of the server or the controller that they must give.
-    accepted: Vec<(String, BTreeMap<String, BTreeMap<String, Value>>)>,
+    accepted: Vec<(String, VariablesByCommand)>,
     /// Values, and parts of their error.
     rejected: Vec<(String, Vec<String>)>,
 }
