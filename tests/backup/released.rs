@@ -19,6 +19,9 @@ use super::program::{command, count_fulls, succeed};
 /// Stores of a cluster that was rewound. The README in its folder describes them.
 const TIMELINES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/b04934c/timelines.tar.gz");
 
+/// Stores with a snapshot file that `backup import` has put there.
+const IMPORTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/e4811943/imported.tar.gz");
+
 fn unpack(archive: &Path, directory: &Path) {
     assert!(
         Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(directory).status().unwrap().success()
@@ -110,6 +113,25 @@ fn timelines_of_b04934c_are_recovered_and_continued() {
         backup.stop();
         assert_eq!(recovered_revision(&cluster, &store, &flags), last);
         assert_eq!(count_fulls(Path::new(&store)), fulls, "the WAL goes on without another snapshot");
+    }
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn snapshot_that_e4811943_imported_is_recovered() {
+    for name in ["plain", "encrypted"] {
+        let mut cluster = Cluster::start("3.6", 1);
+        let directory = cluster.directory().to_owned();
+        unpack(Path::new(IMPORTED), &directory);
+        let path = |name: &str| directory.join(name).to_str().unwrap().to_owned();
+        let (store, key, data) = (path(name), path("key"), path("recovered"));
+        let flags = if name == "plain" { vec![] } else { vec!["--encryption-key", &key] };
+        let run = |arguments: &[&str]| succeed(&cluster, &[arguments, &flags].concat());
+        let said = run(&["verify", &store, "--scratch-dir", &path(".")]);
+        assert!(said.contains("Cluster 7c043be256543e24: restored the imported snapshot"), "{said}");
+        run(&["restore", &store, &data, "--cluster=7c043be256543e24", "--keep-revisions"]);
+        cluster.replace_by(Path::new(&data));
+        assert_contains(&cluster, &directory.join("expected.json"));
     }
 }
 

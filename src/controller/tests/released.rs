@@ -173,6 +173,13 @@ fn wanted_users_are_read_whole() {
 }
 
 #[test]
+fn reports_of_backups_are_read_whole() {
+    for stored in read_stored("backup-reports.jsonl") {
+        decode_whole::<BackupReport>(&stored);
+    }
+}
+
+#[test]
 fn notice_of_a_backup_is_no_failure() {
     for stored in read_stored("backup-notices.jsonl") {
         let report: BackupReport = decode_whole(&stored);

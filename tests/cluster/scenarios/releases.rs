@@ -9,6 +9,7 @@ use super::quorum::{WILDCARD, join_a_chart_of_one, name_peer_certificate};
 use super::security::{until_password_is, value};
 use super::successors::{limit_memory, request};
 use super::upkeep::asked;
+use super::users::{Application, CERTIFICATE, PASSWORD, until_orders_can_write, with_orders};
 use crate::harness::installed::with_image;
 use crate::harness::{
     Etcd, IMAGE_3_5, IMAGE_3_6, Installed, Options, Shell, Writer, eventually, secure, spec,
@@ -120,14 +121,45 @@ fn upgrade_from_b04934c_keeps_every_write() {
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_e4811943_keeps_every_write() {
+    upgrade_from("e4811943");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
 fn upgrade_from_b04934c_keeps_cas_and_passwords() {
     let installed = install_release("b04934c");
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    has_agents_of(&main, 3, "etcd-warden:b04934c").unwrap();
-    let password = value(&shop, "main-root", "password");
-    until_password_is(&main, &password);
+    upgrade_keeps_secrets(&installed, &main, "b04934c");
+}
+
+#[test]
+#[ignore = "needs a test bed and the image: tests/run rollouts"]
+fn upgrade_from_e4811943_keeps_declared_users() {
+    let installed = install_release("e4811943");
+    let shop = installed.namespace();
+    let mut wanted = with_orders(secure(3, IMAGE_3_6));
+    wanted["etcd"]["enableGRPCGateway"] = true.into();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    until_orders_can_write(&shop);
+    // It has a copy of the Secret from before the upgrade.
+    let orders = Application::with(&shop, "main-binding-orders");
+    upgrade_keeps_secrets(&installed, &main, "e4811943");
+    for login in [CERTIFICATE.to_owned(), format!("{CERTIFICATE} {PASSWORD}")] {
+        assert_eq!(orders.etcdctl(&login, "get /orders/1 --print-value-only").ok(), "a\n");
+        orders.is_denied(&login, "put /billing/1 b");
+    }
+}
+
+/// Upgrades a ready Etcd of three members with TLS and authentication, while a client writes.
+fn upgrade_keeps_secrets(installed: &Installed, main: &Etcd<'_>, commit: &str) {
+    let shop = main.shop;
+    has_agents_of(main, 3, &format!("etcd-warden:{commit}")).unwrap();
+    let password = value(shop, "main-root", "password");
+    until_password_is(main, &password);
     let read_secrets = || {
         ["ca", "peer-tls", "server-tls", "agent-tls", "root", "token-key", "binding"].map(|name| {
             let secret = shop.kubectl(&["get", "secret", &format!("main-{name}"), "--output=json"]).ok();
@@ -135,21 +167,21 @@ fn upgrade_from_b04934c_keeps_cas_and_passwords() {
         })
     };
     let (secrets, members) = (read_secrets(), main.members(0));
-    let writer = Writer::of(&main, 1);
+    let writer = Writer::of(main, 1);
     writer.until_more_than(20);
 
     installed.apply("crd");
     installed.apply("standalone");
     eventually(2 * SOON, "main has this release's agents", || {
-        has_agents_of(&main, 3, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
+        has_agents_of(main, 3, concat!("etcd-warden:", env!("CARGO_PKG_VERSION")))
     });
     main.until_ready();
     main.until("TLSReady", "True", "");
     main.until("AuthenticationReady", "True", "");
-    until_password_is(&main, &password);
+    until_password_is(main, &password);
     assert_eq!((read_secrets(), main.members(0)), (secrets, members));
     writer.until_more_than(writer.count() + 5);
-    writer.nothing_is_lost_by(&main, 0);
+    writer.nothing_is_lost_by(main, 0);
 }
 
 #[test]

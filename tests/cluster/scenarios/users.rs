@@ -15,7 +15,7 @@ const SOON: Duration = Duration::from_mins(2);
 const PAGE: &str = include_str!("../../../docs/clients.md");
 pub(super) const CERTIFICATE: &str = "--cert tls.crt --key tls.key";
 const NAMELESS: &str = "--cert gateway.crt --key gateway.key";
-const PASSWORD: &str = "--user $(<username):$(<password)";
+pub(super) const PASSWORD: &str = "--user $(<username):$(<password)";
 
 /// A client outside of the members' pods, with a copy of one Secret.
 pub(super) struct Application<'a>(pub(super) Shell<'a>, pub(super) tempfile::TempDir);
@@ -56,7 +56,7 @@ impl<'a> Application<'a> {
     }
 
     #[track_caller]
-    fn is_denied(&self, credentials: &str, command: &str) {
+    pub(super) fn is_denied(&self, credentials: &str, command: &str) {
         let error = self.etcdctl(credentials, command).rejected();
         let reasons = ["permission denied", "user name is empty", "authentication failed"];
         assert!(reasons.iter().any(|reason| error.contains(reason)), "{credentials} {command}: {error}");
@@ -82,7 +82,7 @@ fn declare(main: &Etcd<'_>, users: &Value) {
     main.change(&json!({"security": {"authentication": {"users": users}}}));
 }
 
-fn with_orders(mut spec: Value) -> Value {
+pub(super) fn with_orders(mut spec: Value) -> Value {
     spec["security"]["authentication"]["users"] = json!([{"name": "orders", "readWrite": ["/orders/"]}]);
     spec
 }
