@@ -40,9 +40,11 @@ server:
   member-user: {"default":"fixed","heading":"Controller","kind":"MODE","values":["fixed","assigned"]}
   namespace: {"heading":"Cluster","kind":"NAME"}
   probes-listen: {"default":"127.0.0.1:8080","heading":"Listening","kind":"ADDRESS"}
+  rule-levels: {"heading":"Rules","kind":"LEVELS"}
   service: {"default":"etcd-warden","heading":"Self-managed certificates","kind":"NAME"}
   service-accounts: {"heading":"Controller","kind":"NAMES"}
   shutdown-grace: {"default":"30s","heading":"Listening","kind":"DURATION","minimum":0}
+  stored-etcds: {"heading":"Cluster","kind":"FILE"}
   tls-cert: {"heading":"Certificates","kind":"FILE"}
   tls-key: {"heading":"Certificates","kind":"FILE"}
   tls-min-version: {"default":"1.2","heading":"Certificates","kind":"VERSION","values":["1.2","1.3"]}
@@ -108,6 +110,7 @@ ids:
 - volume-claim-template-immutable
 - takeover-frozen
 - name
+- long-name
 - member-name-prefix
 - labels
 - tls-secret-refs
@@ -137,6 +140,9 @@ ids:
 - volumes
 - volume-mounts
 - external-members
+- require-tls
+- require-authentication
+- require-backup
 - status-snapshot-write-once
 - status-bootstrap-sticky
 - even-voters
@@ -147,7 +153,6 @@ ids:
 - endpoint-without-port
 - edit-after-join
 - leave-source
-- canonical-url
 - even-replicas
 - image-version-unknown
 - leaving
@@ -163,7 +168,6 @@ ids:
 - backups-stop
 - store-moved
 - restore-ignored
-- long-name
 - large-quota
 - quota-above-storage
 - backup-part-off
@@ -171,6 +175,7 @@ ids:
 - compaction-off
 - unlikely-value
 - schedule-never
+- schedule-differs
 - store-without-provider
 - field-ignored
 - not-allowed
@@ -179,6 +184,7 @@ ids:
 - selector-unmatched
 - weak-security
 - users-overlap
+- users-not-isolated
 - client-access-changed
 - protection-lowered
 - peer-ca-changed
@@ -188,5 +194,3 @@ ids:
 - druid-restore
 - druid-prefix
 - druid-hibernation
-- not-judged
-- more-warnings

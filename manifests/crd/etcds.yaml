@@ -919,7 +919,7 @@ spec:
                     description: "How long it stays open: 30m to 31d. Default: \"4h\"."
                     type: string
                   schedule:
-                    description: "When it opens: a cron expression as in a CronJob, such as \"0 2 * * SUN\"."
+                    description: "When it opens: a cron expression, such as \"0 2 * * SUN\"."
                     type: string
                   timeZone:
                     description: Time zone of the schedule, such as "Europe/Berlin". The default is UTC.

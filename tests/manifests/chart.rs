@@ -112,7 +112,8 @@ fn chart_knows_the_programs_flags_and_rule_ids() {
         }
     }
     let _ = writeln!(text, "formerNames: {}\nids:", json!(find_former_names(&server)));
-    for id in etcd_warden::rules::ids() {
+    let has_level = |id: &&str| parse_error("serve", &format!("--rule-levels={id}=warn")).is_none();
+    for id in etcd_warden::rules::ids().filter(has_level) {
         let _ = writeln!(text, "- {id}");
     }
     if std::env::var_os("BLESS").is_some() {

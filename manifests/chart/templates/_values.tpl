@@ -41,7 +41,8 @@
 
 {{/* Validates the rule levels in `text`, and prints their entries with commas. A server with a wrong entry doesn't start. */}}
 {{- define "etcd-warden.ruleLevels" -}}
-{{- $entries := regexFindAll `[^,\s]+` (regexReplaceAll `#[^\n]*` .text "") -1 -}}
+{{- $entries := regexFindAll `[^,\s]+` (regexReplaceAll `^\x{feff}|#[^\r\n]*` .text "") -1 -}}
+{{- $levels := dict -}}
 {{- range $entry := $entries -}}
   {{- $where := printf "%s has the entry %q" $.source $entry -}}
   {{- if not (regexMatch `^([^/=]+/)?[^/=]+=[^/=]+$` $entry) -}}
@@ -58,8 +59,14 @@
     {{- if ne $level "warn" }}{{ fail (printf "%s: * only takes warn: write *=warn, or name the rules" $where) }}{{ end -}}
   {{- else if not (has $id $.ids) -}}
     {{- $suggestion := include "etcd-warden.suggest" (dict "name" $id "names" $.ids) -}}
-    {{- fail (printf "%s: %s is no rule or warning%s: `etcd-warden explain` lists the ids" $where $id $suggestion) -}}
+    {{- fail (printf "%s: %s is no rule or warning with a level%s: `etcd-warden explain` lists the ids" $where $id $suggestion) -}}
   {{- end -}}
+  {{- $subject := join "/" $path -}}
+  {{- $level = replace "deny" "reject" $level -}}
+  {{- if ne (get $levels $subject | default $level) $level -}}
+    {{- fail (printf "%s, which contradicts %s=%s: remove one of the two" $where $subject (get $levels $subject)) -}}
+  {{- end -}}
+  {{- $_ := set $levels $subject $level -}}
 {{- end -}}
 {{- join "," $entries -}}
 {{- end -}}

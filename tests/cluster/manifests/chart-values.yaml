@@ -26,7 +26,7 @@ accepted:
     controller: {ETCD_IMAGE: ""}
 - - '{nextToDruid: true, certManager: true, controller: null, server: {flags: {certificates: files}}}'
   - serve: {CERTIFICATES: files, TLS_CERT: /tls/tls.crt}
-- - 'ruleLevels: "# why, and=who\r\nports=warn, shop/labels=off # too\n\tshop/*=warn leaving=deny\n"'
+- - 'ruleLevels: "\uFEFF# why, and=who\r\nports=warn, shop/labels=off # too\n\tshop/*=warn leaving=deny\n"'
   - serve: {RULE_LEVELS: "ports=warn,shop/labels=off,shop/*=warn,leaving=deny"}
 - - 'ruleLevels: ["ports=warn # why", leaving=reject]'
   - serve: {RULE_LEVELS: "ports=warn,leaving=reject"}
@@ -52,6 +52,8 @@ rejected:
 - ['ruleLevels: Shop/ports=warn', [Shop is no name of a namespace]]
 - ['ruleLevels: [ports=ignore]', [ignore is no level, "reject, warn or off"]]
 - ['ruleLevels: "*=off"', ["* only takes warn"]]
+- ['ruleLevels: not-judged=off', [not-judged is no rule or warning with a level]]
+- ['ruleLevels: shop/ports=warn ports=off shop/ports=off', [contradicts shop/ports=warn]]
 - ['ruleLevels: bootstrap-peer-url-schema=warn', ["did you mean bootstrap-peer-url-scheme?"]]
 
 - ['server: {flags: {alowed-images: a}}', [server.flags.alowed-images, "did you mean allowed-images?"]]
@@ -92,6 +94,7 @@ rejected:
 - ['server: {flags: {ca-secret: own}}', [server.flags.ca-secret must be etcd-warden-ca]]
 - ['controller: {flags: {namespace: other}}', [controller.flags.namespace must be etcd-warden]]
 - ['server: {flags: {controller: true}}', [server.flags.controller, remove it]]
+- ['server: {flags: {stored-etcds: /a}}', [server.flags.stored-etcds, remove it]]
 
 - ['server: {flags: {client-names: a}}', [server.flags.client-names, set server.flags.client-ca]]
 - ['server: {flags: {certificates: directory}}', [server.flags.certificates, self-managed or files]]
