@@ -329,6 +329,29 @@ mod tests {
         }
     }
 
+    #[test]
+    fn registration_of_the_readme_is_the_installed_one() {
+        let read = |file: &str| fs::read_to_string(path(file)).unwrap();
+        let readme = read("README.md");
+        let shown = readme.split_once("```yaml\n").unwrap().1.split_once("```").unwrap().0;
+        let shown: Value = serde_saphyr::from_str(shown).unwrap();
+        let installed: Vec<Value> =
+            serde_saphyr::from_multiple(&read("manifests/base/registration.yaml")).unwrap();
+        let installed = installed.iter().find(|object| object["kind"] == shown["kind"]).unwrap();
+        assert!(is_part_of(&shown, installed), "{shown}");
+    }
+
+    /// Whether a value only leaves out fields of another.
+    fn is_part_of(part: &Value, whole: &Value) -> bool {
+        match (part, whole) {
+            (Value::Object(fields), _) => fields.iter().all(|(key, field)| is_part_of(field, &whole[key])),
+            (Value::Array(items), Value::Array(all)) => {
+                items.len() == all.len() && items.iter().zip(all).all(|(item, other)| is_part_of(item, other))
+            }
+            _ => part == whole,
+        }
+    }
+
     /// The pages about the audit log show what the command prints about a real log.
     #[test]
     fn output_of_audit_is_up_to_date() {

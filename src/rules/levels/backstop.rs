@@ -1,11 +1,62 @@
 //! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own answer.
+//!
+//! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real API server.
 
 use super::{Level, Levels};
-use crate::etcd::crd::{Enforcement, TYPE_RULE};
+use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
 
-/// The rules of which etcd-druid's CRD rejects a mistake. The tier `druid` compares this with a real API server.
-const IN_DRUIDS_CRD: &[&str] = &[];
+/// The rules of which etcd-druid's CRD rejects a mistake.
+const IN_DRUIDS_CRD: &[&str] = &[
+    "advertise-peer-urls",
+    "backup-periods",
+    "backup-store",
+    "bootstrap-client-endpoint-scheme",
+    "bootstrap-client-endpoint-syntax",
+    "bootstrap-client-endpoint-unique",
+    "bootstrap-client-endpoints",
+    "bootstrap-create-only",
+    "bootstrap-frozen",
+    "bootstrap-member-name",
+    "bootstrap-member-name-collision",
+    "bootstrap-member-name-unique",
+    "bootstrap-members",
+    "bootstrap-no-removal",
+    "bootstrap-peer-url-scheme",
+    "bootstrap-peer-url-syntax",
+    "bootstrap-peer-url-unique",
+    "bootstrap-peer-urls",
+    "bootstrap-replicas-frozen",
+    "bootstrap-settings-frozen",
+    "durations",
+    "enums",
+    "labels",
+    "member-name-prefix",
+    "member-name-prefix-immutable",
+    "quantities",
+    "replicas-no-shrink",
+    "replicas-range",
+    "required",
+    "schedules",
+    "storage-class-immutable",
+    "tls-secret-refs",
+    "type",
+    "volume-claim-template-immutable",
+];
+
+/// The rules of which etcd-warden's structural CRD rejects a mistake by its schema, without CEL.
+const IN_OWN_SCHEMA: &[&str] = &[
+    "advertise-peer-urls",
+    "bootstrap-client-endpoint-unique",
+    "bootstrap-client-endpoints",
+    "bootstrap-members",
+    "bootstrap-peer-url-syntax",
+    "bootstrap-peer-url-unique",
+    "bootstrap-peer-urls",
+    "etcd-settings",
+    "required",
+    "type",
+];
 
 /// The rules of which the API server rejects a mistake in every object.
 const IN_EVERY_OBJECT: &[&str] = &["labels", "name", "replicas-range"];
@@ -31,7 +82,7 @@ pub(crate) fn still_enforced(levels: &Levels, settings: &Settings) -> Vec<(&'sta
         levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
     let lowered = || RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id));
     let is_ours = settings.controller_user.is_some();
-    let in_structural = |id: &str| id == TYPE_RULE || Enforcement::of(id).structural;
+    let in_structural = |id: &str| IN_OWN_SCHEMA.contains(&id) || Enforcement::of(id).structural;
     let in_full = |id: &str| Enforcement::of(id).schema || Enforcement::of(id).cel;
     let enforcers: [(&str, &dyn Fn(&str) -> bool); 5] = [
         ("etcd-warden's CRD", &|id| is_ours && in_structural(id)),
@@ -56,7 +107,7 @@ mod tests {
 
     #[test]
     fn every_listed_rule_exists() {
-        for id in [IN_DRUIDS_CRD, IN_EVERY_OBJECT, IN_RENDERED_OBJECTS].concat() {
+        for id in [IN_DRUIDS_CRD, IN_OWN_SCHEMA, IN_EVERY_OBJECT, IN_RENDERED_OBJECTS].concat() {
             assert!(RULES.iter().any(|rule| rule.id == id), "{id}");
         }
     }

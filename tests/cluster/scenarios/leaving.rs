@@ -106,6 +106,35 @@ fn one_at_a_time(requests: &str) {
     assert_eq!(requested.len(), 3, "{requested:?}");
 }
 
+/// A frozen voter of the source keeps the members from leaving, so the Etcd has three voters while it asks for one.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn scaling_to_one_and_then_to_zero_leaves_the_source_its_quorum() {
+    let installed = Installed::with_controller();
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "src", 3, IMAGE_3_6);
+    let target = Etcd::create(&shop, "main", &joining(3, &source));
+    target.until_joined();
+    target.until_ready();
+    source.freeze(2);
+    until_unhealthy(&target, "src-2");
+
+    shop.kubectl(&["scale", "etcd/main", "--replicas=1"]).ok();
+    let error = shop.kubectl(&["scale", "etcd/main", "--replicas=0"]).rejected();
+    assert!(error.contains("[joined-hibernate]"), "{error}");
+    assert_eq!(source.voters().len(), 6);
+    source.etcdctl(0, &["put", "served", "yes"]);
+    assert_eq!(target.get(0, "served"), "yes");
+
+    source.thaw(2);
+    eventually(SOON * 2, "two members have left, and the last one may stop", || {
+        shop.kubectl(&["scale", "etcd/main", "--replicas=0"]).attempt()
+    });
+    eventually(SOON, "it has stopped", || target.pod(0).is_null());
+    assert_eq!(source.voters(), ["main-0", "src-0", "src-1", "src-2"]);
+    source.etcdctl(0, &["put", "served", "still"]);
+}
+
 /// Waits until a target's member has reported that a voter is unhealthy.
 fn until_unhealthy(target: &Etcd<'_>, voter: &str) {
     eventually(SOON, &format!("{} reports that {voter} is not well", target.name), || {

@@ -33,6 +33,7 @@ mod interrupted;
 mod joining;
 mod kubectl;
 mod leaving;
+mod levels;
 mod linted;
 mod lost_node;
 mod manifests;

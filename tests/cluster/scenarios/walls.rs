@@ -19,19 +19,19 @@ use std::time::Duration;
 const OPEN: &str = "open";
 const STRICT: &str = "v1alpha1";
 
-/// Returns a definition whose version `v1alpha1` has this schema, next to a version without any.
+fn open_schema() -> Value {
+    json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}})
+}
+
+/// Returns the definition with this schema, or without any.
 fn definition(schema: Option<Strength>) -> Value {
-    let open = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let mut definition = crd::definition(schema.unwrap_or(Strength::Full), true).unwrap();
-    let versions = definition["spec"]["versions"].as_array_mut().unwrap();
     if schema.is_none() {
-        versions[0]["schema"] = open.clone();
+        let version = &mut definition["spec"]["versions"][0];
+        version["schema"] = open_schema();
         // Without a scale subresource: the API server always checks that itself.
-        versions[0]["subresources"] = json!({"status": {}});
+        version["subresources"] = json!({"status": {}});
     }
-    versions.push(json!({
-        "name": OPEN, "served": true, "storage": false, "schema": open, "subresources": {"status": {}},
-    }));
     definition
 }
 
@@ -44,8 +44,15 @@ pub(super) struct Wall {
 
 impl Wall {
     pub(super) fn new(bed: &Bed, schema: Option<Strength>) -> Self {
+        Self::of(bed, definition(schema))
+    }
+
+    /// Installs a definition, with a second version that has no schema.
+    pub(super) fn of(bed: &Bed, mut definition: Value) -> Self {
         let wall = Self { api: bed.api(), namespaces: RefCell::default() };
-        let definition = definition(schema);
+        definition["spec"]["versions"].as_array_mut().unwrap().push(json!({
+            "name": OPEN, "served": true, "storage": false, "schema": open_schema(), "subresources": {"status": {}},
+        }));
         let name = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/etcds.druid.gardener.cloud";
         wall.api.apply(name, &definition).ok();
         let schema = definition["spec"]["versions"][0]["schema"].to_string().len();
