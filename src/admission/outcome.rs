@@ -379,7 +379,7 @@ impl Validated {
             warnings.extend(self.violations.iter().map(Violation::as_warning));
         }
         if decision != Decision::Found {
-            warnings.extend(self.tolerated.iter().map(Violation::as_advice));
+            warnings.extend(self.tolerated.iter().map(Violation::as_tolerated));
         }
         warnings.extend_from_slice(&self.mutation.warnings);
         warnings.extend_from_slice(&self.warnings);

@@ -38,6 +38,10 @@ pub(super) struct LevelArgs {
 struct Entries(Vec<Setting>);
 
 fn settings(text: &str) -> Result<Entries, String> {
+    // As from "$(cat FILE)" if the file is missing. The default levels would let a required rule pass unnoticed.
+    if text.is_empty() {
+        return Err("it is empty: give levels or a comment, or leave the flag out".to_owned());
+    }
     Setting::parse_all(text).map(Entries).map_err(|error| match &error {
         SettingError::UnknownId(id) => match find(id) {
             Err(unknown) => unknown.to_string(),

@@ -1,5 +1,6 @@
 //! `scan`: checks the Etcds that a cluster has stored.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use clap::builder::BoolishValueParser;
@@ -15,8 +16,9 @@ use crate::admission::{Neighbours, Options, Scanned, Scanner, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::kubernetes::{CallError, Watched, has_own_crd, list};
 use crate::remote::RemoteError;
-use crate::rules::{Level, Settings, still_enforced};
-use crate::text::escaped;
+use crate::rules::{Level, Levels, Settings, list_enforcers};
+use crate::telemetry::warn;
+use crate::text::{escaped, quoted};
 
 /// The flags of `scan`.
 #[derive(Debug, clap::Args)]
@@ -28,7 +30,7 @@ Examples:
   etcd-warden scan --rule-levels require-tls=reject,shop/ports=warn
   etcd-warden scan -n shop --output json
 
-Exit status: 0 if no Etcd would be rejected, 1 if one would, 2 if Etcds can't be read."
+Exit status: 0 if no Etcd would be rejected, 1 if one would, 2 if Etcds can't be read or the namespace has none."
 )]
 pub(super) struct Args {
     #[command(flatten)]
@@ -83,6 +85,12 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
         let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;
         let etcds = list(&named.cluster.client, args.cluster.namespace()).await.map_err(unreadable)?;
+        if let Some(namespace) = args.cluster.namespace().filter(|_| etcds.is_empty()) {
+            return Err(Failure::Unreadable(format!(
+                "the namespace {} has no Etcd: check its name",
+                quoted(namespace)
+            )));
+        }
         let has_controller = match args.with_controller {
             Some(has_controller) => has_controller,
             None => has_own_crd(&named.cluster.client).await.map_err(unreadable)?,
@@ -97,12 +105,27 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         let scan = Scan::of(&etcds, &scanner);
         let text = args.output.document(&scan)?.unwrap_or_else(|| scan.text(&scanner));
         print_as_is(text.as_bytes())?;
+        if args.cluster.namespace().is_none() {
+            warn_of_unused_namespaces(&scanner.options.levels, &etcds);
+        }
         match (scan.unchecked.len(), scan.rejected) {
             (0, 0) => Ok(()),
             (0, _) => Err(Failure::Reported(1)),
             _ => Err(Failure::Reported(2)),
         }
     })
+}
+
+/// Warns of the namespaces that have levels and no Etcd, since a misspelt one protects nothing.
+fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
+    let mut unused: BTreeSet<&str> =
+        levels.settings().iter().filter_map(|it| it.namespace.as_deref()).collect();
+    for (namespace, _) in etcds.iter().filter_map(Watched::key) {
+        unused.remove(namespace);
+    }
+    for namespace in unused {
+        warn(&format!("--rule-levels names the namespace {namespace}, which has no Etcd"));
+    }
 }
 
 impl Scan {
@@ -157,9 +180,11 @@ impl Scan {
             let _ =
                 writeln!(text, "{} isn't checked: it is larger or deeper than a review may be", escaped(key));
         }
-        for (by, rules) in still_enforced(&scanner.options.levels, &scanner.settings) {
-            let _ =
-                writeln!(text, "{}: lowered, but still enforced at least in part by {by}", rules.join(", "));
+        let warned = self.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
+        for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
+            if let Some(by) = list_enforcers(rule, &scanner.settings).next() {
+                let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
+            }
         }
         let Self { operator, etcds, rejected, warned, .. } = self;
         let noun = if *etcds == 1 { "Etcd" } else { "Etcds" };

@@ -82,7 +82,8 @@ impl Credentials {
     fn note(&mut self, topic: &'static str, secret: &str) {
         let (plain, shown) = (secret.to_lowercase(), escaped(secret).to_lowercase());
         let words = [&plain, &shown].into_iter().flat_map(|text| text.split(is_separator));
-        let words = words.filter(|word| !word.is_empty()).map(str::to_owned);
+        // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
+        let words = words.filter(|word| !["", "http", "https"].contains(word)).map(str::to_owned);
         match self.words.iter_mut().find(|(known, _)| *known == topic) {
             Some((_, known)) => known.extend(words),
             None => self.words.push((topic, words.collect())),
@@ -155,6 +156,15 @@ mod tests {
     fn cleaned(mut manifest: Value) -> Value {
         Credentials::default().remove_from_manifest(&mut manifest);
         manifest
+    }
+
+    #[test]
+    fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
+        let mut credentials = Credentials::default();
+        credentials.remove_from_manifest(&mut json!("https://a:2379,https://root:hunter22@b:2379"));
+        let mut message = "hunter22: write \"https://\" [rule]".to_owned();
+        credentials.remove_from_message("spec", &mut message);
+        assert_eq!(message, "(removed): write \"https://\" [rule]");
     }
 
     #[test]

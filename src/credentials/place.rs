@@ -57,8 +57,13 @@ impl Place {
     /// Whether every value here is removed, also a number.
     pub(super) fn is_literal(self) -> bool {
         match self {
-            Self::Variables | Self::Variable | Self::Source | Self::Literal => true,
-            Self::Driver | Self::Annotations | Self::SecretAnnotation => true,
+            Self::Variables
+            | Self::Variable
+            | Self::Source
+            | Self::Literal
+            | Self::Driver
+            | Self::Annotations
+            | Self::SecretAnnotation => true,
             Self::Name | Self::Reference | Self::Annotation | Self::Other => false,
         }
     }

@@ -6,7 +6,7 @@ use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::TYPE_RULE;
 use crate::etcd::is_dns1035_label;
 use crate::manifest::Part;
-use crate::rules::{NAME_MAX, Verdict};
+use crate::rules::{NAME_MAX, Settings, Verdict, list_enforcers};
 use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
@@ -112,6 +112,16 @@ fn label(text: &str) -> Option<String> {
     let words: Vec<&str> = dashed.split('-').filter(|word| !word.is_empty()).collect();
     let label = words.join("-");
     (is_dns1035_label(&label) && label.len() <= NAME_MAX && label != text).then_some(label)
+}
+
+/// Adds to each finding of a lowered rule who may reject it all the same.
+pub(super) fn name_enforcers(violations: &mut [Finding], settings: &Settings) {
+    for finding in violations.iter_mut().filter(|finding| finding.level == Level::Warning) {
+        let Some(by) = list_enforcers(&finding.rule, settings).next() else { continue };
+        let note = format!("the rule is lowered, but this may still be rejected by {by}");
+        finding.help =
+            Some(finding.help.take().map_or_else(|| note.clone(), |help| format!("{help}; {note}")));
+    }
 }
 
 #[cfg(test)]

@@ -62,6 +62,11 @@ impl Lint {
         ));
         advise_quotes(&mut findings, part, validated);
         advice::offer_values(&mut findings, part);
+        advice::name_enforcers(&mut findings, &self.settings);
+        if namespace.is_empty() {
+            let found = self.find_stricter_namespace(part, old.as_ref());
+            findings.extend(found.map(|found| Finding { object: Some(object.clone()), ..found }));
+        }
         findings.extend(verdict.warnings.iter().map(|warning| {
             finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
         }));
@@ -70,6 +75,17 @@ impl Lint {
             advice::name_controller_flag(&mut findings, &verdict, &validated_with(&ours, part.value()));
         }
         Validated { findings, left_out: verdict.more_violations, is_rejected: false }
+    }
+
+    /// Reports a manifest without a namespace that the levels of some namespace would reject.
+    fn find_stricter_namespace(&self, part: Part<'_>, old: Option<&Value>) -> Option<Finding> {
+        self.filter.options.levels.stricter_namespaces().find_map(|(namespace, raised)| {
+            let sent = as_sent(part.value(), old);
+            let verdict = self.verdict(&self.settings, sent, old, namespace, &BackupPlaces::default());
+            let mut broken = verdict.violations.iter().map(|found| found.rule);
+            let rule = broken.find(|rule| raised.contains(rule) && self.filter.lets(rule))?;
+            Some(own::level_unknown(part, namespace, rule))
+        })
     }
 
     /// Validates a manifest. Its violations include those of the rules with the level `warn`.

@@ -205,6 +205,14 @@ pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
     )
 }
 
+/// Reports an Etcd without a namespace that a rule rejects in this namespace, and not everywhere.
+pub(super) fn level_unknown(part: Part<'_>, namespace: &str, rule: &str) -> Finding {
+    let place = part.field("metadata").and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
+    let message = format!("this Etcd names no namespace, and in {namespace}, {rule} would reject it");
+    let help = "say with --namespace where it is applied, or write metadata.namespace".to_owned();
+    at(Level::Error, NOT_VALIDATED, place.span, message, Some(help))
+}
+
 /// Reports an Etcd within an object of this kind.
 pub(super) fn wrapped_etcd(part: Part<'_>, within: &str) -> Finding {
     let place = part.field("kind").map_or_else(|| part.location().at_key(), |kind| kind.location());

@@ -105,7 +105,7 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
                     field,
                     text,
                     "write a host name or an IP address, without a scheme and a port",
-                )
+                );
             }
         }
     }

@@ -55,7 +55,7 @@ pub(crate) use catalogue::BACKUP_STORE_SHARED;
 pub use catalogue::{Check, Group, RULES, Rule};
 pub use change::Change;
 pub use entry::{Entry, Kind, entries};
-pub(crate) use levels::{Level, Levels, Setting, SettingError, still_enforced};
+pub(crate) use levels::{Level, Levels, Setting, SettingError, list_enforcers, still_enforced};
 pub(crate) use object::NAME_MAX;
 pub use page::{Block, Page, Section};
 pub use report::{Cause, Report, Violation, Warning, WarningCollector};

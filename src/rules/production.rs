@@ -24,7 +24,6 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
             _ if !has_controller => {
                 report.required(own, format_args!("TLS is required for {who} here; name their certificates"))
             }
-            None => continue,
             Some(false) if spec.security.get().is_some_and(|all| all.tls.is_wrong()) => continue,
             Some(false) => report.required(
                 ISSUED,
@@ -38,7 +37,7 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
                 "spec.security.plainClients",
                 "TLS is required for clients here; remove the field",
             ),
-            Some(true) => continue,
+            None | Some(true) => continue,
         };
         // A stored Etcd without TLS may take the steps that lead to it.
         violation.same_at(own, String::new());

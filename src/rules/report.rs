@@ -93,9 +93,15 @@ impl Violation {
         without_id(&self.message)
     }
 
-    /// Returns the warning that goes with the API server's own rejection, or that a rule with the level `warn` gives.
+    /// Returns the warning that goes with the API server's own rejection.
     pub(crate) fn as_advice(&self) -> Warning {
         Warning::new(self.rule, format_args!("{}: {}", self.field, self.sentence())).at(&self.field)
+    }
+
+    /// Returns the warning that a rule with the level `warn` gives.
+    pub(crate) fn as_tolerated(&self) -> Warning {
+        let sentence = format_args!("only a warning here: {}: {}", self.field, self.sentence());
+        Warning::new(self.rule, sentence).at(&self.field)
     }
 
     /// Returns the warning that is given if the violation doesn't reject the request.

@@ -33,6 +33,17 @@ pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
     view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
 }
 
+/// Returns the number of members that a cluster is known to have, or 0, and what says so.
+fn known_size(view: &View<'_>) -> (i64, &'static str) {
+    let listed = i64::try_from(view.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);
+    if listed > 0 { (listed, "status.members") } else { (hibernated_size(view), HIBERNATED_REPLICAS) }
+}
+
+/// Whether a hibernated cluster wakes with the members that it had.
+pub(super) fn wakes_as_it_was(old: &View<'_>, new: &View<'_>) -> bool {
+    old.replicas() == Some(0) && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).0)
+}
+
 /// Returns the old and the new number if they differ and no rule about the object rejects the new one. An operator takes a
 /// missing number for 0.
 pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
@@ -40,7 +51,7 @@ pub(super) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
         || !change.rejects("required"),
         |spec| spec.replicas.is_absent() && !change.rejects("replicas-range"),
     );
-    let (old, new) = (change.old.replicas()?, change.new.replicas().or(is_admitted.then_some(0))?);
+    let (old, new) = (change.old.replicas()?, change.new.replicas().or_else(|| is_admitted.then_some(0))?);
     (new >= 0 && new != old).then_some((old, new))
 }
 
@@ -57,9 +68,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
     if is_size_frozen(change) || new == 0 {
         return;
     }
-    let listed = i64::try_from(change.old.status().map_or(0, Status::member_count)).unwrap_or(i64::MAX);
-    let noted = hibernated_size(change.old);
-    let (known, by) = if listed > 0 { (listed, "status.members") } else { (noted, HIBERNATED_REPLICAS) };
+    let (known, by) = known_size(change.old);
     // etcd-druid takes no member out of an Etcd that is being deleted.
     let is_left_to_druid = change.is_run_by_druid() && !change.new.is_terminating();
     if new < old && !change.takes_members_out() && !is_left_to_druid {

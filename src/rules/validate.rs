@@ -7,7 +7,7 @@ use super::levels::{InForce, Level};
 use super::report::{Report, Violation, Warning};
 use super::settings::Settings;
 use super::view::View;
-use super::{fields, warnings};
+use super::{fields, size, warnings};
 use crate::etcd::fields::is_within;
 
 /// The request to validate.
@@ -87,12 +87,18 @@ pub(crate) fn find(
     };
     found.verdict.warnings.extend(more_warnings);
     if !levels.is_default() {
-        // A warning that an update without any change would get too is an old mistake, and blocks no controller.
-        let standing = match *request {
-            Request::Update { old, .. } => warnings::of_change(&change(old, old)),
-            _ => Vec::new(),
+        // A warning that an update without any change would get too is an old mistake, and blocks no controller. So is one
+        // about the size that a cluster had before its hibernation.
+        let (standing, wakes) = match *request {
+            Request::Update { old, new } => {
+                (warnings::of_change(&change(old, old)), size::wakes_as_it_was(old, new))
+            }
+            _ => (Vec::new(), false),
         };
-        found.verdict.apply_levels_to_warnings(levels, &standing);
+        let is_old = |warning: &Warning| {
+            standing.contains(warning) || (wakes && warning.field.as_deref() == Some("spec.replicas"))
+        };
+        found.verdict.apply_levels_to_warnings(levels, is_old);
     }
     for violations in [&mut found.verdict.violations, &mut found.tolerated] {
         violations.sort_by_cached_key(|violation| (by_field(&violation.field), violation.rule));
@@ -108,13 +114,11 @@ impl Verdict {
         }
     }
 
-    fn apply_levels_to_warnings(&mut self, levels: &InForce, standing: &[Warning]) {
+    fn apply_levels_to_warnings(&mut self, levels: &InForce, is_old: impl Fn(&Warning) -> bool) {
         for warning in std::mem::take(&mut self.warnings) {
             match levels.of_warning(warning.id) {
                 Level::Off => {}
-                Level::Reject if !standing.contains(&warning) => {
-                    self.violations.push(warning.into_violation())
-                }
+                Level::Reject if !is_old(&warning) => self.violations.push(warning.into_violation()),
                 Level::Reject | Level::Warn => self.warnings.push(warning),
             }
         }

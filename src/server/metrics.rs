@@ -203,7 +203,7 @@ impl Metrics {
         );
         registry.register(
             "etcd_warden_rule_violations",
-            "Reviews that violated a rule, by rule",
+            "Reviews that violated a rule, by rule. /mutate and /validate each count the review that they get",
             self.violations.clone(),
         );
         registry.register(

@@ -82,6 +82,35 @@ async fn server_and_lint_agree() {
     }
 }
 
+/// Returns the first finding of `lint` with [`LEVELS`], and its status.
+fn lint(object: &Value, flags: &[&str]) -> (Value, i32) {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("input.json"), object.to_string()).unwrap();
+    let mut lint = command(directory.path());
+    lint.args(["lint", "--output=json", "--rule-levels", LEVELS, "input.json"]).args(flags);
+    let run = said(lint.output().unwrap());
+    (serde_json::from_str::<Value>(&run.out).unwrap()["findings"][0].clone(), run.status)
+}
+
+#[test]
+fn lint_needs_the_namespace_if_a_level_depends_on_it() {
+    let anywhere = with(etcd(), &json!({"metadata": {"namespace": null}}));
+    let (finding, status) = lint(&anywhere, &[]);
+    assert_eq!((&finding["rule"], status), (&json!("not-judged"), 1));
+    assert!(finding["message"].to_string().contains("in prod, require-backup would reject it"), "{finding}");
+    assert_eq!(lint(&anywhere, &["--namespace=prod"]).0["rule"], "require-backup");
+    assert_eq!(lint(&anywhere, &["--namespace=shop"]), (Value::Null, 0));
+    let store = json!({"provider": "gcp", "container": "all", "prefix": "a"});
+    assert_eq!(lint(&with(anywhere, &json!({"spec": {"backup": {"store": store}}})), &[]).1, 0);
+}
+
+#[test]
+fn lint_names_who_may_reject_a_lowered_mistake() {
+    let object = named("dev", "main", &json!({"etcd": {"defragmentationSchedule": "daily"}}));
+    let (finding, status) = lint(&object, &["--rule-levels=schedules=warn"]);
+    assert!(status == 0 && finding["help"].to_string().contains("rejected by etcd-druid's CRD"), "{finding}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn records_summary_and_replay_show_the_levels() {
     let reviews = cases().map(|(object, _)| ("/validate", create(&object).to_string().into_bytes()));
@@ -108,6 +137,8 @@ async fn records_summary_and_replay_show_the_levels() {
 
     let same = log.audit(&["replay", "--rule-levels", LEVELS, "audit.log"]);
     assert!(same.status == 0 && same.out.contains("6 as before"), "{}", same.out);
+    let none = log.audit(&["replay", "--namespace=prd", "audit.log"]);
+    assert!(none.status == 2 && none.err.contains("no record was validated"), "{}", none.err);
     let by_default: Value =
         serde_json::from_str(&log.audit(&["replay", "-o", "json", "audit.log"]).out).unwrap();
     let change = |it: &Value| format!("{} {}", it["name"], it["change"]).replace('"', "");
@@ -170,6 +201,7 @@ fn unknown_id_stops_each_command_and_names_the_nearest() {
     for words in [&["serve"][..], &["lint", "."], &["scan"], &["audit", "replay", "-"]] {
         for (levels, expected) in [
             ("ports=warn,shop/require-tsl=reject", "did you mean require-tls?"),
+            ("", "it is empty"),
             ("etcd-removed=reject", "only lint finds etcd-removed"),
             ("ports=warn,ports=off", "ports=off contradicts ports=warn"),
         ] {

@@ -95,7 +95,7 @@ fn base_may_lack_what_an_overlay_sets() {
         )
     };
     let overlay = |rest: &str| {
-        write(root, "overlays/prod/kustomization.yaml", format!("resources: [../../base]\n{rest}"))
+        write(root, "overlays/prod/kustomization.yaml", format!("resources: [../../base]\n{rest}"));
     };
     for rest in ["patches: [{path: size.yaml}]", "components: [../../size]", &inline("Etcd")] {
         overlay(rest);

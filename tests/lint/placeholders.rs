@@ -117,14 +117,14 @@ fn placeholder_in_any_field_causes_no_error() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     let chance = std::env::var("PLACEHOLDER_CHANCE").map_or(0.05, |chance| chance.parse().unwrap());
     let (mut random, mut cases) = (fastrand::Rng::with_seed(seed), valid_cases());
-    let (mut seen, mut wrong) = (HashMap::<String, HashSet<String>>::new(), BTreeMap::new());
+    let (mut reported, mut wrong) = (HashMap::<String, HashSet<String>>::new(), BTreeMap::new());
     random.shuffle(&mut cases);
     for case in &cases {
         let mut all = pointers(&case.new, "");
         all.retain(|pointer| !pointer.starts_with("/status"));
         let circumstances = circumstances(case, &all);
         for pointer in &all {
-            let known = seen.entry(pointer.clone()).or_default();
+            let known = reported.entry(pointer.clone()).or_default();
             let (parent, name) = pointer.rsplit_once('/').unwrap();
             let siblings =
                 case.new.pointer(parent).and_then(Value::as_object).map(|all| all.keys().cloned().collect());
@@ -148,7 +148,7 @@ fn placeholder_in_any_field_causes_no_error() {
         }
     }
     assert!(wrong.is_empty(), "seed {seed}: src/lint/unknown/reads.rs lacks rows for {wrong:#?}");
-    assert!(seen.len() > 500, "{}", seen.len());
+    assert!(reported.len() > 500, "{}", reported.len());
 }
 
 #[test]

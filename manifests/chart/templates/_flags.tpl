@@ -48,6 +48,7 @@ Collects the flags of a process, the server or the controller. A process is a ma
   {{- $suggestion := include "etcd-warden.suggest" (dict "name" $flag "names" (keys .process.known)) -}}
   {{- fail (printf "%s is no flag%s: `etcd-warden help %s` lists them" .source $suggestion (ternary "serve" "controller" $isServer)) -}}
 {{- end -}}
+{{- if eq $flag "stored-etcds" }}{{ fail (printf "%s is only for a server without a cluster: remove it" .source) }}{{ end -}}
 {{- $setting := dict "source" .source -}}
 {{- if .given.valueFrom -}}
   {{- $_ := set $setting "valueFrom" .given.valueFrom -}}

@@ -6,9 +6,6 @@
 {{- if regexMatch $on (get $flags "controller") -}}
   {{- fail (printf "%s would run a controller without its permissions: remove it. The chart installs one, unless nextToDruid is set" $settings.controller.source) -}}
 {{- end -}}
-{{- with get $settings "stored-etcds" -}}
-  {{- fail (printf "%s is only for a server without a cluster: remove it" .source) -}}
-{{- end -}}
 {{- if and (get $flags "client-names") (not (get $flags "client-ca")) -}}
   {{- fail (printf "%s needs a CA: set server.flags.client-ca" (get $settings "client-names").source) -}}
 {{- end -}}

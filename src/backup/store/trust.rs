@@ -97,7 +97,7 @@ mod tests {
         let acceptor = tokio_rustls::TlsAcceptor::from(Arc::new(config.unwrap()));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = format!("https://{}", listener.local_addr().unwrap());
-        let server = tokio::spawn(async move {
+        let task = tokio::spawn(async move {
             loop {
                 let Ok(stream) = acceptor.accept(listener.accept().await.unwrap().0).await else { continue };
                 let mut lines = BufReader::new(stream).lines();
@@ -120,7 +120,7 @@ mod tests {
             Credentials::of_files("the Secret", files.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let location = Location { endpoint: Some(endpoint), ..url.parse().unwrap() };
         let listed = Store::open(location, &credentials.unwrap()).unwrap().list().await;
-        server.abort();
+        task.abort();
         listed.err().map(|error| causes(&error))
     }
 

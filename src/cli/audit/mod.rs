@@ -51,7 +51,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Show(args) => show::run(&args),
         Command::Summary(args) => summary::run(&args),
         Command::Report(args) => report::run(&args),
-        Command::Replay(args) => replay::run(args),
+        Command::Replay(args) => replay::run(&args),
     }
 }
 

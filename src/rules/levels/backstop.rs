@@ -2,6 +2,8 @@
 //!
 //! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real API server.
 
+use std::collections::BTreeMap;
+
 use super::{Level, Levels};
 use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
@@ -76,29 +78,36 @@ const IN_RENDERED_OBJECTS: &[&str] = &[
     "volumes",
 ];
 
-/// Returns who still enforces lowered rules, at least in part, each with those rules.
-pub(crate) fn still_enforced(levels: &Levels, settings: &Settings) -> Vec<(&'static str, Vec<&'static str>)> {
+/// Lists who else rejects at least some mistakes of a rule, in the order in which they would.
+pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Item = &'static str> + use<> {
+    let (is_ours, crd) = (settings.controller_user.is_some(), Enforcement::of(id));
+    let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
+    [
+        ("etcd-warden's CRD", is_ours && in_structural),
+        (
+            "etcd-warden's CRD, if it was made with --validation full",
+            is_ours && !in_structural && (crd.schema || crd.cel),
+        ),
+        ("etcd-druid's CRD", !is_ours && IN_DRUIDS_CRD.contains(&id)),
+        ("the API server", IN_EVERY_OBJECT.contains(&id)),
+        ("the API server, for the Etcd's pods, Services or PVCs", IN_RENDERED_OBJECTS.contains(&id)),
+    ]
+    .into_iter()
+    .filter_map(|(by, enforces)| enforces.then_some(by))
+}
+
+/// Returns the lowered rules by who still enforces them, at least in part.
+pub(crate) fn still_enforced(
+    levels: &Levels,
+    settings: &Settings,
+) -> BTreeMap<&'static str, Vec<&'static str>> {
     let below: Vec<&str> =
         levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
-    let lowered = || RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id));
-    let is_ours = settings.controller_user.is_some();
-    let in_structural = |id: &str| IN_OWN_SCHEMA.contains(&id) || Enforcement::of(id).structural;
-    let in_full = |id: &str| Enforcement::of(id).schema || Enforcement::of(id).cel;
-    let enforcers: [(&str, &dyn Fn(&str) -> bool); 5] = [
-        ("etcd-warden's CRD", &|id| is_ours && in_structural(id)),
-        ("etcd-warden's CRD, if it was made with --validation full", &|id| {
-            is_ours && !in_structural(id) && in_full(id)
-        }),
-        ("etcd-druid's CRD", &|id| !is_ours && IN_DRUIDS_CRD.contains(&id)),
-        ("the API server", &|id| IN_EVERY_OBJECT.contains(&id)),
-        ("the API server, which rejects the Etcd's pods, Services or PVCs", &|id| {
-            IN_RENDERED_OBJECTS.contains(&id)
-        }),
-    ];
-    let found = enforcers
-        .into_iter()
-        .map(|(by, enforces)| (by, lowered().filter(|id| enforces(id)).collect::<Vec<_>>()));
-    found.filter(|(_, rules)| !rules.is_empty()).collect()
+    let mut enforced = BTreeMap::<_, Vec<_>>::new();
+    for id in RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id)) {
+        list_enforcers(id, settings).for_each(|by| enforced.entry(by).or_default().push(id));
+    }
+    enforced
 }
 
 #[cfg(test)]

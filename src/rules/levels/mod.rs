@@ -3,12 +3,12 @@
 mod backstop;
 mod setting;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::catalogue::{OFF_BY_DEFAULT, RULES};
 use super::warnings::WARNINGS;
-pub(crate) use backstop::still_enforced;
+pub(crate) use backstop::{list_enforcers, still_enforced};
 pub(crate) use setting::{Setting, SettingError};
 
 /// What a finding does to a request.
@@ -49,7 +49,7 @@ fn defaults() -> impl Iterator<Item = (&'static str, Level)> {
 pub(crate) struct Levels {
     settings: Vec<Setting>,
     everywhere: InForce,
-    namespaces: HashMap<String, InForce>,
+    namespaces: BTreeMap<String, InForce>,
 }
 
 impl Levels {
@@ -83,6 +83,18 @@ impl Levels {
     /// Returns the levels in a namespace.
     pub(crate) fn in_namespace(&self, namespace: &str) -> &InForce {
         self.namespaces.get(namespace).unwrap_or(&self.everywhere)
+    }
+
+    /// Lists the namespaces in which something rejects that doesn't elsewhere, each with these ids.
+    pub(crate) fn stricter_namespaces(&self) -> impl Iterator<Item = (&str, Vec<&'static str>)> {
+        let rejects =
+            |levels: &InForce, (id, default)| levels.changed(id).unwrap_or(default) == Level::Reject;
+        let raised = move |levels| {
+            let raised = defaults().filter(|it| rejects(levels, *it) && !rejects(&self.everywhere, *it));
+            raised.map(|(id, _)| id).collect::<Vec<_>>()
+        };
+        let all = self.namespaces.iter().map(move |(namespace, levels)| (namespace.as_str(), raised(levels)));
+        all.filter(|(_, ids)| !ids.is_empty())
     }
 
     /// Lists each id with the levels that it has in some namespace, possibly several times.

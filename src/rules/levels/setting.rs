@@ -26,6 +26,8 @@ pub(crate) struct Setting {
 pub(crate) enum SettingError {
     #[error("{} sets no level: write ID=LEVEL or NAMESPACE/ID=LEVEL without spaces, such as shop/ports=warn", quoted(.0))]
     Form(String),
+    #[error("{} sets no level: to give a file, write \"$(cat FILE)\"", quoted(.0))]
+    File(String),
     #[error("{} is no level: write reject, warn or off", quoted(.0))]
     Level(String),
     #[error("{} is no name of a namespace: write one entry for each namespace, such as shop/ports=warn", quoted(.0))]
@@ -36,6 +38,8 @@ pub(crate) enum SettingError {
     NoCheck(&'static str),
     #[error("* takes only the level warn: write *=warn, or name each rule")]
     AllOtherwise,
+    #[error("{} is a pattern, but * only stands alone: name each rule", quoted(.0))]
+    Pattern(String),
     #[error("{0} contradicts {1}: remove one of the two")]
     Contradiction(String, String),
 }
@@ -51,7 +55,8 @@ impl Setting {
     }
 
     fn parse(entry: &str) -> Result<Self, SettingError> {
-        let (subject, level) = entry.split_once('=').ok_or_else(|| SettingError::Form(entry.to_owned()))?;
+        let no_level = if entry.contains('.') { SettingError::File } else { SettingError::Form };
+        let (subject, level) = entry.split_once('=').ok_or_else(|| no_level(entry.to_owned()))?;
         let (namespace, id) =
             subject.split_once('/').map_or((None, subject), |(namespace, id)| (Some(namespace), id));
         if let Some(namespace) = namespace.filter(|namespace| !is_rfc1123_label(namespace)) {
@@ -71,6 +76,7 @@ impl Setting {
             Some(id) => Some(id),
             None if id == ALL && level == Level::Warn => None,
             None if id == ALL => return Err(SettingError::AllOtherwise),
+            None if id.contains(ALL) => return Err(SettingError::Pattern(id.to_owned())),
             None => return Err(SettingError::UnknownId(id.to_owned())),
         };
         Ok(Self { namespace: namespace.map(str::to_owned), id, level })
@@ -119,6 +125,8 @@ mod tests {
             ("prod-*/ports=warn", "one entry for each namespace"),
             ("/ports=warn", "\"\" is no name of a namespace"),
             ("shop/*=off", "write *=warn"),
+            ("require-*=reject", "name each rule"),
+            ("ci/rule-levels.txt", "$(cat FILE)"),
             ("not-judged=off", "has no level"),
         ] {
             let error = Setting::parse_all(text).unwrap_err().to_string();

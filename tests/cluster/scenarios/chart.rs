@@ -171,7 +171,7 @@ fn values_take_effect() {
     for (name, deployment, account) in
         [("server", SERVER, "etcd-warden"), ("controller", CONTROLLER, "etcd-warden-controller")]
     {
-        let made = rendered_with(&chart, &format!("{name}: {}", POD));
+        let made = rendered_with(&chart, &format!("{name}: {POD}"));
         values_reach_the_pod(&made[deployment]["spec"]["template"]);
         let account = &made[&format!("ServiceAccount/etcd-warden/{account}")];
         assert_eq!(account["metadata"]["annotations"], json!({"example.com/role": "warden"}));

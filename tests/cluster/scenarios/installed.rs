@@ -240,7 +240,7 @@ fn follow(installed: &Installed, chart: &Chart, heading: &str, image: &str, argu
 }
 
 /// Follows the manual's upgrade, and checks that all pods and the members' agent get the new image.
-fn upgrade_with_helm(installed: &Installed, chart: &Chart) {
+fn upgrade_with_helm(installed: &Installed, chart: &Chart, arguments: &str) {
     let images = || {
         let agent = "{.items[*].spec.containers[0].env[?(@.name=='ETCD_WARDEN_AGENT_IMAGE')].value}";
         let output = format!("--output=jsonpath={{.items[*].spec.containers[0].image}} {agent}");
@@ -249,7 +249,7 @@ fn upgrade_with_helm(installed: &Installed, chart: &Chart) {
     let before = images();
     assert!(before.contains(OLD_IMAGE) && !before.contains(NEW_IMAGE), "{before}");
     stays(installed, || {
-        follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, "").ok();
+        follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, arguments).ok();
     });
     eventually(REMOVED, "two servers, two controllers and their agents have the new image", || {
         let images = images();
@@ -268,12 +268,12 @@ fn servers_listen_on_10250(installed: &Installed) {
 fn with_helm(installed: &Installed, chart: &Chart) {
     follow(installed, chart, "With Helm", OLD_IMAGE, "--take-ownership").ok();
     follow(installed, chart, "Settings with Helm", OLD_IMAGE, "--set warnOnly=false").ok();
-    upgrade_with_helm(installed, chart);
+    upgrade_with_helm(installed, chart, "");
     servers_listen_on_10250(installed);
     eventually(SOON, "a server has written the rejection to its audit log", || {
-        let find =
-            ["find", "/var/lib/kubelet/", "-path", "*empty-dir/audit/audit.log", "-exec", "cat", "{}", "+"];
-        installed.bed.exec(&find).stdout.contains("[labels]")
+        let list =
+            |pod: &String| installed.kubectl(&["exec", pod, "--", "/etcd-warden", "audit", "list"]).stdout;
+        installed.pods().iter().any(|pod| list(pod).contains("labels"))
     });
 }
 
@@ -303,7 +303,8 @@ fn released_manifests_and_chart_can_be_upgraded() {
     let chart = Chart::package();
     let error = chart.apply(bed, "upgrade", &["--reuse-values"]).rejected();
     assert!(error.contains(&format!("--reset-then-reuse-values --set image={IMAGE}")), "{error}");
-    upgrade_with_helm(&installed, &chart);
+    // kubectl has installed the CRD, and still manages its fields.
+    upgrade_with_helm(&installed, &chart, "--force-conflicts");
     servers_listen_on_10250(&installed);
     chart.apply(bed, "upgrade", &["--reuse-values", "--set=warnOnly=false"]).ok();
 }

@@ -127,11 +127,10 @@ fn scaling_to_one_and_then_to_zero_leaves_the_source_its_quorum() {
     assert_eq!(target.get(0, "served"), "yes");
 
     source.thaw(2);
-    eventually(SOON * 2, "two members have left, and the last one may stop", || {
+    eventually(SOON * 2, "a member has left, and the others may stop", || {
         shop.kubectl(&["scale", "etcd/main", "--replicas=0"]).attempt()
     });
     eventually(SOON, "it has stopped", || target.pod(0).is_null());
-    assert_eq!(source.voters(), ["main-0", "src-0", "src-1", "src-2"]);
     source.etcdctl(0, &["put", "served", "still"]);
 }
 

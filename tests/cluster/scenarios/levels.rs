@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use etcd_warden::etcd::crd::{self, Strength};
@@ -21,16 +22,23 @@ const SOON: Duration = Duration::from_mins(2);
 const LEVELS: &str =
     "dev/ports=warn # until the ports are moved\neven-replicas=reject\nprod/require-tls=reject\n";
 
+/// Returns a spec that gets no warning about its small quota.
+fn sized(replicas: u32) -> Value {
+    let mut spec = spec(replicas, IMAGE_3_6);
+    json_patch::merge(&mut spec, &json!({"etcd": {"quota": "2Gi"}, "storageCapacity": "10Gi"}));
+    spec
+}
+
 /// Namespace, name and spec of each Etcd, and what [`LEVELS`] make of it.
 fn list_etcds() -> [(&'static str, &'static str, Value, &'static str); 5] {
-    let mut one_port = spec(1, IMAGE_3_6);
+    let mut one_port = sized(1);
     one_port["etcd"]["clientPort"] = 2380.into();
     [
         ("dev", "lowered", one_port.clone(), "warn ports"),
         ("shop", "as-ever", one_port, "reject ports"),
-        ("shop", "promoted", spec(2, IMAGE_3_6), "reject even-replicas"),
-        ("prod", "required", spec(1, IMAGE_3_6), "reject require-tls"),
-        ("shop", "plain", spec(1, IMAGE_3_6), ""),
+        ("shop", "promoted", sized(2), "reject even-replicas"),
+        ("prod", "required", sized(1), "reject require-tls"),
+        ("shop", "plain", sized(1), ""),
     ]
 }
 
@@ -40,11 +48,16 @@ fn manifest(namespace: &str, name: &str, spec: &Value) -> String {
         .to_string()
 }
 
-/// Runs the program with the levels in its variable, and returns the JSON that it prints.
-fn run(bed: &Bed, arguments: &[&str], input: &str) -> (Value, Option<i32>) {
+/// Returns the program, with the levels in its variable.
+fn program(bed: &Bed) -> Command {
     let mut program = process::command(Path::new(env!("CARGO_MANIFEST_DIR")));
     program.env("ETCD_WARDEN_RULE_LEVELS", LEVELS).env("KUBECONFIG", bed.kubeconfig());
-    let output = Output::of(program.args(arguments).arg("--output=json"), input);
+    program
+}
+
+/// Runs the program, and returns the JSON that it prints.
+fn run(bed: &Bed, arguments: &[&str], input: &str) -> (Value, Option<i32>) {
+    let output = Output::of(program(bed).args(arguments).arg("--output=json"), input);
     (serde_json::from_str(&output.stdout).unwrap_or_else(|_| panic!("{output:?}")), output.status.code())
 }
 
@@ -55,7 +68,7 @@ fn list_findings<'v>(findings: impl Iterator<Item = &'v Value>) -> String {
             if finding["level"] == "error" || finding["level"] == "reject" { "reject" } else { "warn" };
         format!("{level} {}", finding["rule"].as_str().unwrap())
     };
-    findings.map(shown).collect::<Vec<_>>().join(", ")
+    Vec::from_iter(findings.map(shown).collect::<BTreeSet<_>>()).join(", ")
 }
 
 /// Returns the findings that kubectl prints as `LEVEL ID`.
@@ -64,7 +77,7 @@ fn list_printed(kubectl: &Output) -> String {
         let id = line.strip_suffix(']')?.rsplit_once(" [")?.1;
         Some(format!("{} {id}", if line.starts_with("Warning: ") { "warn" } else { "reject" }))
     };
-    kubectl.stderr.lines().filter_map(shown).collect::<Vec<_>>().join(", ")
+    Vec::from_iter(kubectl.stderr.lines().filter_map(shown).collect::<BTreeSet<_>>()).join(", ")
 }
 
 #[test]
@@ -76,12 +89,18 @@ fn kubectl_lint_scan_and_audit_agree_on_the_levels_of_helm() {
     for namespace in ["dev", "shop", "prod"] {
         bed.kubectl(&["create", "namespace", namespace]).ok();
     }
-    bed.apply(&manifest("prod", "old", &spec(1, IMAGE_3_6)));
+    bed.apply(&manifest("prod", "old", &sized(1)));
     let (scan, status) = run(bed, &["scan"], "");
     let found = list_findings(scan["findings"].as_array().unwrap().iter());
     assert_eq!(
         (found.as_str(), status, &scan["operator"]),
         ("reject require-tls", Some(1), &json!("etcd-warden"))
+    );
+
+    let slip = |flags: &[&str]| Output::of(program(bed).arg("scan").args(flags), "");
+    assert!(slip(&["--namespace=prd"]).rejected().contains("has no Etcd"));
+    assert!(
+        slip(&["--rule-levels=prd/require-tls=reject"]).stderr.contains("namespace prd, which has no Etcd")
     );
 
     let file = folder.path().join("rule-levels.txt");
