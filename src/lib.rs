@@ -23,7 +23,7 @@
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd`, `moment` |
 //! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `diagnostics`, `manifest`, `time` |
 //! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `credentials`, `etcd`, `rules` |
-//! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `audit`, `diagnostics`, `etcd`, `manifest`, `rules` |
+//! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd`, `rules` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |

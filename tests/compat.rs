@@ -31,8 +31,10 @@ mod tests {
     const MEMBER: MemberId = MemberId(0x8e9e_05c5_2164_694d);
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
-    /// What else a release's folder may contain. `controller::tests::released` and `tests/backup/released.rs` read it.
-    const READ_ELSEWHERE: [&str; 3] = ["README.md", "controller", "timelines.tar.gz"];
+    /// What else a release's folder may contain. `controller::tests::released`, `tests/backup/released.rs` and
+    /// `tests/audit/credentials.rs` read it.
+    const READ_ELSEWHERE: [&str; 5] =
+        ["README.md", "controller", "timelines.tar.gz", "imported.tar.gz", "audit.log"];
 
     fn folder() -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")

@@ -10,7 +10,7 @@ use super::cluster::AllowanceArgs;
 use super::format::Output;
 use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
-use super::which::ClusterAccess;
+use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done};
 use crate::admission::{Neighbours, Options, Scanned, Scanner, VALUES_MAX};
 use crate::etcd::BackupPlaces;
@@ -36,7 +36,7 @@ pub(super) struct Args {
     #[command(flatten)]
     cluster: ClusterAccess,
     /// The default, as kubectl spells it
-    #[arg(short = 'A', long, hide = true, conflicts_with = "namespace")]
+    #[arg(short = 'A', long, hide = true, help_heading = WHICH, conflicts_with = "namespace")]
     all_namespaces: bool,
     #[command(flatten)]
     levels: LevelArgs,

@@ -9,7 +9,7 @@ use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
 use kube::core::DynamicObject;
 
-const WHICH: &str = "Which Etcd";
+pub(super) const WHICH: &str = "Which Etcd";
 
 /// The flags.
 #[derive(Debug, clap::Args)]

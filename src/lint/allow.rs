@@ -4,7 +4,7 @@ use super::entries::{find, without_brackets};
 use super::own::{self, ALLOW, ALWAYS, FOREIGN_ETCD, UNKNOWN_FIELD};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest::{Comment, Span};
-use crate::rules::{Entry, Kind};
+use crate::rules::{self, Entry, Kind, Levels};
 use crate::text::quoted;
 use std::collections::HashSet;
 
@@ -12,6 +12,8 @@ const NAME: &str = "etcd-warden";
 const WORD: &str = "allow";
 /// Errors that a comment can allow, since the cluster may have a newer CRD.
 const ALLOWED_ERRORS: [&str; 2] = [UNKNOWN_FIELD, FOREIGN_ETCD];
+/// A rule that was a warning up to 0.2.0. The comments that allow it stay valid.
+const FORMER_WARNING: &str = "long-name";
 
 /// A comment that allows warnings.
 struct Allow<'c> {
@@ -23,7 +25,12 @@ struct Allow<'c> {
 }
 
 /// Removes the warnings that comments allow, and adds findings about comments that have no effect.
-pub(super) fn apply(found: Vec<Finding>, comments: &[Comment], source: &Source) -> Vec<Finding> {
+pub(super) fn apply(
+    found: Vec<Finding>,
+    comments: &[Comment],
+    source: &Source,
+    levels: &Levels,
+) -> Vec<Finding> {
     let (mut allows, mut ineffective) = (Vec::new(), Vec::new());
     for comment in comments.iter().filter(|comment| is_meant(&comment.text)) {
         match Allow::read(comment, source) {
@@ -31,7 +38,7 @@ pub(super) fn apply(found: Vec<Finding>, comments: &[Comment], source: &Source) 
             None => ineffective.push(malformed(comment)),
         }
     }
-    ineffective.extend(allows.iter().flat_map(Allow::ineffective));
+    ineffective.extend(allows.iter().flat_map(|allow| allow.ineffective(levels)));
     let allowed: HashSet<(usize, &str)> =
         allows.iter().flat_map(|allow| allow.ids.iter().map(|id| (allow.line, *id))).collect();
     let is_allowed = |finding: &Finding| {
@@ -39,7 +46,7 @@ pub(super) fn apply(found: Vec<Finding>, comments: &[Comment], source: &Source) 
         !allowed.is_empty()
             && (finding.level == Level::Warning || ALLOWED_ERRORS.contains(&finding.rule.as_str()))
             && finding.place.is_some_and(|place| here(place.span) || place.key.is_some_and(here))
-            && find(&finding.rule).is_ok_and(|entry| !is_error(&entry))
+            && find(&finding.rule).is_ok_and(|entry| !is_error(&entry, levels))
     };
     found.into_iter().filter(|finding| !is_allowed(finding)).chain(ineffective).collect()
 }
@@ -73,13 +80,13 @@ impl<'c> Allow<'c> {
     }
 
     /// Returns findings about unknown ids, and about ids of errors, which nothing allows.
-    fn ineffective(&self) -> Vec<Finding> {
+    fn ineffective(&self, levels: &Levels) -> Vec<Finding> {
         let finding = |message: String, help: &str| {
             own::at(Level::Warning, ALLOW, self.span, message, Some(help.to_owned()))
         };
         let findings = self.ids.iter().filter_map(|id| match find(id) {
             Err(unknown) => Some(finding(unknown.to_string(), "write the id in the warning's brackets")),
-            Ok(entry) if is_error(&entry) => {
+            Ok(entry) if is_error(&entry, levels) => {
                 let message = format!("{id} is an error, and only warnings can be allowed");
                 Some(finding(message, "remove it from the comment, and fix what the error says"))
             }
@@ -90,8 +97,11 @@ impl<'c> Allow<'c> {
 }
 
 /// Whether an id is an error for `lint`. Only the server warns that an object isn't validated; here that is an error.
-fn is_error(entry: &Entry) -> bool {
-    (entry.kind == Kind::Rule && !ALLOWED_ERRORS.contains(&entry.id)) || ALWAYS.contains(&entry.id)
+fn is_error(entry: &Entry, levels: &Levels) -> bool {
+    let may_warn =
+        || entry.id == FORMER_WARNING || levels.in_use().any(|it| it == (entry.id, rules::Level::Warn));
+    (entry.kind == Kind::Rule && !ALLOWED_ERRORS.contains(&entry.id) && !may_warn())
+        || ALWAYS.contains(&entry.id)
 }
 
 /// Returns where the next line begins that contains more than a comment.

@@ -76,7 +76,7 @@ mod tests {
             ),
             (
                 "{name: main}",
-                "etcd: {}, schedulingConstraints: {topologySpreadConstraints: [{maxSkew: x, topologyKey: a, whenUnsatisfiable: DoNotSchedule}]}",
+                "etcd: {}, schedulingConstraints: {topologySpreadConstraints: [{maxSkew: x, topologyKey: a, whenUnsatisfiable: DoNotSchedule, labelSelector: {}}]}",
                 &[
                     "type spec.schedulingConstraints.topologySpreadConstraints[0].maxSkew: write a whole number that \
                    fits 32 bits",

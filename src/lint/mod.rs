@@ -220,7 +220,7 @@ impl<'l> Run<'l> {
         for document in &file.documents {
             run.document(document, source);
         }
-        run.findings.extend(allow::apply(Vec::new(), &file.loose, source));
+        run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.options.levels));
         run
     }
 
@@ -259,7 +259,12 @@ impl<'l> Run<'l> {
             }
         }
         found.extend(own::replaced_etcd(document, document.root(text), source));
-        self.findings.extend(allow::apply(found, &document.comments, source));
+        self.findings.extend(allow::apply(
+            found,
+            &document.comments,
+            source,
+            &self.lint.filter.options.levels,
+        ));
     }
 
     /// Returns the findings of the rules about an Etcd, and those about its text.

@@ -236,7 +236,7 @@ fn unknown_fields_are_reported_with_a_suggestion() {
 /// Fields that aren't objects have no unknown fields, and maps may have any.
 #[test]
 fn known_fields_are_not_reported() {
-    let text = etcd("  replicas: 1\n  annotations: {a: b}\n  schedulingConstraints:\n    affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: x, labelSelector: {matchLabels: {a: b}}}]}}\n  selector: {matchLabels: {a: b}}\n  priorityClassName: x\n  runAsRoot: false\n")
+    let text = etcd("  replicas: 1\n  annotations: {a: b}\n  schedulingConstraints:\n    affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: x, labelSelector: {matchLabels: {app.kubernetes.io/component: etcd-statefulset}}}]}}\n  selector: {matchLabels: {a: b}}\n  priorityClassName: x\n  runAsRoot: false\n")
         .replace("etcd: {}", "etcd: {resources: {requests: {cpu: 1, memory: 1Gi}}, clientService: {labels: {x: z}}}");
     assert_eq!(found(&text), []);
 }

@@ -105,6 +105,28 @@ fn lint_needs_the_namespace_if_a_level_depends_on_it() {
 }
 
 #[test]
+fn comment_allows_a_rule_only_where_it_is_lowered() {
+    let directory = tempfile::tempdir().unwrap();
+    let manifest =
+        include_str!("../../examples/druid-broken.yaml").replace("2380", "2380 # etcd-warden: allow(ports)");
+    fs::write(directory.path().join("etcd.yaml"), manifest).unwrap();
+    for (namespace, status) in [("dev", 0), ("shop", 1)] {
+        let mut lint = command(directory.path());
+        lint.args([
+            "lint",
+            "--deny=warnings",
+            "--rule-levels",
+            LEVELS,
+            "--namespace",
+            namespace,
+            "etcd.yaml",
+        ]);
+        let run = said(lint.output().unwrap());
+        assert_eq!(run.status, status, "{}", run.out);
+    }
+}
+
+#[test]
 fn lint_names_who_may_reject_a_lowered_mistake() {
     let object = named("dev", "main", &json!({"etcd": {"defragmentationSchedule": "daily"}}));
     let (finding, status) = lint(&object, &["--rule-levels=schedules=warn"]);
@@ -137,8 +159,6 @@ async fn records_summary_and_replay_show_the_levels() {
 
     let same = log.audit(&["replay", "--rule-levels", LEVELS, "audit.log"]);
     assert!(same.status == 0 && same.out.contains("6 as before"), "{}", same.out);
-    let none = log.audit(&["replay", "--namespace=prd", "audit.log"]);
-    assert!(none.status == 2 && none.err.contains("no record was validated"), "{}", none.err);
     let by_default: Value =
         serde_json::from_str(&log.audit(&["replay", "-o", "json", "audit.log"]).out).unwrap();
     let change = |it: &Value| format!("{} {}", it["name"], it["change"]).replace('"', "");

@@ -131,9 +131,6 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     written(printer.end(&counts))?;
     reader.check_has_records()?;
     reader.warn_of_nothing();
-    if counts.validated() == 0 {
-        return Err(Failure::Unreadable("no record was validated again, so nothing is known".to_owned()));
-    }
     if counts.now_accepted + counts.now_rejected > 0 { Err(Failure::Reported(1)) } else { Ok(()) }
 }
 
@@ -174,15 +171,11 @@ impl Counts {
         Some(Difference::of(&recorded.entry, change, &then, &now))
     }
 
-    fn validated(&self) -> u64 {
-        self.records - self.not_validated.values().sum::<u64>()
-    }
-
     fn text(&self) -> String {
         let mut text = format!(
             "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} rejected by \
              other rules\n",
-            records(self.validated()),
+            records(self.records - self.not_validated.values().sum::<u64>()),
             self.same,
             self.now_accepted,
             self.now_rejected,
