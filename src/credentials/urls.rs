@@ -7,6 +7,9 @@ use super::{REMOVED, is_mark};
 
 /// Removes them from each URL in a text.
 pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
+    if !may_have_credentials(text) {
+        return Cow::Borrowed(text);
+    }
     match find_in_text(text).as_slice() {
         [] => Cow::Borrowed(text),
         secrets => Cow::Owned(replaced(text, secrets, REMOVED)),
@@ -16,7 +19,7 @@ pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
 /// Finds them in a value of a manifest. If that is one URL, it may be malformed: without a scheme, or with spaces and
 /// quotation marks in its password.
 pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
-    if memchr::memchr3(b'@', b'?', b'#', text.as_bytes()).is_none() {
+    if !may_have_credentials(text) {
         return Vec::new();
     }
     let start = text.find("://").map_or(0, |at| at + "://".len());
@@ -26,6 +29,10 @@ pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
     });
     let is_one_url = !scheme.trim_start().contains(char::is_whitespace) && has_password && rest.contains('@');
     if is_one_url { find_after_scheme(rest, start) } else { find_in_text(text) }
+}
+
+fn may_have_credentials(text: &str) -> bool {
+    memchr::memchr3(b'@', b'?', b'#', text.as_bytes()).is_some()
 }
 
 /// Finds them in running text or JSON, where a URL ends at a space or a quotation mark.

@@ -119,7 +119,12 @@ impl Schedule {
     /// Returns what a `CronJob` and etcd-druid make of a text, if that is due on other days than it is here. Their weekdays
     /// are 0 to 6, and a day field with a step restricts the days.
     fn elsewhere(text: &str) -> Option<Self> {
-        let (own, [.., day, _, weekday]) = (Self::read(text)?, split_fields(expand_macro(text)).ok()?);
+        let [.., day, _, weekday] = split_fields(expand_macro(text)).ok()?;
+        // The usual schedule, which each review would parse once more.
+        if (day, weekday) == ("*", "*") {
+            return None;
+        }
+        let own = Self::read(text)?;
         let theirs = CronField { name: "", least: 0, all: (0, 6), names: &WEEKDAYS };
         // They reject 7, and a range that runs backwards.
         let read = |item| theirs.read_item(item).filter(|numbers| (1..1 << 7).contains(numbers));
