@@ -162,6 +162,7 @@ mod tests {
             ];
             record.warnings = vec![
                 "would be rejected: spec.a: is 0; write 1 [ports]".into(),
+                "only a warning here: spec.b: is long [labels]".into(),
                 "spec.d: is odd [even-replicas]".into(),
             ];
         });

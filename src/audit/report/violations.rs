@@ -71,7 +71,8 @@ pub(super) fn warnings(html: &mut Html, entry: &Entry) {
     let violations = entry.violations.iter().take(COMPARED_MAX);
     let marks: Vec<_> = violations.map(|it| (format!("{}: ", it.field), format!(" [{}]", it.rule))).collect();
     let is_repeat = |warning: &str| {
-        let text = warning.strip_prefix("would be rejected: ").unwrap_or(warning);
+        let mut prefixes = ["would be rejected: ", "only a warning here: "].into_iter();
+        let text = prefixes.find_map(|prefix| warning.strip_prefix(prefix)).unwrap_or(warning);
         marks.iter().any(|(field, rule)| text.starts_with(field) && text.ends_with(rule))
     };
     let warnings: Vec<_> = entry.warnings.iter().filter(|warning| !is_repeat(warning)).collect();
