@@ -38,7 +38,7 @@ networkPolicy: false
 
 # Both webhook configurations.
 webhooks:
-  # Label selectors. The server doesn't see the Etcds that they exclude, and whoever may set the label can bypass it.
+  # Label selectors. The server doesn't see the Etcds that they exclude, so a user who may set the label can bypass it.
   namespaceSelector: {}
   objectSelector: {}
   # The CA of your own certificate, in PEM. Only with `certificates: files` in server.flags, and without certManager.

@@ -35,7 +35,7 @@ fn git_crypt_is_named_as_the_cause() {
     assert!(run.status == 2 && run.out.contains("`git-crypt unlock`"), "{run:?}");
 }
 
-/// The filter stands in for git-crypt: Git stores the file with its header.
+/// A Git filter replaces git-crypt here: Git stores the file with its header.
 #[test]
 fn unlocked_git_crypt_file_is_compared() {
     let folder = folder();

@@ -1,4 +1,4 @@
-//! Lists the fields that a rule reads besides the one at which it reports a finding.
+//! Lists the fields that a rule reads in addition to the one at which it reports a finding.
 //!
 //! A row is needed only if the rule takes a placeholder there for a value.
 //! `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing rows.
