@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use crate::controller::observe::membership::{is_own, listed};
 use crate::controller::observe::source_set::leaving;
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::{Cost, Mechanism, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// A member that another one has to remove.
@@ -27,12 +27,12 @@ pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool
     )
 }
 
-pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let Some(helpless) = helpless(observed).filter(|_| !plan.is_open(Mechanism::SourceStop)) else {
+pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
+    let Some(helpless) = helpless(observed).filter(|_| !draft.is_open(Mechanism::SourceStop)) else {
         return Progress::Done;
     };
     if !helpless.is_empty() {
-        return evict(observed, plan, &helpless);
+        return evict(observed, draft, &helpless);
     }
     let staying: Vec<&Pod> =
         observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
@@ -43,7 +43,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     match next_to_leave(&staying) {
         Ok((pod, request)) => {
             let (proposal, message) = propose_removal(pod, request, false);
-            plan.propose(Mechanism::Departure, proposal, message)
+            draft.propose(Mechanism::Departure, proposal, message)
         }
         Err(Hindered { why, .. }) => Progress::Waits(why),
     }
@@ -104,7 +104,7 @@ fn retired_sources(observed: &Observed) -> Vec<Helpless> {
 }
 
 /// Has the first of these members removed by one that remains.
-fn evict(observed: &Observed, plan: &mut Plan, helpless: &[Helpless]) -> Progress {
+fn evict(observed: &Observed, draft: &mut Draft, helpless: &[Helpless]) -> Progress {
     let able = || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
     for Helpless { request, .. } in helpless {
         let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else { continue };
@@ -125,7 +125,7 @@ fn evict(observed: &Observed, plan: &mut Plan, helpless: &[Helpless]) -> Progres
         preface: format!("{} is removed once all others are healthy: ", request.name),
         ..Proposal::new(Write::RequestEviction(pod.into(), request.clone()), Cost::Voter, Priority::Departure)
     };
-    plan.propose(
+    draft.propose(
         Mechanism::Departure,
         proposal,
         format!("{} is asked to remove {} ({})", pod.name, request.name, request.member),

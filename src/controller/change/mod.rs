@@ -36,7 +36,7 @@ pub(super) mod verification;
 use strum::IntoEnumIterator as _;
 
 use super::observe::Observed;
-use super::plan::{Mechanism, Plan, Progress};
+use super::plan::{Draft, Mechanism, Plan, Progress};
 
 /// Each builds on the earlier ones. Those after `objects` hold back a part of what it has rendered.
 const SHAPES: [fn(&mut Observed); 11] = [
@@ -60,49 +60,68 @@ pub(super) fn shape(observed: &mut Observed) {
     }
 }
 
-/// Lets each mechanism decide what is next.
-pub(super) fn plan(observed: &Observed) -> Plan {
-    let mut plan = Plan::new(observed);
-    for mechanism in Mechanism::iter() {
-        let progress = next(mechanism, observed, &mut plan);
-        plan.note(mechanism, progress);
-    }
-    plan
+/// When a mechanism decides, and by which function.
+enum Step {
+    /// It may propose a disruption, or provides what one needs.
+    BeforeGate(fn(&Observed, &mut Draft) -> Progress),
+    /// It knows what was granted, and can't propose.
+    AfterGate(fn(&Observed, &mut Plan) -> Progress),
 }
 
-fn next(mechanism: Mechanism, observed: &Observed, plan: &mut Plan) -> Progress {
+fn step(mechanism: Mechanism) -> Step {
+    use Step::{AfterGate, BeforeGate};
     match mechanism {
-        // Members need valid certificates to leave, too.
-        Mechanism::Secrets => secrets::next(observed, plan),
-        Mechanism::Deletion => deletion::next(observed, plan),
-        // It is the last that proposes anything.
-        Mechanism::Operation => {
-            operation::advance(observed, plan);
-            revocation::of_snapshots(observed, plan);
-            if !observed.etcd.is_terminating {
-                revocation::of_members(observed, plan);
-                plan.grant(observed);
-            }
-            operation::progress(plan)
-        }
-        _ if observed.etcd.is_terminating => Progress::Done,
-        Mechanism::Takeover => Progress::Done,
-        Mechanism::Objects => objects::next(observed, plan),
-        Mechanism::Template => template::next(observed, plan),
-        Mechanism::Bootstrap => bootstrap::next(observed, plan),
-        Mechanism::Rollout => rollout::next(observed, plan),
-        Mechanism::SnapshotFirst => snapshot_first::next(observed, plan),
-        Mechanism::Image => image::next(observed),
-        Mechanism::Timing => timing::next(observed),
-        Mechanism::Tls => tls::next(observed),
-        Mechanism::SourceStop => source_stop::next(observed, plan),
-        Mechanism::Departure => departure::next(observed, plan),
-        Mechanism::Replacement => operation::replacement(observed, plan),
-        Mechanism::Authentication => operation::authentication(observed),
-        Mechanism::Return => returning::next(observed),
-        Mechanism::Growth => growth::next(observed, plan),
-        Mechanism::Autoscaling => autoscaling::next(observed, plan),
-        Mechanism::Upgrade => upgrade::next(observed, plan),
-        Mechanism::Verification => verification::next(observed, plan),
+        // It has a plan of its own.
+        Mechanism::Takeover => BeforeGate(|_, _| Progress::Done),
+        Mechanism::Secrets => BeforeGate(|observed, draft| secrets::next(observed, draft)),
+        Mechanism::Objects => BeforeGate(|observed, draft| objects::next(observed, draft)),
+        Mechanism::Template => BeforeGate(|observed, draft| template::next(observed, draft)),
+        Mechanism::Bootstrap => BeforeGate(|observed, draft| bootstrap::next(observed, draft)),
+        Mechanism::Rollout => BeforeGate(rollout::next),
+        Mechanism::SnapshotFirst => BeforeGate(|observed, draft| snapshot_first::next(observed, draft)),
+        Mechanism::Image => BeforeGate(|observed, _| image::next(observed)),
+        Mechanism::Timing => BeforeGate(|observed, _| timing::next(observed)),
+        Mechanism::Tls => BeforeGate(|observed, _| tls::next(observed)),
+        Mechanism::SourceStop => BeforeGate(source_stop::next),
+        Mechanism::Departure => BeforeGate(departure::next),
+        Mechanism::Operation => AfterGate(|_, plan| operation::progress(plan)),
+        Mechanism::Replacement => AfterGate(|observed, plan| operation::replacement(observed, plan)),
+        Mechanism::Authentication => AfterGate(|observed, _| operation::authentication(observed)),
+        Mechanism::Return => AfterGate(|observed, _| returning::next(observed)),
+        Mechanism::Growth => AfterGate(growth::next),
+        Mechanism::Autoscaling => AfterGate(autoscaling::next),
+        Mechanism::Upgrade => AfterGate(upgrade::next),
+        Mechanism::Verification => AfterGate(verification::next),
+        Mechanism::Deletion => AfterGate(deletion::next),
     }
+}
+
+/// Lets each mechanism decide what is next, and the gate grant one proposal.
+pub(super) fn plan(observed: &Observed) -> Plan {
+    // During a deletion, operations have to end, and members need valid certificates to leave.
+    let acts = |mechanism: &Mechanism| {
+        !observed.etcd.is_terminating
+            || matches!(mechanism, Mechanism::Secrets | Mechanism::Operation | Mechanism::Deletion)
+    };
+    let mut draft = Draft::new(observed);
+    for mechanism in Mechanism::iter().filter(acts) {
+        if let Step::BeforeGate(next) = step(mechanism) {
+            let progress = next(observed, &mut draft);
+            draft.note(mechanism, progress);
+        }
+    }
+    operation::advance(observed, &mut draft);
+    revocation::of_snapshots(observed, &mut draft);
+    if !observed.etcd.is_terminating {
+        revocation::of_members(observed, &mut draft);
+    }
+
+    let mut plan = draft.pass_gate(observed);
+    for mechanism in Mechanism::iter().filter(acts) {
+        if let Step::AfterGate(next) = step(mechanism) {
+            let progress = next(observed, &mut plan);
+            plan.note(mechanism, progress);
+        }
+    }
+    plan
 }

@@ -82,7 +82,9 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
 
 /// Renders the StatefulSet with the spec's template for claims.
 pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, String> {
-    observed.refusal.clone().map_or(Ok(()), Err)?;
+    if let Some(why) = &observed.refusal {
+        return Err(why.clone());
+    }
     let all = render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
     let set =
         all.map_err(|problem| problem.message)?.into_iter().find(|object| object.kind == Kind::StatefulSet);

@@ -34,7 +34,9 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     let hazard = || {
         observed.security.hazard.as_ref().map(|why| format!("a member that restarts wouldn't return: {why}"))
     };
-    awaited_snapshot(observed).map_or(Ok(()), |why| Err(Progress::Waits(why)))?;
+    if let Some(why) = awaited_snapshot(observed) {
+        return Err(Progress::Waits(why));
+    }
     if let Some(why) = image_jumps(observed).or_else(hazard).or_else(|| failed_handshake(observed)) {
         return Err(Progress::Stalled(why));
     }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::restart::{check_replaceable, next_pod, propose};
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
 use crate::controller::observe::{NOSPACE, Observed, Pod};
-use crate::controller::plan::{Cost, Mechanism, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
 use crate::controller::render::{CONFIG_HASH, POD_HASH, current_revision};
 use crate::member::Role;
 
@@ -13,9 +13,9 @@ use crate::member::Role;
 /// once a minute, and reads the Secret from a cache.
 const SECRET_SPREAD: i64 = 180;
 
-pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     match next_update(observed) {
-        Ok((proposal, message)) => plan.propose(Mechanism::Rollout, proposal, message),
+        Ok((proposal, message)) => draft.propose(Mechanism::Rollout, proposal, message),
         Err(progress) => progress,
     }
 }
@@ -45,7 +45,9 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
             Resize::Needed(_) | Resize::Impossible => {}
         }
     }
-    leader_before_others(observed, &outdated, revision).map_or(Ok(()), |why| Err(Progress::Waits(why)))?;
+    if let Some(why) = leader_before_others(observed, &outdated, revision) {
+        return Err(Progress::Waits(why));
+    }
     let pod = next_pod(observed, &outdated)?;
     let because = reason(observed, pod, revision).unwrap_or_default();
     let (write, message) = match resize(observed, pod, set) {

@@ -7,7 +7,7 @@ use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::source_set::{REPLACED_BY, SourceSet, place};
-use crate::controller::plan::{Cost, Mechanism, MergePatch, Plan, Priority, Progress, Proposal, Write};
+use crate::controller::plan::{Cost, Draft, Mechanism, MergePatch, Priority, Progress, Proposal, Write};
 use crate::etcd::OwnedSourceMember;
 use crate::member::Role;
 
@@ -19,7 +19,7 @@ pub(super) struct Transfer {
     pub(super) to: String,
 }
 
-pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
+pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
     let set = match next_to_stop(observed) {
         Ok(set) => set,
         Err(progress) => return progress,
@@ -32,13 +32,13 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     };
     // The transfer only spares clients, so one that has failed delays nothing.
     let has_ended = |transfer: &Transfer| {
-        plan.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
+        draft.status.operations.iter().any(|operation| operation.id == transfer.id && !operation.is_active())
     };
     if let Some(Transfer { to, .. }) = transfer(observed).filter(|transfer| !has_ended(transfer)) {
         let waits = Progress::Waits(format!("{to} takes over leadership before {member} stops"));
-        return plan.check(observed, &proposal).err().unwrap_or(waits);
+        return draft.check(observed, &proposal).err().unwrap_or(waits);
     }
-    plan.propose(Mechanism::SourceStop, proposal, format!("{member} is being stopped"))
+    draft.propose(Mechanism::SourceStop, proposal, format!("{member} is being stopped"))
 }
 
 /// Returns the transfer that precedes the next stop, unless a member of this Etcd leads.

@@ -4,8 +4,9 @@
 //! |---|---|
 //! | `write` | every write, with its risk and what it needs |
 //! | `progress` | the mechanisms, and how far each is |
-//! | `proposal`, `gate` | which disruption is next: mechanisms propose, and the gate grants one |
+//! | `proposal`, `draft`, `gate` | which disruption is next: mechanisms propose, and the gate grants one |
 
+mod draft;
 mod gate;
 mod progress;
 mod proposal;
@@ -15,9 +16,9 @@ use std::collections::BTreeMap;
 
 use super::observe::{Inputs, Observed};
 use super::problem::Problem;
-use crate::controller::kind::Kind;
-use crate::etcd::{Operation, OwnedStatus};
+use crate::etcd::OwnedStatus;
 
+pub(super) use draft::Draft;
 use gate::Gate;
 pub(super) use progress::{Mechanism, Progress};
 pub(super) use proposal::{Cost, Priority, Proposal};
@@ -28,7 +29,6 @@ pub(super) use write::{MergePatch, Need, Risk, Write};
 #[derive(Debug, Default)]
 pub(super) struct Plan {
     writes: Vec<Write>,
-    proposals: Vec<(Proposer, Proposal)>,
     /// What isn't as rendered yet, each with the error if its write fails.
     unmet: BTreeMap<Need, Option<String>>,
     /// The mechanisms that aren't done.
@@ -46,14 +46,6 @@ pub(super) struct Plan {
     pub(super) stalled_operations: Vec<String>,
     pub(super) limits: Vec<Limit>,
     pub(super) farewell: Option<Farewell>,
-}
-
-/// Who gets the gate's answer.
-#[derive(Debug)]
-pub(super) enum Proposer {
-    Mechanism(Mechanism),
-    /// An operation, with the record that it has after a grant.
-    Operation(Box<Operation>),
 }
 
 /// What keeps autoscaling from acting, with a message.
@@ -121,17 +113,6 @@ impl Plan {
         gate::unmet(&self.unmet, needs)
     }
 
-    /// Asks the gate for a disruption. Returns the progress with a grant, which a refusal replaces.
-    pub(super) fn propose(&mut self, mechanism: Mechanism, proposal: Proposal, message: String) -> Progress {
-        self.proposals.push((Proposer::Mechanism(mechanism), proposal));
-        Progress::Working(message)
-    }
-
-    /// Does the same for an operation, which gets this record with a grant.
-    pub(super) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
-        self.proposals.push((Proposer::Operation(entered.into()), proposal));
-    }
-
     /// Checks that the cluster could bear a disruption now, without asking for it.
     pub(super) fn check(&self, observed: &Observed, proposal: &Proposal) -> Result<(), Progress> {
         Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
@@ -142,42 +123,6 @@ impl Plan {
         self.check(observed, &proposal)?;
         self.writes.push(proposal.write);
         Ok(())
-    }
-
-    /// Lets the gate choose among all proposals, and records its answers.
-    pub(super) fn grant(&mut self, observed: &Observed) {
-        let (proposers, proposals): (Vec<_>, Vec<_>) =
-            std::mem::take(&mut self.proposals).into_iter().unzip();
-        let verdict = Gate::new(observed, &self.unmet).decide(&proposals);
-        self.may_delete_pod = verdict.may_delete_pod;
-        self.holds_evictions = verdict.holds_evictions;
-        // The gate's version of the budget has every other change, too.
-        if let Some(budget) = verdict.budget {
-            self.writes
-                .retain(|write| !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }));
-            self.writes.push(budget);
-        }
-        for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
-            self.writes.extend(answer.is_ok().then_some(proposal.write));
-            match (proposer, answer.map_err(|why| why.after(&proposal.preface))) {
-                (Proposer::Mechanism(_), Ok(())) => {}
-                (Proposer::Mechanism(mechanism), Err(why)) => self.note(mechanism, why),
-                (Proposer::Operation(entered), answer) => {
-                    let Some(record) =
-                        self.status.operations.iter_mut().find(|record| record.id == entered.id)
-                    else {
-                        continue;
-                    };
-                    match answer {
-                        Ok(()) => *record = *entered,
-                        Err(why) => {
-                            record.say(&format!("waits: {}", why.message().unwrap_or_default()));
-                            self.stalled_operations.extend(why.is_stalled().then_some(entered.id));
-                        }
-                    }
-                }
-            }
-        }
     }
 
     pub(super) fn note(&mut self, mechanism: Mechanism, progress: Progress) {

@@ -1,6 +1,6 @@
 //! How far each mechanism is. The phase, the conditions about changes and the next reconciliation follow from that.
 
-/// What changes a cluster. Each has a file in `change`, and they decide in this order.
+/// What changes a cluster. Each has a file in `change`, and they decide in this order, before or after the gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::EnumIter)]
 pub(in crate::controller) enum Mechanism {
     /// A cluster passes from etcd-druid to the controller, or back. Nothing else happens meanwhile.

@@ -8,7 +8,7 @@ use super::kind::{Entry, Fault, Kind, Next, admit, check_running};
 use super::sources::{Requested, is_withdrawn, requested};
 use crate::controller::observe::succession::Succession;
 use crate::controller::observe::{Observed, Pod};
-use crate::controller::plan::{Plan, Write};
+use crate::controller::plan::{Draft, Write};
 use crate::controller::render::with;
 use crate::etcd::operation::{MESSAGE_MAX, Source, State};
 use crate::etcd::{Operation, OperationResult};
@@ -24,11 +24,11 @@ const BATCH_MAX: usize = 20;
 const HISTORY: usize = 5;
 
 /// Advances the stored operations, and records new ones. Those do nothing before their record is read back.
-pub(in crate::controller::change) fn advance(observed: &Observed, plan: &mut Plan) {
+pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
     let (mut all, tasks) = (Operations::default(), observed.tasks.as_deref());
-    for mut operation in std::mem::take(&mut plan.status.operations) {
+    for mut operation in std::mem::take(&mut draft.status.operations) {
         if operation.is_active() {
-            all.advance(observed, plan, &mut operation);
+            all.advance(observed, draft, &mut operation);
         }
         all.records.push(operation);
     }
@@ -39,8 +39,8 @@ pub(in crate::controller::change) fn advance(observed: &Observed, plan: &mut Pla
         all.records.push(operation);
     }
     all.forget(observed, &requested, tasks.is_some());
-    plan.status.operations = all.records;
-    plan.write(
+    draft.status.operations = all.records;
+    draft.write(
         snapshot_after_downgrade(observed)
             .filter(|_| !observed.etcd.is_terminating)
             .map(Write::CreateOpsTask),
@@ -98,7 +98,7 @@ impl Operations {
         operation
     }
 
-    fn advance(&self, observed: &Observed, plan: &mut Plan, operation: &mut Operation) {
+    fn advance(&self, observed: &Observed, draft: &mut Draft, operation: &mut Operation) {
         let now = observed.now;
         let kind = match Request::of(operation).read() {
             Ok(kind) => kind,
@@ -149,15 +149,15 @@ impl Operations {
         match next {
             Next::Enter(stage, write) => {
                 operation.enter(&stage, now);
-                plan.write(write);
+                draft.write(write);
             }
             Next::Propose(stage, proposal) => {
                 let mut entered = operation.clone();
                 entered.enter(&stage, now);
-                plan.propose_stage(entered, proposal);
+                draft.propose_stage(entered, proposal);
             }
             Next::Stalled(_) => {
-                plan.stalled_operations.push(operation.id.clone());
+                draft.stalled_operations.push(operation.id.clone());
                 operation.say(&wait);
             }
             _ => operation.say(&wait),

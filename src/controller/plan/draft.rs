@@ -1,0 +1,106 @@
+//! A plan before the gate. Only a draft takes proposals, and only the gate turns it into a plan, so none can come too late.
+
+use std::ops::{Deref, DerefMut};
+
+use super::gate::Gate;
+use super::{Mechanism, Plan, Progress, Proposal, Write};
+use crate::controller::kind::Kind;
+use crate::controller::observe::Observed;
+use crate::etcd::Operation;
+
+/// A plan, which it dereferences to, with the proposals that the gate has yet to answer.
+#[derive(Debug)]
+pub(in crate::controller) struct Draft {
+    plan: Plan,
+    proposals: Vec<(Proposer, Proposal)>,
+}
+
+/// Who gets the gate's answer.
+#[derive(Debug)]
+enum Proposer {
+    Mechanism(Mechanism),
+    /// An operation, with the record that it has after a grant.
+    Operation(Box<Operation>),
+}
+
+impl Deref for Draft {
+    type Target = Plan;
+
+    fn deref(&self) -> &Plan {
+        &self.plan
+    }
+}
+
+impl DerefMut for Draft {
+    fn deref_mut(&mut self) -> &mut Plan {
+        &mut self.plan
+    }
+}
+
+impl Draft {
+    pub(in crate::controller) fn new(observed: &Observed) -> Self {
+        Self { plan: Plan::new(observed), proposals: Vec::new() }
+    }
+
+    /// Asks the gate for a disruption. Returns the progress with a grant, which a refusal replaces.
+    pub(in crate::controller) fn propose(
+        &mut self,
+        mechanism: Mechanism,
+        proposal: Proposal,
+        message: String,
+    ) -> Progress {
+        self.proposals.push((Proposer::Mechanism(mechanism), proposal));
+        Progress::Working(message)
+    }
+
+    /// Does the same for an operation, which gets this record with a grant.
+    pub(in crate::controller) fn propose_stage(&mut self, entered: Operation, proposal: Proposal) {
+        self.proposals.push((Proposer::Operation(entered.into()), proposal));
+    }
+
+    /// Lets the gate choose among all proposals, and records its answers.
+    pub(in crate::controller) fn pass_gate(self, observed: &Observed) -> Plan {
+        let Self { mut plan, proposals } = self;
+        // A deletion acts alone, and leaves the budget as it is.
+        if observed.etcd.is_terminating {
+            debug_assert!(proposals.is_empty(), "{proposals:?} during a deletion");
+            return plan;
+        }
+        let (proposers, proposals): (Vec<_>, Vec<_>) = proposals.into_iter().unzip();
+        let verdict = Gate::new(observed, &plan.unmet).decide(&proposals);
+        plan.may_delete_pod = verdict.may_delete_pod;
+        plan.holds_evictions = verdict.holds_evictions;
+        // The gate's version of the budget has every other change, too.
+        if let Some(budget) = verdict.budget {
+            plan.writes
+                .retain(|write| !matches!(write, Write::Apply { kind: Kind::PodDisruptionBudget, .. }));
+            plan.writes.push(budget);
+        }
+        for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
+            let answer = answer.map_err(|why| why.after(&proposal.preface));
+            if answer.is_ok() {
+                plan.writes.push(proposal.write);
+            }
+            match (proposer, answer) {
+                (Proposer::Mechanism(_), Ok(())) => {}
+                (Proposer::Mechanism(mechanism), Err(why)) => plan.note(mechanism, why),
+                (Proposer::Operation(entered), answer) => note_stage(&mut plan, *entered, answer),
+            }
+        }
+        plan
+    }
+}
+
+/// Lets an operation enter its next stage, or say what it waits for.
+fn note_stage(plan: &mut Plan, entered: Operation, answer: Result<(), Progress>) {
+    let Some(record) = plan.status.operations.iter_mut().find(|record| record.id == entered.id) else {
+        return;
+    };
+    match answer {
+        Ok(()) => *record = entered,
+        Err(why) => {
+            record.say(&format!("waits: {}", why.message().unwrap_or_default()));
+            plan.stalled_operations.extend(why.is_stalled().then_some(entered.id));
+        }
+    }
+}
