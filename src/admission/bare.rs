@@ -3,8 +3,8 @@
 use memchr::memmem::find_iter;
 use serde_json::Value;
 
-use crate::etcd::effects::switches;
 use crate::etcd::raw::at;
+use crate::etcd::switches;
 use crate::rules::{self, Warning};
 
 pub(super) fn bare_keys(body: &[u8]) -> Vec<Warning> {

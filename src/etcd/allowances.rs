@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::raw::at;
+use super::json::raw::at;
 use crate::text::quoted;
 
 /// The types of volumes that give a pod nothing but objects of its own namespace.

@@ -1,7 +1,7 @@
 //! Where the backups of an Etcd are, and whether another one has its backups there.
 
-use super::object::Etcd;
-use super::status::Status;
+use super::resource::object::Etcd;
+use super::resource::status::Status;
 
 /// Types of object stores, by the protocol that they speak.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

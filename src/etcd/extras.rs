@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::raw::{at, items_of};
+use super::json::raw::{at, items_of};
 use crate::text::{VALUE_MAX, escaped, quoted, shortened};
 
 const VARIABLES: [&str; 7] =

@@ -4,74 +4,67 @@
 //! all other fields are still read.
 
 mod address;
-mod advertised;
 pub(crate) mod allowances;
 pub(crate) mod annotations;
-mod backup;
 mod backup_place;
 mod backup_places;
 pub mod checks;
 pub(crate) mod ciphers;
-mod config;
 pub mod crd;
 pub(crate) mod effects;
 pub(crate) mod extras;
-mod field;
-pub(crate) mod fields;
-mod json_names;
+pub(crate) mod json;
 mod names;
-mod object;
-pub(crate) mod operation;
-pub(crate) mod raw;
 mod release;
-pub(crate) mod scalar;
-pub(crate) mod schema;
-mod security;
+mod resource;
 pub mod settings;
-pub(crate) mod shape;
-mod source_member;
-mod status;
-mod tuning;
 pub(crate) mod users;
-mod window;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};
-pub use advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
 pub use annotations::{ANNOTATIONS, Annotation};
-pub use backup::{
-    BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
-};
 pub use backup_place::{BackupPlace, StoreType};
 pub(crate) use backup_places::BackupPlaces;
-pub(crate) use config::METRICS_PORT;
-pub use config::{AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls};
-pub use config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
-pub use field::{Decode, Field, Json, Wrong};
-pub use fields::Path;
-pub use json_names::json_name;
+pub(crate) use json::declaration::Effect;
+pub use json::field::{Decode, Field, Json, Wrong};
+pub use json::fields::Path;
+pub use json::raw::Raw;
+pub use json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
+pub(crate) use json::{fields, raw, schema, shape};
 pub(crate) use names::ordinal;
 pub use names::{
     LABEL_MAX, MemberNames, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
     is_rfc1123_subdomain,
 };
-pub use object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
-pub use operation::{FormerCluster, Operation, OperationResult};
-pub use raw::Raw;
 pub use release::{Minor, NoRelease, Release};
-pub use scalar::{Int32, Int64, IntOrText, StringMap, Text};
-pub use security::{Binding, IssuedTls, IssuerRef, OwnedIssuedTls, OwnedIssuerRef, OwnedSecurity, Security};
-pub use source_member::{OwnedSourceMember, SourceMember};
-pub use status::{Condition, MemberStatus, Snapshot, Status};
-pub use status::{
+pub use resource::advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
+pub use resource::backup::{
+    BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
+};
+pub(crate) use resource::config::METRICS_PORT;
+pub use resource::config::{
+    AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls,
+};
+pub use resource::config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
+pub(crate) use resource::declared::{declared, switches};
+pub use resource::json_names::json_name;
+pub use resource::object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
+pub(crate) use resource::operation;
+pub use resource::operation::{FormerCluster, Operation, OperationResult};
+pub use resource::security::{
+    Binding, IssuedTls, IssuerRef, OwnedIssuedTls, OwnedIssuerRef, OwnedSecurity, Security,
+};
+pub use resource::source_member::{OwnedSourceMember, SourceMember};
+pub use resource::status::{Condition, MemberStatus, Snapshot, Status};
+pub use resource::status::{
     CrossVersionRef, LastError, LastOperation, OwnedCondition, OwnedMemberStatus, OwnedSnapshot, OwnedStatus,
 };
 
-pub use tuning::{
+pub use resource::tuning::{
     Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, OwnedAutoscaling, OwnedCompute,
     OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds, Upgrade,
 };
-pub(crate) use window::split_time_zone;
-pub use window::{MaintenanceWindow, OwnedMaintenanceWindow};
+pub(crate) use resource::window::split_time_zone;
+pub use resource::window::{MaintenanceWindow, OwnedMaintenanceWindow};
 
 /// API group of the resource.
 pub const GROUP: &str = "druid.gardener.cloud";

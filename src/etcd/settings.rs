@@ -6,8 +6,8 @@ use serde_json::{Map, Value, json};
 
 use super::checks::Duration;
 use super::ciphers;
+use super::json::schema::Schema;
 use super::release::Minor;
-use super::schema::Schema;
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
 pub(crate) const ELECTION: &str = "election-timeout";

@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::checks::Duration;
 use super::is_rfc1123_label;
-use super::raw::items_of;
-pub(crate) use super::security::OwnedUser;
+use super::json::raw::items_of;
+pub(crate) use super::resource::security::OwnedUser;
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
 pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";

@@ -5,7 +5,7 @@ use super::own::{self, UNKNOWN_FIELD};
 use super::placeholder;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::{self, Strength};
-use crate::etcd::effects::switches;
+use crate::etcd::switches;
 use crate::manifest::Part;
 use crate::text::{nearest, quoted};
 use serde_json::{Map, Value};

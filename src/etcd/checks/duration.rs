@@ -1,8 +1,8 @@
 //! Durations in the format of the CRD's pattern: `1h2m3s`, `1.5h`, `300ms`.
 
 use super::{Checked, invalid};
-use crate::etcd::field::Field;
-use crate::etcd::scalar::Text;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::scalar::Text;
 
 /// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
 const UNITS: [(&str, u128); 8] = [

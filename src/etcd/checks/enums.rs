@@ -1,8 +1,8 @@
 //! Fields that accept one of a few values.
 
 use super::{Checked, reject};
-use crate::etcd::field::Field;
-use crate::etcd::scalar::Text;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::scalar::Text;
 
 /// The supported values of each field. The CRD uses them too.
 pub mod words {

@@ -21,11 +21,13 @@ pub(super) use enums::{
 pub(crate) use quantity::{ABOVE_QUOTA_MAX, QUOTA_MAX};
 pub use quantity::{Quantity, quantities};
 pub(super) use quantity::{quota, storage_capacity};
+/// The same check for a field that only etcd-warden has, which etcd-druid's narrower syntax never limits.
+pub(super) use schedule::schedules as own_schedules;
 pub use schedule::{Schedule, schedules};
 pub(super) use store::{PROVIDERS, container, endpoint_override, provider};
 
-use super::field::Field;
-use super::scalar::{Int, Int32};
+use super::json::field::Field;
+use super::json::scalar::{Int, Int32};
 use std::borrow::Cow;
 use validator::ValidationError;
 

@@ -1,8 +1,8 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
 use super::{Checked, invalid};
-use crate::etcd::field::Field;
-use crate::etcd::scalar::IntOrText;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::scalar::IntOrText;
 use std::cmp::Ordering;
 
 /// Decimal and binary suffixes with their factors, as (base, exponent).
@@ -185,7 +185,7 @@ fn read(size: &Field<IntOrText<'_>>) -> Option<Quantity> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::etcd::scalar::Text;
+    use crate::etcd::json::scalar::Text;
 
     #[test]
     fn spellings_of_one_quantity_are_equal() {

@@ -1,8 +1,8 @@
 //! Schedules: cron expressions as in a `CronJob`, and those that etcd-druid's CRD accepts.
 
 use super::{Checked, check_druid_schedule, invalid};
-use crate::etcd::field::Field;
-use crate::etcd::scalar::Text;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::scalar::Text;
 use crate::text::quoted;
 use croner::parser::CronParser;
 use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};

@@ -2,8 +2,8 @@
 
 use super::enums::unsupported;
 use super::{Checked, invalid};
-use crate::etcd::field::Field;
-use crate::etcd::scalar::Text;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::scalar::Text;
 use url::Url;
 
 /// The providers that etcd-druid supports. `//` ends the spellings of one provider.

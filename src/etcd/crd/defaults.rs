@@ -1,7 +1,7 @@
 //! Sets the defaults of the CRD, as an API server does.
 
-use crate::etcd::object::Spec;
-use crate::etcd::schema::Schema;
+use crate::etcd::json::schema::Schema;
+use crate::etcd::resource::object::Spec;
 use serde_json::{Map, Value};
 use std::sync::LazyLock;
 

@@ -5,8 +5,8 @@ use serde_json::{Map, Value, json};
 
 use super::node::{self, NoSuchField};
 use super::{Strength, schema};
-use crate::etcd::raw::items_of;
-use crate::etcd::schema::Schema;
+use crate::etcd::json::raw::items_of;
+use crate::etcd::json::schema::Schema;
 use crate::etcd::{GROUP, KIND, VERSION, settings};
 
 /// Returns the schema. It also describes what the CRD leaves open, and allows no unknown field.
@@ -45,7 +45,7 @@ fn convert(schema: &mut Value, path: &str, is_optional: bool) {
     keywords.retain(|keyword, _| {
         !keyword.starts_with("x-") && !["format", "nullable"].contains(&keyword.as_str())
     });
-    if is_optional && !crate::etcd::effects::switches().contains(&path) {
+    if is_optional && !crate::etcd::resource::declared::switches().contains(&path) {
         allow_null(keywords);
     }
     for inner in ["items", "additionalProperties"] {

@@ -8,7 +8,7 @@ mod defaults;
 mod json_schema;
 mod node;
 
-use super::schema::{object, property};
+use super::json::schema::{object, property};
 use super::{GROUP, KIND, RESOURCE, Spec, Status, Text, VERSION};
 use node::NoSuchField;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::Effect::{ClientAccess, PeerTrust, ProtectionLowered};
 use super::{Cluster, Edit, Effects};
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::json::raw::{at, items_of};
 use crate::etcd::settings::{self, CIPHERS, TLS_MINIMUM};
 use crate::etcd::users::{self, TOKEN_LIFETIME, TOKEN_SECONDS, USERS};
 use crate::etcd::{CLIENT_PORT, Spec};

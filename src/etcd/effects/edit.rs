@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::etcd::Spec;
-use crate::etcd::fields::{Path, Walk as _, is_within};
+use crate::etcd::json::fields::{Path, Walk as _, is_within};
 
 /// An edit of a spec. Most change few fields, so values are converted only on demand.
 pub(crate) struct Edit<'a> {

@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::{Effect, declared};
 use crate::etcd::StoreType;
 use crate::etcd::crd::spec_schema;
-use crate::etcd::fields::is_within;
-use crate::etcd::raw::at;
+use crate::etcd::json::fields::is_within;
+use crate::etcd::json::raw::at;
 
 const PROVIDER: &str = "spec.backup.store.provider";
 

@@ -7,7 +7,6 @@
 
 mod access;
 mod backups;
-mod declared;
 mod edit;
 mod ignored;
 mod pods;
@@ -19,11 +18,10 @@ use std::ops::Range;
 use serde_json::Value;
 
 use super::checks::Quantity;
-use super::raw::items_of;
-use super::{Minor, PEER_PORT};
+use super::json::raw::items_of;
+use super::{Effect, Minor, PEER_PORT, declared};
 
 pub(crate) use backups::Backups;
-pub(crate) use declared::{Declared, Effect, declared, describe, switches};
 pub(crate) use edit::Edit;
 pub(crate) use ignored::{ignored_fields, why_ignored};
 

@@ -7,8 +7,8 @@ use super::is_guaranteed;
 use super::{Cluster, Edit, Effect, Effects, SERVER_PORT, access, changes_peer_port, declared, quantity};
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
-use crate::etcd::fields::is_within;
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::json::fields::is_within;
+use crate::etcd::json::raw::{at, items_of};
 use crate::etcd::settings::text;
 use crate::etcd::{CLIENT_PORT, READINESS_PORT};
 

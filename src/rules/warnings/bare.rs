@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::super::report::Warning;
 use crate::etcd::annotations::LAST_APPLIED;
-use crate::etcd::effects::switches;
 use crate::etcd::raw::at;
+use crate::etcd::switches;
 
 /// Returns a warning for each bare key of an object, unless the object that it replaces had it.
 pub(crate) fn bare_keys(new: &Value, old: Option<&Value>) -> Vec<Warning> {

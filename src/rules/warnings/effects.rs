@@ -8,7 +8,8 @@ use super::super::end::is_protected;
 use super::super::report::WarningCollector;
 use super::super::view::View;
 use super::{QUOTA, REPLICAS, STORE};
-use crate::etcd::effects::{Backups, Effect, ignored_fields};
+use crate::etcd::Effect;
+use crate::etcd::effects::{Backups, ignored_fields};
 use crate::etcd::extras::{reserved_name, reserved_path};
 
 /// Most names that a warning lists. It has room for 256 characters.

@@ -6,9 +6,9 @@ use serde_json::Value;
 
 use super::spec_values::fields_of_schema;
 use super::{SINGLE_CHANGES, spec_schema};
-use crate::etcd::effects::{Effect, declared};
 use crate::etcd::fields::is_within;
 use crate::etcd::raw::at;
+use crate::etcd::{Effect, declared};
 
 /// Returns the ids of the warnings that announce an effect.
 const fn warnings(effect: Effect) -> &'static [&'static str] {

@@ -159,7 +159,7 @@ macro_rules! read {
         // `kubectl explain` shows a field's documentation unchanged, and doesn't render Markdown.
         #[allow(clippy::doc_markdown, rustdoc::bare_urls, rustdoc::invalid_html_tags)]
         $vis struct $name $(<$lt>)? {
-            $( $(#[$field_meta])* $vis $field: $crate::etcd::Field<$type>, )*
+            $( $(#[$field_meta])* $vis $field: $crate::etcd::json::field::Field<$type>, )*
         }
 
         impl $(<$lt>)? $name $(<$lt>)? {
@@ -168,14 +168,14 @@ macro_rules! read {
             $vis const FIELDS: &'static [(&'static str, &'static str)] = &[ $( (stringify!($field), $key), )* ];
         }
 
-        impl<$de> $crate::etcd::Decode<$de> for $name $(<$lt>)? {
+        impl<$de> $crate::etcd::json::field::Decode<$de> for $name $(<$lt>)? {
             const EXPECTED: &'static str = $expected;
 
             fn object<A: serde::de::MapAccess<$de>>(
                 mut object: A,
-            ) -> Result<$crate::etcd::Field<Self>, A::Error> {
+            ) -> Result<$crate::etcd::json::field::Field<Self>, A::Error> {
                 let mut read = Self::default();
-                while let Some($crate::etcd::scalar::Key(key)) = object.next_key()? {
+                while let Some($crate::etcd::json::scalar::Key(key)) = object.next_key()? {
                     match &*key {
                         $( $key => read.$field = object.next_value()?, )*
                         _ => {
@@ -183,13 +183,13 @@ macro_rules! read {
                         }
                     }
                 }
-                Ok($crate::etcd::Field::Set(read))
+                Ok($crate::etcd::json::field::Field::Set(read))
             }
         }
 
-        impl $(<$lt>)? $crate::etcd::fields::Walk for $name $(<$lt>)? {
-            fn walk(&self, path: &$crate::etcd::fields::Path<'_>, visit: &mut $crate::etcd::fields::Visit<'_>) {
-                $( self.$field.walk(&$crate::etcd::fields::Path::Field(path, $key), visit); )*
+        impl $(<$lt>)? $crate::etcd::json::fields::Walk for $name $(<$lt>)? {
+            fn walk(&self, path: &$crate::etcd::json::fields::Path<'_>, visit: &mut $crate::etcd::json::fields::Visit<'_>) {
+                $( self.$field.walk(&$crate::etcd::json::fields::Path::Field(path, $key), visit); )*
             }
 
             fn json(&self) -> serde_json::Value {
@@ -197,15 +197,15 @@ macro_rules! read {
                 fields.into_iter().filter(|(_, value)| !value.is_null()).collect()
             }
 
-            fn field(&self, name: &str) -> Option<&dyn $crate::etcd::fields::Walk> {
+            fn field(&self, name: &str) -> Option<&dyn $crate::etcd::json::fields::Walk> {
                 match name {
                     $( $key => Some(&self.$field), )*
                     _ => None,
                 }
             }
 
-            fn find_differences(&self, other: &Self, path: &$crate::etcd::fields::Path<'_>, found: &mut Vec<String>) {
-                $( self.$field.find_differences(&other.$field, &$crate::etcd::fields::Path::Field(path, $key), found); )*
+            fn find_differences(&self, other: &Self, path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<String>) {
+                $( self.$field.find_differences(&other.$field, &$crate::etcd::json::fields::Path::Field(path, $key), found); )*
             }
         }
     };
@@ -224,7 +224,7 @@ pub(crate) use read;
 /// - `as Other`, if the CRD and the owned struct have another type than the borrowed struct;
 /// - `= value`, its default in the CRD and in the owned struct.
 ///
-/// Each field of the spec also has `#[effect(…)]`, with what changing it can do: see [`super::effects::Effect`].
+/// Each field of the spec also has `#[effect(…)]`, with what changing it can do: see [`super::declaration::Effect`].
 ///
 /// A list is written as `[Type]`. Rules don't read the fields in `unread`, so the borrowed struct lacks them. Those
 /// in `read` are only in the borrowed struct: a type that contains the owned struct adds them.
@@ -244,40 +244,41 @@ macro_rules! resource {
         $(read { $($read:tt)* })?
         unread { $($unread:tt)* }
     ) => {
-        $crate::etcd::fields::read! {
+        $crate::etcd::json::fields::read! {
             impl $de;
             $(#[$meta])*
             $vis struct $name $(<$lt>)? = $expected {
                 $(
                     $(#[doc = $doc])+
                     $(#[validate $check])?
-                    $key => $field: $crate::etcd::fields::borrowed!($type $(<$of>)?),
+                    $key => $field: $crate::etcd::json::fields::borrowed!($type $(<$of>)?),
                 )*
                 $($($read)*)?
             }
         }
 
-        $crate::etcd::fields::owned! {
+        $crate::etcd::json::fields::owned! {
             $(#[$meta])*
             $vis struct $owned {
                 $(
                     $(#[doc = $doc])+
                     $(#[effect $effects])?
+                    $(#[validate $check])?
                     $key => $field: $type $(<$of>)? $(? $($none)?)? $(as $other)? $(= $default)?,
                 )*
                 $($unread)*
             }
         }
 
-        impl $(<$lt>)? $crate::etcd::schema::Schema for $name $(<$lt>)? {
+        impl $(<$lt>)? $crate::etcd::json::schema::Schema for $name $(<$lt>)? {
             type Owned = $owned;
 
             fn schema() -> serde_json::Value {
-                <$owned as $crate::etcd::schema::Schema>::schema()
+                <$owned as $crate::etcd::json::schema::Schema>::schema()
             }
 
-            fn fields() -> Vec<$crate::etcd::effects::Declared> {
-                <$owned as $crate::etcd::schema::Schema>::fields()
+            fn fields() -> Vec<$crate::etcd::json::declaration::Declared> {
+                <$owned as $crate::etcd::json::schema::Schema>::fields()
             }
         }
     };
@@ -292,6 +293,7 @@ macro_rules! owned {
             $(
                 $(#[doc = $doc:literal])+
                 $(#[effect($($effect:ident $(($why:literal))?),+)])?
+                $(#[validate $check:tt])?
                 // `?` can't be captured by itself. The lifetime after it never exists.
                 $key:literal => $field:ident: $type:tt $(<$of:lifetime>)? $(? $($none:lifetime)?)?
                     $(as $other:ty)? $(= $default:expr)?,
@@ -306,40 +308,41 @@ macro_rules! owned {
             $(
                 $(#[doc = $doc])+
                 #[serde(rename = $key)]
-                $vis $field: $crate::etcd::fields::optional!(
+                $vis $field: $crate::etcd::json::fields::optional!(
                     [$($($none)? optional)?]
-                    <$crate::etcd::fields::described!($type $(<$of>)? $(as $other)?) as $crate::etcd::schema::Schema>::Owned
+                    <$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?) as $crate::etcd::json::schema::Schema>::Owned
                 ),
             )*
         }
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $( $field: $crate::etcd::schema::default_value(&[$(serde_json::json!($default))?]), )* }
+                Self { $( $field: $crate::etcd::json::schema::default_value(&[$(serde_json::json!($default))?]), )* }
             }
         }
 
-        impl $crate::etcd::schema::Schema for $name {
+        impl $crate::etcd::json::schema::Schema for $name {
             type Owned = Self;
 
             fn schema() -> serde_json::Value {
-                $crate::etcd::schema::object(vec![
+                $crate::etcd::json::schema::object(vec![
                     $(
-                        $crate::etcd::schema::property::<$crate::etcd::fields::described!($type $(<$of>)? $(as $other)?)>(
+                        $crate::etcd::json::schema::property::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
                             $key,
-                            &[$($doc,)+ $(&$crate::etcd::effects::describe(&[$($crate::etcd::effects::Effect::$effect $(($why))?),+]))?],
+                            &[$($doc,)+ $(&$crate::etcd::json::declaration::describe(&[$($crate::etcd::json::declaration::Effect::$effect $(($why))?),+]))?],
                             &[$(serde_json::json!($default))?],
                         ),
                     )*
                 ])
             }
 
-            fn fields() -> Vec<$crate::etcd::effects::Declared> {
+            fn fields() -> Vec<$crate::etcd::json::declaration::Declared> {
                 vec![
                     $(
-                        $crate::etcd::effects::Declared::with_fields::<$crate::etcd::fields::described!($type $(<$of>)? $(as $other)?)>(
+                        $crate::etcd::json::schema::declare::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
                             $key,
-                            &[$($($crate::etcd::effects::Effect::$effect $(($why))?),+)?],
+                            &[$($($crate::etcd::json::declaration::Effect::$effect $(($why))?),+)?],
+                            $crate::etcd::json::fields::check!($($check)?),
                         ),
                     )*
                 ]
@@ -352,7 +355,7 @@ pub(crate) use owned;
 
 /// Expands to the type of a field in the borrowed struct.
 macro_rules! borrowed {
-    ([$item:ident $(<$of:lifetime>)?]) => { Vec<$crate::etcd::Field<$item $(<$of>)?>> };
+    ([$item:ident $(<$of:lifetime>)?]) => { Vec<$crate::etcd::json::field::Field<$item $(<$of>)?>> };
     ($type:ident $(<$of:lifetime>)?) => { $type $(<$of>)? };
 }
 pub(crate) use borrowed;
@@ -373,3 +376,14 @@ macro_rules! optional {
     ([optional] $type:ty) => { Option<$type> };
 }
 pub(crate) use optional;
+
+/// Expands to the check that `#[validate(…)]` names, if it names one.
+macro_rules! check {
+    ((custom(function = checks::$name:ident))) => {
+        Some($crate::etcd::json::declaration::Check::$name)
+    };
+    ($((nested))?) => {
+        None
+    };
+}
+pub(crate) use check;

@@ -1,13 +1,13 @@
 //! `status`: the fields that the rules about joins, hibernation and deletion read.
 
-use super::fields::{owned, resource};
 use super::operation::{FormerCluster, Operation};
-use super::scalar::{Int32, Int64, Text};
-use super::schema::{Count, Time};
 use super::security::Binding;
 use super::source_member::SourceMember;
 use super::tuning::{Autoscaled, Recommendation, Upgrade};
-use super::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
+use crate::etcd::json::fields::{owned, resource};
+use crate::etcd::json::scalar::{Int32, Int64, Text};
+use crate::etcd::json::schema::{Count, Time};
+use crate::etcd::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE, SOURCES_LEFT};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 resource! {

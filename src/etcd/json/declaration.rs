@@ -1,10 +1,4 @@
-//! What changing a field can do, as `#[effect(…)]` declares it next to the field.
-
-use std::sync::LazyLock;
-
-use crate::etcd::Spec;
-use crate::etcd::crd::spec_schema;
-use crate::etcd::schema::Schema;
+//! What a field declares next to its type: what changing it can do, and which check its values must pass.
 
 /// What changing a field can do to a cluster of etcd-warden's controller. For a block, that is adding or removing it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -74,43 +68,47 @@ pub(crate) fn describe(effects: &[Effect]) -> String {
     }
 }
 
-/// A field, and what changing it can do.
+/// The check of a field's values. Each variant has the name of its function in `checks`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[allow(non_camel_case_types, reason = "one name in a declaration selects both the function and the variant")]
+pub(crate) enum Check {
+    ports,
+    numbers,
+    quantities,
+    storage_capacity,
+    quota,
+    durations,
+    durations_or_off,
+    durations_with_days,
+    schedules,
+    own_schedules,
+    provider,
+    container,
+    endpoint_override,
+    auto_compaction_mode,
+    compression_policy,
+    freelist_type,
+    garbage_collection_policy,
+    metrics,
+    traffic_distribution,
+}
+
+/// A field, as it is declared.
 #[derive(Clone, Debug)]
 pub struct Declared {
-    /// Its path, without indices.
+    /// Its path for people, without indices.
     pub(crate) path: String,
+    /// The JSON names that lead to it.
+    pub(crate) names: Vec<&'static str>,
     pub(crate) effects: &'static [Effect],
-    /// Whether it has declared fields of its own.
-    has_fields: bool,
+    pub(crate) check: Option<Check>,
+    /// Whether it is an object with declared fields of its own.
+    pub(crate) is_block: bool,
 }
 
 impl Declared {
-    /// Lists a field of type `T`, and those within it.
-    pub(crate) fn with_fields<T: Schema>(name: &str, effects: &'static [Effect]) -> Vec<Self> {
-        let fields = T::fields();
-        let own = Self { path: name.to_owned(), effects, has_fields: !fields.is_empty() };
-        let within = fields.into_iter().map(|field| Self { path: format!("{name}.{}", field.path), ..field });
-        std::iter::once(own).chain(within).collect()
+    pub(super) fn below(mut self, parent: &'static str) -> Self {
+        self.names.insert(0, parent);
+        Self { path: self.names.join("."), ..self }
     }
-}
-
-/// Lists all fields of the spec, each before those within it.
-pub(crate) fn declared() -> &'static [Declared] {
-    static ALL: LazyLock<Vec<Declared>> =
-        LazyLock::new(|| Declared::with_fields::<Spec<'_>>("spec", &[Effect::OfFields]));
-    &ALL
-}
-
-/// Lists the blocks whose presence switches something on, and `spec.security`, which looks like one.
-pub(crate) fn switches() -> &'static [&'static str] {
-    static ALL: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let blocks = declared()
-            .iter()
-            .filter(|field| field.has_fields && spec_schema(&field.path)["type"] == "object");
-        let acting = blocks.filter(|field| {
-            !matches!(field.effects, [Effect::OfFields | Effect::OfParent | Effect::Ignored(_)])
-        });
-        acting.map(|field| field.path.as_str()).chain(["spec.security"]).collect()
-    });
-    &ALL
 }

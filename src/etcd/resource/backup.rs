@@ -1,11 +1,11 @@
 //! `spec.backup`: the store for backups, and the process that takes them.
 
-use super::checks;
 use super::config::{SecretRef, Tls};
-use super::fields::resource;
-use super::raw::Raw;
-use super::scalar::{Int32, Int64, IntOrText, Text};
-use super::schema::Named;
+use crate::etcd::checks;
+use crate::etcd::json::fields::resource;
+use crate::etcd::json::raw::Raw;
+use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
+use crate::etcd::json::schema::Named;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use validator::Validate;
 
@@ -18,7 +18,7 @@ resource! {
     pub struct Backup<'a>, OwnedBackup = "an object" {
         /// Port of the backup process. The default is 8080.
         #[effect(Ignored("the backup process has no port"))]
-        #[validate(custom(function = "checks::ports"))]
+        #[validate(custom(function = checks::ports))]
         "port" => port: Int32?,
         /// TLS for the backup process. The default is plain HTTP.
         #[effect(Ignored("the backup process has no port"))]
@@ -33,44 +33,44 @@ resource! {
         "snapshotCompaction" => snapshot_compaction: SnapshotCompaction?,
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
         #[effect(Restart)]
-        #[validate(custom(function = "checks::schedules"))]
+        #[validate(custom(function = checks::schedules))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
         /// When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields,
         /// in UTC, such as "0 3 * * *". Only etcd-warden knows this field.
         #[effect(ProtectionLowered)]
-        #[validate(custom(function = "checks::schedules"))]
+        #[validate(custom(function = checks::own_schedules))]
         "verificationSchedule" => verification_schedule: Text<'a>?,
         /// Which snapshots to keep: "LimitBased" keeps the newest ones (maxBackupsLimitBasedGC),
         /// "Exponential" keeps fewer of the older ones.
         #[effect(Restart, BackupsDeleted)]
-        #[validate(custom(function = "checks::garbage_collection_policy"))]
+        #[validate(custom(function = checks::garbage_collection_policy))]
         "garbageCollectionPolicy" => garbage_collection_policy: Text<'a> = "LimitBased",
         /// Number of full snapshots that the policy LimitBased keeps.
         #[effect(Restart, BackupsDeleted)]
-        #[validate(custom(function = "checks::numbers"))]
+        #[validate(custom(function = checks::numbers))]
         "maxBackupsLimitBasedGC" => max_backups_limit_based_gc: Int32 = 7,
         /// How often to delete old snapshots, such as "12h". "0s" means never. Must be longer than
         /// deltaSnapshotPeriod.
         #[effect(Restart, BackupsDeleted)]
-        #[validate(custom(function = "checks::durations_or_off"))]
+        #[validate(custom(function = checks::durations_or_off))]
         "garbageCollectionPeriod" => garbage_collection_period: Text<'a>?,
         /// How often the controller's members upload their WAL, or etcd-druid takes a delta snapshot, such as "5m". "0s" means
         /// never. The controller's default is "20s".
         #[effect(Restart)]
-        #[validate(custom(function = "checks::durations_or_off"))]
+        #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotPeriod" => delta_snapshot_period: Text<'a>?,
         /// Largest amount of changes in memory. When it is reached, they are saved.
         #[effect(Ignored("a part of the log has 8Mi"))]
-        #[validate(custom(function = "checks::quantities"))]
+        #[validate(custom(function = checks::quantities))]
         "deltaSnapshotMemoryLimit" => delta_snapshot_memory_limit: IntOrText<'a> = "100Mi",
         /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not longer than necessary. The
         /// controller's default is "48h".
         #[effect(Restart, BackupsDeleted)]
-        #[validate(custom(function = "checks::durations_or_off"))]
+        #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotRetentionPeriod" => delta_snapshot_retention_period: Text<'a>?,
         /// Longest time for one snapshot.
         #[effect(Ignored("only the snapshot before a hibernation or an update has this limit"))]
-        #[validate(custom(function = "checks::durations"))]
+        #[validate(custom(function = checks::durations))]
         "etcdSnapshotTimeout" => etcd_snapshot_timeout: Text<'a> = "15m",
         /// Compression of snapshots.
         #[effect(OfFields)]
@@ -105,19 +105,19 @@ resource! {
     pub struct Store<'a>, OwnedStore = "an object" {
         /// Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ -
         #[effect(Restart, BackupsInterrupted)]
-        #[validate(custom(function = "checks::container"))]
+        #[validate(custom(function = checks::container))]
         "container" => container: Text<'a>?,
         /// Address of the object store if it isn't the usual one of the provider, such as
         /// "https://minio.example:9000".
         #[effect(Restart, BackupsInterrupted)]
-        #[validate(custom(function = "checks::endpoint_override"))]
+        #[validate(custom(function = checks::endpoint_override))]
         "endpointOverride" => endpoint_override: Text<'a>?,
         /// Path of this cluster's backups in the container. Required, can be "".
         #[effect(Restart, BackupsInterrupted)]
         "prefix" => prefix: Text<'a>,
         /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local.
         #[effect(Restart, BackupsInterrupted)]
-        #[validate(custom(function = "checks::provider"))]
+        #[validate(custom(function = checks::provider))]
         "provider" => provider: Text<'a>?,
         /// Secret with the credentials. By default, backups use the identity of the node or the ServiceAccount.
         #[effect(Restart)]
@@ -132,11 +132,11 @@ resource! {
     pub struct SnapshotCompaction, OwnedSnapshotCompaction = "an object" {
         /// Number of changes since the last full snapshot that start a compaction.
         #[effect(OfParent)]
-        #[validate(custom(function = "checks::numbers"))]
+        #[validate(custom(function = checks::numbers))]
         "eventsThreshold" => events_threshold: Int64?,
         /// Number of changes since the last full snapshot that start a new full snapshot.
         #[effect(OfParent)]
-        #[validate(custom(function = "checks::numbers"))]
+        #[validate(custom(function = checks::numbers))]
         "triggerFullSnapshotThreshold" => trigger_full_snapshot_threshold: Int64?,
         /// CPU and memory of the pod that merges them.
         #[effect(OfParent)]
@@ -151,7 +151,7 @@ resource! {
     pub struct Compression<'a>, OwnedCompression = "an object" {
         /// Algorithm: "gzip", "lzw" or "zlib".
         #[effect(Ignored("backups are compressed with gzip"))]
-        #[validate(custom(function = "checks::compression_policy"))]
+        #[validate(custom(function = checks::compression_policy))]
         "policy" => policy: Text<'a> = "gzip",
         /// Compresses snapshots.
         #[effect(Ignored("backups are always compressed"))]
@@ -166,11 +166,11 @@ resource! {
     pub struct LeaderElection<'a>, OwnedLeaderElection = "an object" {
         /// How often to check which member is the leader.
         #[effect(OfParent)]
-        #[validate(custom(function = "checks::durations"))]
+        #[validate(custom(function = checks::durations))]
         "reelectionPeriod" => reelection_period: Text<'a> = "5s",
         /// Longest time to connect to etcd.
         #[effect(OfParent)]
-        #[validate(custom(function = "checks::durations"))]
+        #[validate(custom(function = checks::durations))]
         "etcdConnectionTimeout" => etcd_connection_timeout: Text<'a> = "5s",
     }
     unread {}

@@ -1,8 +1,8 @@
 //! `spec.security`: issued certificates, etcd's automatic TLS, and authentication.
 
-use super::checks;
-use super::fields::{owned, resource};
-use super::scalar::Text;
+use crate::etcd::checks;
+use crate::etcd::json::fields::{owned, resource};
+use crate::etcd::json::scalar::Text;
 use validator::Validate;
 
 resource! {
@@ -49,11 +49,11 @@ resource! {
         "extraNames" => extra_names: [Text<'a>],
         /// How long a certificate is valid, such as 90d: 10m or more, and 1h or more with cert-manager.
         #[effect(Nothing)]
-        #[validate(custom(function = "checks::durations_with_days"))]
+        #[validate(custom(function = checks::durations_with_days))]
         "certificateLifetime" => certificate_lifetime: Text<'a> = "2160h",
         /// How long a CA is valid: 30m or more. It is rotated after two thirds of that.
         #[effect(Nothing)]
-        #[validate(custom(function = "checks::durations_with_days"))]
+        #[validate(custom(function = checks::durations_with_days))]
         "caLifetime" => ca_lifetime: Text<'a> = "87600h",
     }
     unread {}

@@ -1,7 +1,7 @@
 //! `spec.etcd.additionalAdvertisedURLs`, which replaces `additionalAdvertisePeerURLs` in etcd-druid 0.39.
 
-use super::fields::resource;
-use super::scalar::Text;
+use crate::etcd::json::fields::resource;
+use crate::etcd::json::scalar::Text;
 
 resource! {
     impl 'a;

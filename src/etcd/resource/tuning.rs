@@ -1,9 +1,9 @@
 //! The parts of the resource that fit a cluster to its load: health checks, autoscaling, and what the
 //! status says about them.
 
-use super::fields::{owned, resource};
-use super::scalar::{Int32, Int64, IntOrText, Text};
-use super::schema::{Count, Time};
+use crate::etcd::json::fields::{owned, resource};
+use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
+use crate::etcd::json::schema::{Count, Time};
 
 resource! {
     impl 'a;

@@ -1,7 +1,7 @@
 //! A member of an existing cluster, in the spec of the Etcd that joins it and in the record of a join.
 
-use super::fields::resource;
-use super::scalar::Text;
+use crate::etcd::json::fields::resource;
+use crate::etcd::json::scalar::Text;
 
 resource! {
     impl 'a;

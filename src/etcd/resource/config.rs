@@ -1,14 +1,14 @@
 //! `spec.etcd`: how etcd runs, how clients and peers reach it, and the existing cluster that it joins.
 
 use super::advertised::AdditionalUrls;
-use super::checks;
-use super::effects::{Declared, Effect};
-use super::fields::resource;
-use super::raw::Raw;
-use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use super::schema::{LongCount, Named, Port, Schema, with_property};
-use super::settings::Settings;
 use super::source_member::SourceMember;
+use crate::etcd::checks;
+use crate::etcd::json::declaration::{Declared, Effect};
+use crate::etcd::json::fields::resource;
+use crate::etcd::json::raw::Raw;
+use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
+use crate::etcd::json::schema::{LongCount, Named, Port, Schema, declare, with_property};
+use crate::etcd::settings::Settings;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde::{Deserialize, Serialize};
 use validator::Validate;
@@ -29,27 +29,27 @@ resource! {
         /// Largest size of the database, such as 4Gi. When it is reached, etcd rejects writes (alarm
         /// NOSPACE).
         #[effect(Restart)]
-        #[validate(custom(function = "checks::quota"))]
+        #[validate(custom(function = checks::quota))]
         "quota" => quota: IntOrText<'a> = "8Gi",
         /// Number of transactions between two snapshots of etcd's log.
         #[effect(Restart)]
-        #[validate(custom(function = "checks::numbers"))]
+        #[validate(custom(function = checks::numbers))]
         "snapshotCount" => snapshot_count: Int64 as LongCount = 10_000,
         /// When to defragment the database: a cron expression in UTC, such as "0 */24 * * *".
         #[effect(Nothing)]
-        #[validate(custom(function = "checks::schedules"))]
+        #[validate(custom(function = checks::schedules))]
         "defragmentationSchedule" => defragmentation_schedule: Text<'a>?,
         /// Port for the other members. The default is 2380.
         #[effect(Ineffective)]
-        #[validate(custom(function = "checks::ports"))]
+        #[validate(custom(function = checks::ports))]
         "serverPort" => server_port: Int32? as Port,
         /// Port for clients. The default is 2379.
         #[effect(Restart, ClientAccess)]
-        #[validate(custom(function = "checks::ports"))]
+        #[validate(custom(function = checks::ports))]
         "clientPort" => client_port: Int32? as Port,
         /// Port for readiness probes. The default is 9095.
         #[effect(Restart)]
-        #[validate(custom(function = "checks::ports"))]
+        #[validate(custom(function = checks::ports))]
         "wrapperPort" => wrapper_port: Int32? as Port,
         /// Image with etcd. The default is set at the controller. The minor version of etcd can
         /// rise by one at a time, and go back only with allowDowngrade.
@@ -66,7 +66,7 @@ resource! {
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
         #[effect(Restart)]
-        #[validate(custom(function = "checks::metrics"))]
+        #[validate(custom(function = checks::metrics))]
         "metrics" => metrics: Text<'a> = "basic",
         /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
         #[effect(Restart, ClientAccess, ProtectionLowered)]
@@ -80,11 +80,11 @@ resource! {
         "additionalAdvertisePeerURLs" => additional_advertise_peer_urls: [AdvertisedUrls<'a>],
         /// Longest time for one defragmentation, such as "10m".
         #[effect(Nothing)]
-        #[validate(custom(function = "checks::durations"))]
+        #[validate(custom(function = checks::durations))]
         "etcdDefragTimeout" => etcd_defrag_timeout: Text<'a> = "15m",
         /// How often a member reports that it is alive, such as "30s".
         #[effect(Ignored("members report changes, not that they live"))]
-        #[validate(custom(function = "checks::durations"))]
+        #[validate(custom(function = checks::durations))]
         "heartbeatDuration" => heartbeat_duration: Text<'a> = "10s",
         /// The Service for clients.
         #[effect(OfFields)]
@@ -93,7 +93,7 @@ resource! {
         /// How the database stores its list of free pages: "array", or "map", which is faster for large
         /// databases.
         #[effect(Restart)]
-        #[validate(custom(function = "checks::freelist_type"))]
+        #[validate(custom(function = checks::freelist_type))]
         "backendBboltFreelistType" => backend_bbolt_freelist_type: Text<'a> = "array",
         /// An existing cluster that this Etcd joins, instead of creating a new one. You can only set it when
         /// you create the Etcd, and can't change it until the join is complete (condition
@@ -198,11 +198,11 @@ impl Schema for PeerTls {
 
     fn fields() -> Vec<Declared> {
         let mut fields = OwnedTls::fields();
-        for field in fields.iter_mut().filter(|field| field.path == "clientTLSSecretRef") {
+        for field in fields.iter_mut().filter(|field| field.names == ["clientTLSSecretRef"]) {
             field.effects =
                 &[Effect::Ignored("members connect to each other with their serving certificate")];
         }
-        fields.extend(Declared::with_fields::<bool>("skipClientSANVerification", &[Effect::OfParent]));
+        fields.extend(declare::<bool>("skipClientSANVerification", &[Effect::OfParent], None));
         fields
     }
 }
@@ -250,7 +250,7 @@ impl Schema for CaSecretRef {
     }
 
     fn fields() -> Vec<Declared> {
-        [OwnedSecretRef::fields(), Declared::with_fields::<Text<'_>>("dataKey", &[Effect::OfParent])].concat()
+        [OwnedSecretRef::fields(), declare::<Text<'_>>("dataKey", &[Effect::OfParent], None)].concat()
     }
 }
 
@@ -267,7 +267,7 @@ resource! {
         /// Which members clients reach first: "PreferSameZone", "PreferSameNode" or "PreferClose". Without
         /// it, all alike.
         #[effect(Nothing)]
-        #[validate(custom(function = "checks::traffic_distribution"))]
+        #[validate(custom(function = checks::traffic_distribution))]
         "trafficDistribution" => traffic_distribution: Text<'a>?,
     }
     unread {}

@@ -1,17 +1,17 @@
 //! The Etcd object: metadata and spec.
 
 use super::backup::Backup;
-use super::checks;
 use super::config::{EtcdConfig, OwnedBootstrap};
-use super::field::Field;
-use super::fields::{Path, Visit, Walk, read, resource};
-use super::raw::Raw;
-use super::scalar::{Int32, Int64, IntOrText, StringMap, Text};
-use super::schema::{Count, Named};
 use super::security::Security;
 use super::status::Status;
 use super::tuning::{Autoscaling, HealthCheck};
 use super::window::MaintenanceWindow;
+use crate::etcd::checks;
+use crate::etcd::json::field::Field;
+use crate::etcd::json::fields::{Path, Visit, Walk, read, resource};
+use crate::etcd::json::raw::Raw;
+use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
+use crate::etcd::json::schema::{Count, Named};
 use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
@@ -101,7 +101,7 @@ resource! {
         /// Size of each member's volume, such as 20Gi. Choose at least twice the quota, so that there is room
         /// for a defragmentation.
         #[effect(VolumesDeleted, Ineffective)]
-        #[validate(custom(function = "checks::storage_capacity"))]
+        #[validate(custom(function = checks::storage_capacity))]
         "storageCapacity" => storage_capacity: IntOrText<'a> = "16Gi",
         /// Lets the controller move members to new volumes when storageClass changes or storageCapacity is lowered. It deletes
         /// the former PVCs.
@@ -186,7 +186,7 @@ resource! {
     pub struct SharedConfig<'a>, OwnedSharedConfig = "an object" {
         /// "periodic" (the default) keeps old revisions for some time, "revision" keeps a number of them.
         #[effect(Restart)]
-        #[validate(custom(function = "checks::auto_compaction_mode"))]
+        #[validate(custom(function = checks::auto_compaction_mode))]
         "autoCompactionMode" => auto_compaction_mode: Text<'a>?,
         /// How much to keep. In mode periodic, a duration such as "30m" (the default) or a number of hours
         /// such as "1". In mode revision, a number of revisions such as "1000". "0" switches compaction off.
@@ -205,7 +205,7 @@ impl Spec<'_> {
 
     /// Returns the same with the CRD's defaults.
     pub(crate) fn at(&self, path: &str) -> serde_json::Value {
-        super::crd::with_defaults(self.written(path), path)
+        crate::etcd::crd::with_defaults(self.written(path), path)
     }
 }
 

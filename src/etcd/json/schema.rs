@@ -1,8 +1,8 @@
 //! The structural schemas by which the CRD describes types, and the owned types of the controller.
 //!
-//! This module defines names, types, defaults and descriptions only. [`super::crd`] adds the constraints on values.
+//! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the constraints on values.
 
-use super::effects::Declared;
+use super::declaration::{Check, Declared, Effect};
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume, VolumeMount,
@@ -19,6 +19,9 @@ use std::sync::LazyLock;
 pub trait Schema {
     /// The type of such a value in an owned struct.
     type Owned;
+
+    /// Whether it is a list.
+    const IS_LIST: bool = false;
 
     /// Returns the type's schema without a description, which belongs to the field.
     fn schema() -> Value;
@@ -98,6 +101,8 @@ impl Schema for StringMap<'_> {
 impl<T: Schema> Schema for Vec<T> {
     type Owned = Vec<T::Owned>;
 
+    const IS_LIST: bool = true;
+
     fn schema() -> Value {
         json!({"type": "array", "items": T::schema()})
     }
@@ -151,6 +156,19 @@ pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], de
     (name, schema)
 }
 
+/// Lists a field of type `T`, and those within it.
+pub(crate) fn declare<T: Schema>(
+    name: &'static str,
+    effects: &'static [Effect],
+    check: Option<Check>,
+) -> Vec<Declared> {
+    let fields = T::fields();
+    let is_block = !fields.is_empty() && !T::IS_LIST;
+    let own = Declared { path: name.to_owned(), names: vec![name], effects, check, is_block };
+    let within = fields.into_iter().map(|field| field.below(name));
+    std::iter::once(own).chain(within).collect()
+}
+
 /// Returns the value of an absent field in an owned struct.
 pub(crate) fn default_value<T: DeserializeOwned + Default>(default: &[Value]) -> T {
     default.first().and_then(|default| T::deserialize(default).ok()).unwrap_or_default()
@@ -165,7 +183,7 @@ pub(crate) fn object(properties: Vec<Property>) -> Value {
 }
 
 /// Adds a property to an object's schema.
-pub(super) fn with_property<T: Schema>(mut schema: Value, name: &str, description: &str) -> Value {
+pub(crate) fn with_property<T: Schema>(mut schema: Value, name: &str, description: &str) -> Value {
     if let Some(properties) = schema.get_mut("properties").and_then(Value::as_object_mut) {
         properties.insert(name.to_owned(), described(T::schema(), description));
     }
@@ -222,7 +240,7 @@ mod tests {
 
     #[test]
     fn schemas_of_kubernetes_are_those_of_its_types() {
-        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/etcd/kubernetes.json");
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/src/etcd/json/kubernetes.json");
         let generated = generated();
         if std::env::var_os("BLESS").is_some() {
             std::fs::write(file, format!("{generated}\n")).unwrap();

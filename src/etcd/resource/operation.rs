@@ -1,8 +1,8 @@
 //! `status.operations`: what was requested of a cluster once, how far that is, and its result.
 
-use super::fields::owned;
-use super::scalar::Text;
-use super::schema::{Count, Time};
+use crate::etcd::json::fields::owned;
+use crate::etcd::json::scalar::Text;
+use crate::etcd::json::schema::{Count, Time};
 use crate::text::{escaped, shortened};
 
 /// Longest message of an operation, in characters.

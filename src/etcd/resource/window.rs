@@ -9,12 +9,12 @@ use serde::de::MapAccess;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::checks::{Duration, Schedule};
-use super::effects::Declared;
-use super::field::{Decode, Field};
-use super::fields::{Path, Visit, Walk, resource};
-use super::scalar::Text;
-use super::schema::Schema;
+use crate::etcd::checks::{Duration, Schedule};
+use crate::etcd::json::declaration::Declared;
+use crate::etcd::json::field::{Decode, Field};
+use crate::etcd::json::fields::{Path, Visit, Walk, resource};
+use crate::etcd::json::scalar::Text;
+use crate::etcd::json::schema::Schema;
 
 resource! {
     impl 'a;
