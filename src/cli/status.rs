@@ -61,7 +61,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
     }
     let first = etcd.summary().await?;
     screen.show(&first, |ages| first.lines(ages))?;
-    if args.watch { follow(args, &etcd, &first.overview.uid, &mut screen).await } else { Ok(()) }
+    if args.watch { follow(args, &etcd, &first.uid, &mut screen).await } else { Ok(()) }
 }
 
 /// Shows a row for each Etcd, the troubled ones first.
@@ -93,7 +93,7 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Re
             return Ok(());
         }
         match etcd.observe().await {
-            Ok(Some(summary)) if summary.overview.uid == uid => {
+            Ok(Some(summary)) if summary.uid == uid => {
                 screen.show(&summary, |ages| summary.lines(ages))?;
             }
             Ok(_) => return screen.end(&format!("Etcd {}/{} is gone", etcd.namespace, etcd.name)),

@@ -11,7 +11,7 @@ use super::change::takeover::State;
 use super::change::verification::is_verifying;
 use super::etcd::Etcd;
 use super::observe::trial::trial_pod;
-use super::observe::{Inputs, Observed};
+use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
 use super::status::{AUTHENTICATION_READY, TLS_READY};
 use super::status::{EtcdEvent, events, status, takeover_phase, takeover_status};
@@ -54,32 +54,16 @@ pub(super) struct Outcome {
 
 /// Decides what is to be done about an Etcd.
 pub(super) fn decide(inputs: Inputs) -> Outcome {
-    let mut observed = Observed::new(inputs);
-    takeover::shape(&mut observed);
-    if let Some((state, plan)) = takeover::next(&observed) {
-        let status = takeover_status(&observed, &plan, state);
-        let news = status
-            .condition(takeover::TAKEN_OVER)
-            .filter(|now| observed.etcd.status.condition(&now.kind) != Some(now));
-        let events =
-            Vec::from_iter(news.map(|news| EtcdEvent::new(&news.reason, "Takeover", news.message.clone())));
-        if takeover_phase(state).is_some() || !events.is_empty() {
-            let again = match state {
-                State::ManagedByDruid => LEFT_ALONE,
-                State::ChecksFailed => WAITING,
-                _ => AT_WORK,
-            };
-            let outcome = Outcome::of(observed, plan, status, events, again);
-            // The direction in a watch's copy of the Etcd may be the former one.
-            let least = if outcome.writes.is_empty() { Risk::Reversible } else { Risk::Irreversible };
-            return Outcome { risk: outcome.risk.max(least), ..outcome };
-        }
+    let mut derived = Derived::new(inputs);
+    takeover::shape(&mut derived);
+    if let Some(outcome) = decide_takeover(&derived) {
+        return outcome;
     }
-    if observed.etcd.is_terminating && !observed.etcd.has_finalizer() {
-        let status = observed.etcd.status.clone();
-        return Outcome::of(observed, Plan::default(), status, Vec::new(), IDLE);
+    if derived.etcd.is_terminating && !derived.etcd.has_finalizer() {
+        let status = derived.etcd.status.clone();
+        return Outcome::of(derived.into_etcd(), Plan::default(), status, Risk::Reversible, IDLE);
     }
-    change::shape(&mut observed);
+    let observed = change::shape(derived);
     let mut plan = change::plan(&observed);
     let status = status(&observed, &plan);
     // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
@@ -88,36 +72,51 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         plan.write([Write::AddFinalizer]);
     }
     let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
-    Outcome::of(observed, plan, status, events, again)
+    let least = if observed.security.is_changed { Risk::Irreversible } else { Risk::Reversible };
+    let risk = risk(&observed.etcd, &plan, &status).max(least);
+    let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
+    Outcome { events, untried, ..Outcome::of(observed.derived.into_etcd(), plan, status, risk, again) }
+}
+
+/// Returns `None` for an Etcd that the controller runs as any other.
+fn decide_takeover(derived: &Derived) -> Option<Outcome> {
+    let (state, plan) = takeover::next(derived)?;
+    let status = takeover_status(derived, &plan, state);
+    let news = status
+        .condition(takeover::TAKEN_OVER)
+        .filter(|now| derived.etcd.status.condition(&now.kind) != Some(now));
+    let events =
+        Vec::from_iter(news.map(|news| EtcdEvent::new(&news.reason, "Takeover", news.message.clone())));
+    if takeover_phase(state).is_none() && events.is_empty() {
+        return None;
+    }
+    let again = match state {
+        State::ManagedByDruid => LEFT_ALONE,
+        State::ChecksFailed => WAITING,
+        _ => AT_WORK,
+    };
+    let risk = risk(&derived.etcd, &plan, &status);
+    let untried = untried(derived, None, &plan, risk);
+    // The direction in a watch's copy of the Etcd may be the former one.
+    let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
+    Some(Outcome {
+        events,
+        untried,
+        ..Outcome::of(derived.etcd.clone(), plan, status, risk.max(least), again)
+    })
 }
 
 impl Outcome {
-    fn of(
-        observed: Observed,
-        plan: Plan,
-        status: OwnedStatus,
-        events: Vec<EtcdEvent>,
-        again: Duration,
-    ) -> Self {
-        let is_final = observed.security.is_changed || moves_on(&observed.etcd.status, &status);
-        let risk = plan
-            .writes()
-            .iter()
-            .map(Write::risk)
-            .fold(if is_final { Risk::Irreversible } else { Risk::Reversible }, Risk::max);
-        let untried = untried(&observed, &plan, risk);
+    fn of(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
         let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
-        Self {
-            etcd: observed.into_etcd(),
-            status,
-            writes: plan.into_writes(),
-            events,
-            progress,
-            risk,
-            untried,
-            again,
-        }
+        let (events, untried) = Default::default();
+        Self { etcd, status, writes: plan.into_writes(), events, progress, risk, untried, again }
     }
+}
+
+fn risk(etcd: &Etcd, plan: &Plan, status: &OwnedStatus) -> Risk {
+    let of_status = if moves_on(&etcd.status, status) { Risk::Irreversible } else { Risk::Reversible };
+    plan.writes().iter().map(Write::risk).fold(of_status, Risk::max)
 }
 
 /// Whether a status begins an attempt to bootstrap, or ends a stage. A watch may not have brought the last request yet.
@@ -129,7 +128,7 @@ pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
 }
 
 /// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
-fn untried(observed: &Observed, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
+fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
     // A takeover asks the gate at once, and an operation may stop all members.
     let may_delete = plan.may_delete_pod
         || risk > Risk::Reversible
@@ -140,10 +139,9 @@ fn untried(observed: &Observed, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> 
     let is_short = observed.revision().is_some() && created < Some(observed.target.pods.into());
     let lacks_pod = (0..observed.target.pods).any(|ordinal| observed.pod(ordinal).is_none())
         && (observed.has_members || is_short && observed.etcd.status.condition("Ready").is_some_and(is_late));
-    let is_needed =
-        !observed.etcd.is_terminating && (observed.next_template.is_some() || may_delete || lacks_pod);
+    let is_needed = !observed.etcd.is_terminating && (next.is_some() || may_delete || lacks_pod);
     let Some(set) = observed.stateful_set().filter(|_| is_needed) else { return Vec::new() };
-    let all = observed.next_template.iter().chain(observed.template());
+    let all = next.into_iter().chain(observed.template());
     let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
     untried.map(|template| (template.clone(), trial_pod(&observed.etcd, set, template))).collect()
 }

@@ -67,6 +67,11 @@ impl Etcd {
         })
     }
 
+    /// Returns namespace and name.
+    pub(super) fn key(&self) -> (String, String) {
+        (self.namespace.clone(), self.name.clone())
+    }
+
     /// Returns the name of a member, as etcd knows it.
     pub fn member(&self, ordinal: u32) -> String {
         match &self.spec.member_name_prefix {

@@ -23,7 +23,7 @@ mod decide;
 mod diff;
 mod etcd;
 mod kind;
-mod observe;
+pub(crate) mod observe;
 mod ops_task;
 mod plan;
 mod problem;
@@ -41,17 +41,16 @@ pub(crate) use apply::preview_takeover;
 pub use apply::{Controller, Health, Metrics, etcds};
 pub use change::operation::operation_kinds;
 pub(crate) use change::{operation, takeover};
+#[allow(deprecated)]
 pub use compat::{
-    Decision, Facts, MoreFacts, PodRequest, Reconciliation, Step, VolumeWrite, decide, reconcile,
+    Claim, ClaimFacts, Decision, Facts, KnownTask, MoreFacts, Neighbour, Pod, PodFacts, PodRequest,
+    Reconciliation, RelatedEtcd, Step, VolumeWrite, decide, reconcile,
 };
 pub use etcd::{Etcd, Unreadable};
 pub use kind::Kind;
 pub(crate) use observe::node::{how_to_fence, lost_node};
-pub use observe::{
-    Claim, ClaimFacts, HeldPermit, LiveObject, Neighbour, Pod, PodFacts, RelatedEtcd, ReportState,
-    SEE_STATUS, clusters,
-};
-pub use ops_task::{KnownTask, OpsTask};
+pub use observe::{HeldPermit, LiveObject, ReportState, SEE_STATUS, clusters};
+pub use ops_task::OpsTask;
 pub(crate) use ops_task::{TASKS, ops_tasks};
 pub use plan::VersionedRef;
 pub use problem::{Problem, ProblemCode};

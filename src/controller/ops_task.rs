@@ -43,15 +43,6 @@ pub(super) fn full_snapshot(etcd: &Etcd, name: &str) -> DynamicObject {
     DynamicObject::new(name, &ops_tasks()).data(json!({"spec": spec}))
 }
 
-/// An `EtcdOpsTask` about an Etcd.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct KnownTask {
-    /// When it was created.
-    pub created: Timestamp,
-    /// Whether it has ended.
-    pub has_ended: bool,
-}
-
 /// An `EtcdOpsTask`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OpsTask {
@@ -122,6 +113,11 @@ impl OpsTask {
         }
     }
 
+    /// Returns a task of which nothing else is known.
+    pub(super) fn named(name: &str, created: Timestamp, has_ended: bool) -> Self {
+        Self { created, is_terminating: has_ended, ..Self::read(&DynamicObject::new(name, &ops_tasks())) }
+    }
+
     /// Returns how far it is, or `None` if nothing has happened yet.
     pub(crate) fn state(&self) -> Option<State> {
         State::read(self.status.state.as_ref()?)
@@ -142,11 +138,6 @@ impl OpsTask {
         self.spec.etcd_name == etcd.name
             && self.is_active()
             && etcd.status.operations.iter().all(|operation| operation.id != self.uid)
-    }
-
-    /// Returns what a change of its Etcd waits for.
-    pub(super) fn known(&self) -> KnownTask {
-        KnownTask { created: self.created, has_ended: !self.is_active() }
     }
 
     /// Decides what is written about it, given the operations of its Etcd. They are `None` if there is no such Etcd.

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use crate::controller::{self, Etcd, Pod, ReportState};
+use crate::controller::observe::Pod;
+use crate::controller::{self, Etcd, ReportState};
 use crate::member::{Listed, Progress, Role, WaitReason, Waiting, quorum};
 
 /// One member.

@@ -4,191 +4,22 @@
 //! | file | contents |
 //! |---|---|
 //! | `members` | the members of the cluster, of this Etcd and others, and their votes |
+//! | `summary` | all that `status` shows |
 //! | `row` | an Etcd in one row of a list |
-//! | `text` | formats the overview as lines for a person |
+//! | `text` | formats the summary as lines for a person |
+//! | `compat` | released names, as adapters |
 
+mod compat;
 mod members;
 pub(crate) mod row;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod text;
 
-use jiff::Timestamp;
-use k8s_openapi::api::core::v1::ObjectReference;
-use k8s_openapi::api::events::v1::Event as KubernetesEvent;
-use serde::Serialize;
-
-use crate::controller::{self, Etcd, Pod};
-use crate::etcd::{Autoscaled, FormerCluster, LastError, Operation, OwnedCondition, Recommendation, Upgrade};
-
+#[allow(deprecated)]
+pub use compat::{Overview, lines};
 pub use members::{Member, Of, Votes};
-pub use text::{Ages, Line, Mark, lines};
-
-/// Maximum number of events that are shown: the latest ones.
-const EVENTS_MAX: usize = 10;
-
-/// The state of an Etcd. The field names are the format of `status --output json`.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Overview {
-    /// Its namespace.
-    pub namespace: String,
-    /// Its name.
-    pub name: String,
-    /// Its UID.
-    pub uid: String,
-    /// Its phase, in one word; `None` if no controller has written it.
-    pub phase: Option<String>,
-    /// Progress of its join, such as `2/3 joined`; `None` if it joins no existing cluster.
-    pub join: Option<String>,
-    /// Number of members in the spec.
-    pub replicas: u32,
-    /// Whether the controller has reconciled the current spec.
-    pub up_to_date: bool,
-    /// Ids of the clusters that members report: one, if the cluster is healthy.
-    pub clusters: Vec<String>,
-    /// Votes of the cluster; `None` if no pod reports the member list.
-    pub votes: Option<Votes>,
-    /// This Etcd's members, then the other members of the cluster.
-    pub members: Vec<Member>,
-    /// The conditions in its status.
-    pub conditions: Vec<OwnedCondition>,
-    /// The last errors in its status.
-    pub errors: Vec<LastError>,
-    /// What should be done before it does harm, one sentence each.
-    pub advice: Vec<String>,
-    /// The latest events of the Etcd and warnings about its objects, newest last. `None` if events can't be listed.
-    pub events: Option<Vec<Event>>,
-}
-
-/// All that `status` shows. [`Overview`] can't get new fields, since other crates may construct it.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Summary {
-    #[serde(flatten)]
-    pub(crate) overview: Overview,
-    /// How many more voters the cluster can lose, if all that aren't seen are healthy. `None` unless it has a quorum.
-    #[serde(rename = "mayFail")]
-    pub(crate) may_fail: Option<usize>,
-    /// The conditions that aren't as they should be.
-    pub(crate) problems: Vec<OwnedCondition>,
-    /// The operations in its status.
-    pub(crate) operations: Vec<Operation>,
-    /// The former clusters whose data is kept.
-    #[serde(rename = "formerClusters")]
-    pub(crate) former_clusters: Vec<FormerCluster>,
-    /// The advice in parts, with its commands.
-    pub(crate) recommendations: Vec<Recommendation>,
-    /// The values that autoscaling has put in force.
-    pub(crate) autoscaling: Option<Autoscaled>,
-    /// The restart that is due after an upgrade of etcd-warden.
-    pub(crate) upgrade: Option<Upgrade>,
-}
-
-/// One event.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct Event {
-    /// When it was last seen, RFC 3339 in UTC.
-    pub time: String,
-    /// The object that it is about, as kubectl names it, such as `pod/main-0`.
-    pub object: String,
-    /// `Normal` or `Warning`.
-    #[serde(rename = "type")]
-    pub kind: String,
-    /// The reason, in one word.
-    pub reason: String,
-    /// The message for a person.
-    pub message: String,
-    /// How often it was seen.
-    pub count: u32,
-}
-
-impl Summary {
-    /// Summarizes an Etcd, its pods and its events.
-    pub(crate) fn of(etcd: Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let (overview, recommendations) = (Overview::of(&etcd, pods, events), recommendations(&etcd, pods));
-        let status = etcd.status;
-        Self {
-            may_fail: overview
-                .votes
-                .filter(Votes::prove_quorum)
-                .map(|votes| votes.ready + votes.unseen - votes.needed),
-            problems: text::problems(&overview).collect(),
-            overview,
-            operations: status.operations,
-            former_clusters: status.former_clusters.into_iter().filter(|former| !former.discarded).collect(),
-            recommendations,
-            autoscaling: status.autoscaling,
-            upgrade: status.upgrade,
-        }
-    }
-}
-
-impl Overview {
-    /// Summarizes an Etcd, its pods and its events.
-    pub fn of(etcd: &Etcd, pods: &[Pod], events: Option<&[KubernetesEvent]>) -> Self {
-        let status = &etcd.status;
-        let members = members::members(etcd, pods);
-        let votes = members::votes(pods, &members);
-        Self {
-            namespace: etcd.namespace.clone(),
-            name: etcd.name.clone(),
-            uid: etcd.uid.clone(),
-            phase: status.phase.clone(),
-            join: status.join.clone(),
-            replicas: etcd.spec.replicas,
-            up_to_date: status.observed_generation == Some(etcd.generation),
-            clusters: members::clusters(pods),
-            votes,
-            members,
-            conditions: status.conditions.clone(),
-            errors: status.last_errors.clone(),
-            advice: recommendations(etcd, pods).iter().map(sentence).collect(),
-            events: events.map(last),
-        }
-    }
-}
-
-/// Returns the recommendations in the status. A controller of an earlier release writes none: then those that the reports show.
-pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod]) -> Vec<Recommendation> {
-    if etcd.status.recommendations.is_empty() {
-        return controller::recommendations(etcd, pods, Timestamp::now());
-    }
-    etcd.status.recommendations.clone()
-}
-
-pub(crate) fn sentence(recommendation: &Recommendation) -> String {
-    format!("{}: {}", recommendation.action, recommendation.evidence)
-}
-
-fn last(events: &[KubernetesEvent]) -> Vec<Event> {
-    let mut events: Vec<(Timestamp, Event)> = events.iter().map(event).collect();
-    events.sort_by_key(|(time, _)| *time);
-    let before = events.len().saturating_sub(EVENTS_MAX);
-    events.into_iter().skip(before).map(|(_, event)| event).collect()
-}
-
-fn event(event: &KubernetesEvent) -> (Timestamp, Event) {
-    let series = event.series.as_ref();
-    let created = || event.metadata.creation_timestamp.as_ref().map(|time| time.0);
-    let first = event.event_time.as_ref().map(|time| time.0);
-    let last = series.map(|series| series.last_observed_time.0);
-    // The kubelet and the controllers of Kubernetes still set only the deprecated fields.
-    let deprecated = || event.deprecated_last_timestamp.as_ref().map(|time| time.0);
-    let time = last.or_else(deprecated).or(first).or_else(created).unwrap_or_default();
-    let count = series.map(|series| series.count).or(event.deprecated_count);
-    let event = Event {
-        time: controller::time(time),
-        object: event.regarding.as_ref().map(object).unwrap_or_default(),
-        kind: event.type_.clone().unwrap_or_default(),
-        reason: event.reason.clone().unwrap_or_default(),
-        message: event.note.clone().unwrap_or_default(),
-        count: count.and_then(|count| u32::try_from(count).ok()).unwrap_or(1),
-    };
-    (time, event)
-}
-
-fn object(regarding: &ObjectReference) -> String {
-    let or_empty = |text: &Option<String>| text.clone().unwrap_or_default();
-    format!("{}/{}", or_empty(&regarding.kind).to_lowercase(), or_empty(&regarding.name))
-}
+pub use summary::Event;
+pub(crate) use summary::{Summary, recommendations, sentence};
+pub use text::{Ages, Line, Mark};

@@ -4,7 +4,8 @@ use kube::ResourceExt as _;
 use kube::core::DynamicObject;
 use serde::Serialize;
 
-use super::text::{Line, Mark, without_hint};
+use super::summary::without_hint;
+use super::text::{Line, Mark};
 use crate::controller::Etcd;
 use crate::etcd::OwnedCondition;
 use crate::table::aligned;

@@ -1,9 +1,12 @@
 //! Tests overviews of Etcds as the API server has them.
+#![allow(deprecated, reason = "the adapters are tested with the summary behind them")]
 
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
+use k8s_openapi::api::events::v1::Event as KubernetesEvent;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::controller::{Etcd, Pod};
 use crate::member::{
     ClusterId, Expiring, Listed, MEMBER_REPORT, MemberId, Progress, Report, Role, WaitReason, Waiting,
 };
@@ -215,6 +218,6 @@ fn rejoined_member_counts_once_despite_a_stale_leader() {
     leader.members[1] = Listed { id: MemberId(5), name: "c2-1".to_owned(), learner: false, unhealthy: true };
     rejoined.members[1].learner = false;
     let pods = [pod(0, &leader, true), pod(1, &rejoined, true)];
-    let votes = members::votes(&pods, &members::members(&joining(), &pods)).unwrap();
+    let votes = Overview::of(&joining(), &pods, None).votes.unwrap();
     assert_eq!((votes.voters, votes.down), (3, 0));
 }

@@ -1,21 +1,18 @@
-//! Formats an overview as lines for a person.
+//! Formats a summary as lines for a person.
 
 use jiff::Timestamp;
 
-use super::{Event, Member, Of, Overview, Summary, Votes};
-use crate::controller::SEE_STATUS;
+use super::members::{Member, Of, Votes};
+use super::summary::{Event, Summary, problems};
 use crate::controller::status::explanations;
 use crate::etcd::operation::State;
-use crate::etcd::{FormerCluster, Operation, OwnedCondition, Recommendation};
+use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
 use crate::table::aligned;
 use crate::text::{escaped, shortened, size};
 
 /// Maximum length of untrusted text in a line, in characters.
 const TEXT_MAX: usize = 600;
-
-/// The condition that only repeats what the lines of the members show.
-const OF_MEMBERS: &str = "AllMembersReady";
 
 /// The recommendations that come before all else, each with its section of `docs/troubleshooting.md`.
 const DISASTERS: [(&str, &str); 2] = [("QuorumLost", "two-nodes-are-lost"), ("NodeLost", "one-node-is-lost")];
@@ -53,41 +50,26 @@ pub enum Ages {
     At(Timestamp),
 }
 
-/// Formats the whole overview.
-pub fn lines(overview: &Overview, ages: Ages) -> Vec<Line> {
-    with_operations(overview, &[], &[], &[], ages)
-}
-
 impl Summary {
     /// Formats all of it.
     pub(crate) fn lines(&self, ages: Ages) -> Vec<Line> {
-        with_operations(&self.overview, &self.operations, &self.former_clusters, &self.recommendations, ages)
+        let kept = |former: &FormerCluster| {
+            line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
+        };
+        let parts = [
+            head(self),
+            titled("next step", advice(self, true)),
+            members(self, ages),
+            titled("operations", self.operations.iter().map(|one| operation(one, ages))),
+            titled("former data, for etcd-warden revert or discard", self.former_clusters.iter().map(kept)),
+            conditions(self, ages),
+            errors(self, ages),
+            titled("steps in the manual", steps(self)),
+            titled("advice", advice(self, false)),
+            events(self, ages),
+        ];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
     }
-}
-
-fn with_operations(
-    overview: &Overview,
-    all: &[Operation],
-    former: &[FormerCluster],
-    recommendations: &[Recommendation],
-    ages: Ages,
-) -> Vec<Line> {
-    let kept = |former: &FormerCluster| {
-        line(Mark::Plain, format!("  cluster {}, until {}", clean(&former.id), clean(&former.ended_at)))
-    };
-    let parts = [
-        head(overview),
-        titled("next step", advice(overview, recommendations, true)),
-        members(overview, ages),
-        titled("operations", all.iter().map(|one| operation(one, ages))),
-        titled("former data, for etcd-warden revert or discard", former.iter().map(kept)),
-        conditions(overview, ages),
-        errors(overview, ages),
-        titled("steps in the manual", steps(overview)),
-        titled("advice", advice(overview, recommendations, false)),
-        events(overview, ages),
-    ];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(&line(Mark::Plain, ""))
 }
 
 fn line(mark: Mark, text: impl Into<String>) -> Line {
@@ -99,32 +81,32 @@ fn clean(text: &str) -> String {
     escaped(&shortened(text, TEXT_MAX))
 }
 
-fn head(overview: &Overview) -> Vec<Line> {
-    let phase = overview.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
-    let join = overview.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
-    let is_false = |kind: &str| overview.conditions.iter().any(|it| it.kind == kind && it.status == "False");
+fn head(summary: &Summary) -> Vec<Line> {
+    let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
+    let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
+    let is_false = |kind: &str| summary.conditions.iter().any(|it| it.kind == kind && it.status == "False");
     let outage = match phase.as_str() {
         "Running" if is_false("Ready") => ", but down",
         "Running" if is_false("Writable") => ", but rejects writes",
         _ => "",
     };
-    let title = format!("Etcd {}/{}: {phase}{join}{outage}", overview.namespace, overview.name);
+    let title = format!("Etcd {}/{}: {phase}{join}{outage}", summary.namespace, summary.name);
     let mut lines = vec![line(Mark::Title, title)];
-    if overview.phase.is_none() {
+    if summary.phase.is_none() {
         lines.push(line(
             Mark::Bad,
             "no status yet: does the controller run (etcd-warden serve --controller)?",
         ));
-    } else if !overview.up_to_date {
+    } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));
     }
-    let mark = if overview.clusters.len() > 1 { Mark::Bad } else { Mark::Plain };
-    let clusters = match overview.clusters.as_slice() {
+    let mark = if summary.clusters.len() > 1 { Mark::Bad } else { Mark::Plain };
+    let clusters = match summary.clusters.as_slice() {
         [] => "no member reports one".to_owned(),
         clusters => clusters.join(", "),
     };
     lines.push(line(mark, format!("cluster  {clusters}")));
-    lines.extend(overview.votes.map(votes));
+    lines.extend(summary.votes.map(votes));
     lines
 }
 
@@ -148,11 +130,11 @@ fn votes(votes: Votes) -> Line {
 
 const HEADINGS: [&str; 6] = ["MEMBER", "OF", "ROLE", "READY", "ETCD", "ID"];
 
-fn members(overview: &Overview, ages: Ages) -> Vec<Line> {
-    if overview.members.is_empty() {
+fn members(summary: &Summary, ages: Ages) -> Vec<Line> {
+    if summary.members.is_empty() {
         return Vec::new();
     }
-    let rows = [HEADINGS.map(str::to_owned)].into_iter().chain(overview.members.iter().map(row));
+    let rows = [HEADINGS.map(str::to_owned)].into_iter().chain(summary.members.iter().map(row));
     let mut rows = aligned(&rows.map(Vec::from).collect::<Vec<_>>(), &[]).into_iter();
     let heading = line(Mark::Title, rows.next().unwrap_or_default());
     let member_lines = |(member, row): (&Member, String)| {
@@ -164,7 +146,7 @@ fn members(overview: &Overview, ages: Ages) -> Vec<Line> {
         let first = line(mark, row);
         [first].into_iter().chain(details(member, ages)).collect::<Vec<_>>()
     };
-    [heading].into_iter().chain(overview.members.iter().zip(rows).flat_map(member_lines)).collect()
+    [heading].into_iter().chain(summary.members.iter().zip(rows).flat_map(member_lines)).collect()
 }
 
 fn row(member: &Member) -> [String; 6] {
@@ -253,18 +235,8 @@ fn operation(operation: &Operation, ages: Ages) -> Line {
     line(mark, format!("  {title} {state} since {}{deadline}: {message}", since(time, ages)))
 }
 
-/// Lists the conditions with a problem. What members wait for is shown with the members.
-pub(super) fn problems(overview: &Overview) -> impl Iterator<Item = OwnedCondition> {
-    let bad =
-        overview.conditions.iter().filter(|condition| condition.is_bad() && condition.kind != OF_MEMBERS);
-    bad.map(|condition| OwnedCondition {
-        message: without_hint(&condition.message).to_owned(),
-        ..condition.clone()
-    })
-}
-
-fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
-    let bad = problems(overview).map(|condition| {
+fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
+    let bad = problems(&summary.conditions).map(|condition| {
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
         line(
@@ -282,8 +254,8 @@ fn conditions(overview: &Overview, ages: Ages) -> Vec<Line> {
 }
 
 /// Names the section of the manual for each condition with a problem, those of an outage first.
-fn steps(overview: &Overview) -> impl Iterator<Item = Line> {
-    let bad = || overview.conditions.iter().filter(|condition| condition.is_bad());
+fn steps(summary: &Summary) -> impl Iterator<Item = Line> {
+    let bad = || summary.conditions.iter().filter(|condition| condition.is_bad());
     explanations()
         .filter(move |it| {
             bad().any(|condition| {
@@ -293,13 +265,8 @@ fn steps(overview: &Overview) -> impl Iterator<Item = Line> {
         .filter_map(|it| Some(line(Mark::Plain, format!("  {}: {}", it.id, it.steps?))))
 }
 
-/// Removes the hint that leads people here.
-pub(super) fn without_hint(message: &str) -> &str {
-    message.split(SEE_STATUS).next().unwrap_or(message).trim_end_matches([';', ' '])
-}
-
-fn errors(overview: &Overview, ages: Ages) -> Vec<Line> {
-    let errors = overview.errors.iter().map(|error| {
+fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
+    let errors = summary.errors.iter().map(|error| {
         let since = since(&error.observed_at, ages);
         line(Mark::Bad, format!("  {} since {since}: {}", clean(&error.code), clean(&error.description)))
     });
@@ -307,31 +274,29 @@ fn errors(overview: &Overview, ages: Ages) -> Vec<Line> {
 }
 
 /// Lists the advice about a disaster, or all other advice.
-fn advice(
-    overview: &Overview,
-    recommendations: &[Recommendation],
-    about_disaster: bool,
-) -> impl Iterator<Item = Line> {
+fn advice(summary: &Summary, about_disaster: bool) -> impl Iterator<Item = Line> {
     let section = move |at: usize| {
-        let kind = &recommendations.get(at)?.kind;
+        let kind = &summary.recommendations.get(at)?.kind;
         DISASTERS.iter().find(|(disaster, _)| disaster == kind).map(|(_, section)| section)
     };
-    overview
+    summary
         .advice
         .iter()
         .enumerate()
         .filter(move |(at, _)| section(*at).is_some() == about_disaster)
         .flat_map(move |(at, text)| {
-            let command =
-                recommendations.get(at).map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
+            let command = summary
+                .recommendations
+                .get(at)
+                .map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
             let steps =
                 section(at).map(|it| line(Mark::Plain, format!("  all steps: docs/troubleshooting.md#{it}")));
             std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command).chain(steps)
         })
 }
 
-fn events(overview: &Overview, ages: Ages) -> Vec<Line> {
-    let Some(events) = &overview.events else {
+fn events(summary: &Summary, ages: Ages) -> Vec<Line> {
+    let Some(events) = &summary.events else {
         return vec![line(Mark::Waiting, "events can't be listed with this user's permissions")];
     };
     titled("last events", events.iter().map(|event| event_line(event, ages)))

@@ -61,7 +61,7 @@ impl<'a> Report<'a> {
             .await;
 
         let server = Target::all("get", "version").call(named.cluster.client.apiserver_version()).await;
-        let members = summary.iter().flat_map(|summary| &summary.overview.members);
+        let members = summary.iter().flat_map(|summary| &summary.members);
         let images = pods
             .iter()
             .chain(&shared)

@@ -5,9 +5,11 @@ use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use k8s_openapi::api::events::v1::Event;
 use kube::Api;
 use kube::api::ListParams;
+use serde_json::json;
 
 use super::{Named, RemoteError};
-use crate::controller::{Etcd, Pod, render};
+use crate::controller::observe::Pod;
+use crate::controller::{Etcd, render};
 use crate::etcd::KIND;
 use crate::kubernetes::Target;
 use crate::overview::Summary;
@@ -43,7 +45,7 @@ impl Named {
         let pods: Api<KubernetesPod> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
         let labelled = ListParams::default().labels(&render::selector(&etcd.name));
         let pods = self.all("list", "pods").call(pods.list(&labelled)).await?;
-        Ok(pods.items.iter().filter_map(|pod| Pod::read(pod, etcd, set)).collect())
+        Ok(pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect())
     }
 
     /// Lists events. Returns `None` if the user may not list them, because the rest is still useful.

@@ -3,11 +3,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod as KubernetesPod};
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::{Api, ResourceExt as _};
-use serde::Deserialize as _;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::cache::{Key, Name};
 use super::client::Namespaced;
@@ -19,14 +18,14 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
 use crate::controller::observe::source_set::{SourceSet, leaving, place};
-use crate::controller::observe::{Claim, ClaimFacts, Inputs, LiveObject, Pod, PodFacts, clusters};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, clusters};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Destination, Frozen, Installation, claim_name, names, selector, verification_name,
 };
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use crate::kubernetes::{CallError, Target};
-use crate::member::{ClusterId, Config, MEMBER_REPORT};
+use crate::member::{ClusterId, Config};
 
 pub(super) struct Collector<'a> {
     pub(super) api: Namespaced<'a>,
@@ -45,7 +44,7 @@ impl Collector<'_> {
         self.secrets(&mut inputs).await?;
         self.platform(&mut inputs).await?;
         let (etcd, tasks) = (&inputs.etcd, &self.watches.ops_tasks);
-        inputs.last_reports = self.watches.last_reports.of(&etcd.namespace, &etcd.name);
+        inputs.last_reports = self.watches.last_reports.of(&etcd.key());
         // Few Etcds have the CronJob, so they aren't watched.
         if etcd.spec.backup.verification_schedule.is_some()
             || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
@@ -55,8 +54,8 @@ impl Collector<'_> {
                 Err(error) => inputs.verification_fault = Some(error.to_string()),
             }
         }
-        let own = Key::Etcd((etcd.namespace.clone(), etcd.name.clone()));
-        inputs.set_tasks(tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect()));
+        let own = Key::Etcd(etcd.key());
+        inputs.tasks = tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect());
         Ok(Inputs { now: Timestamp::now(), ..inputs })
     }
 
@@ -81,21 +80,18 @@ impl Collector<'_> {
         let all = match &inputs.inventory {
             Some(inventory) => inventory.pods.clone(),
             None if self.is_fresh => self.api.list(Resource::Pod, &selector(&etcd.name)).await?,
-            None => self.watches.pods.find(&Key::Etcd((etcd.namespace.clone(), etcd.name.clone()))),
+            None => self.watches.pods.find(&Key::Etcd(etcd.key())),
         };
-        for whole in all {
-            let (Ok(typed), set) = (KubernetesPod::deserialize(&whole), inputs.stateful_set()) else {
-                continue;
-            };
-            let Some(mut pod) = Pod::read(&typed, etcd, set.map_or("", |set| &set.uid)) else { continue };
+        let set = inputs.stateful_set().map(|set| set.uid.as_str());
+        let read = |whole| {
+            let mut pod = Pod::read(whole, etcd, set.unwrap_or_default())?;
             let is_outdated =
                 set.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
             // What is being deleted isn't updated.
-            pod.outdated = (is_outdated && !etcd.is_terminating).then(|| whole.clone());
-            let report = typed.annotations().get(MEMBER_REPORT).filter(|_| pod.report().is_some());
-            inputs.details.insert(pod.name.clone(), PodFacts::read(&typed, whole, report));
-            inputs.pods.push(pod);
-        }
+            pod.outdated = (is_outdated && !etcd.is_terminating).then(|| Value::clone(&pod.whole));
+            Some(pod)
+        };
+        inputs.pods = all.into_iter().filter_map(read).collect();
         inputs.pods.sort_by_key(|pod| pod.ordinal);
         Ok(())
     }
@@ -118,19 +114,10 @@ impl Collector<'_> {
                     }
                     known => known,
                 };
-            let read = |found: PersistentVolumeClaim| {
-                Some((
-                    pod,
-                    ClaimFacts::new(
-                        Claim::read(&found)?,
-                        found.spec.and_then(|spec| spec.storage_class_name),
-                    ),
-                ))
-            };
-            inputs.claims.extend(found.and_then(read));
+            inputs.claims.extend(found.as_ref().and_then(Claim::read).map(|claim| (pod, claim)));
         }
         for pod in &mut inputs.pods {
-            pod.claim = inputs.claims.get(&pod.name).map(|found| found.claim.clone());
+            pod.claim = inputs.claims.get(&pod.name).cloned();
         }
         Ok(())
     }
@@ -149,14 +136,12 @@ impl Collector<'_> {
         }
         let own: BTreeSet<ClusterId> =
             inputs.pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
-        for name in self.watches.related_names(&inputs.etcd, &own) {
-            let current =
-                if self.is_fresh { self.current(&name).await? } else { self.watches.current(&name) };
-            let Some((related, neighbour)) = self.watches.related_etcd(&name, &current) else { continue };
-            inputs.related_etcds.push(related);
-            inputs.neighbours.extend(neighbour);
+        let names = self.watches.related_names(&inputs.etcd, &own);
+        for name in &names {
+            let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
+            inputs.related_etcds.extend(self.watches.related_etcd(name, current));
         }
-        self.watches.related.note(&inputs.etcd, &inputs.related_etcds);
+        self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
     }
 
@@ -164,11 +149,7 @@ impl Collector<'_> {
         let api = Namespaced { client: self.api.client, namespace };
         // In this order, an admitted eviction shows in one of the two.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
-        let pods = api.list(Resource::Pod, &selector(name)).await?;
-        Ok(Current {
-            budget,
-            pods: pods.iter().filter_map(|pod| KubernetesPod::deserialize(pod).ok()).collect(),
-        })
+        Ok(Current { budget, pods: api.list(Resource::Pod, &selector(name)).await? })
     }
 
     /// Without the permission for Secrets, everything else still works.

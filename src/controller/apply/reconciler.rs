@@ -1,6 +1,6 @@
 //! Runs reconciliations against the API server, and keeps what outlasts one.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -99,7 +99,7 @@ impl Reconciler {
                 Ok(Action::requeue(time))
             }
             Again::After(_) | Again::Never => {
-                self.forget(name);
+                self.forget(&name);
                 Ok(Action::await_change())
             }
         }
@@ -134,10 +134,10 @@ impl Reconciler {
     }
 
     /// Forgets an Etcd that is gone.
-    fn forget(&self, name: Name) {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner).remove(&name);
-        self.watches.last_reports.forget(&name.0, &name.1);
-        self.watches.related.note(&Etcd { namespace: name.0, name: name.1, ..Etcd::default() }, &[]);
+    fn forget(&self, name: &Name) {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
+        self.watches.last_reports.forget(name);
+        self.watches.related.note(name, &BTreeSet::new());
     }
 
     fn remember<T>(&self, name: &Name, with: impl FnOnce(&mut Backoff, &mut Memory) -> T) -> T {

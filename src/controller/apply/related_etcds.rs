@@ -1,26 +1,24 @@
 //! Finds other Etcds with members in the same cluster, or that join the same one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use kube::core::DynamicObject;
+use serde_json::Value;
 
 use super::cache::{Key, Name};
 use super::index::source;
 use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{Neighbour, Pod, RelatedEtcd};
+use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::{Pod, RelatedEtcd};
 use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct Current {
     pub(super) budget: Option<DynamicObject>,
-    pub(super) pods: Vec<KubernetesPod>,
+    pub(super) pods: Vec<Value>,
 }
-
-/// A related Etcd, with more about it if it can be read.
-pub(super) type Related = (RelatedEtcd, Option<Neighbour>);
 
 impl Watches {
     /// Finds Etcds whose members share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by
@@ -37,7 +35,7 @@ impl Watches {
         for url in spec.chain(joined).flat_map(|member| &member.peer_urls) {
             names.append(&mut self.etcds.names(&source(url)));
         }
-        names.remove(&(etcd.namespace.clone(), etcd.name.clone()));
+        names.remove(&etcd.key());
         names
     }
 
@@ -46,23 +44,22 @@ impl Watches {
         Current { budget, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 
-    pub(super) fn related_etcd(&self, (namespace, name): &Name, current: &Current) -> Option<Related> {
-        let etcd = Etcd::read(&self.etcds.get(namespace, name)?);
-        let title = format!("{namespace}/{name}");
-        let Ok(etcd) = etcd else {
-            let unhealthy = Some(format!("the Etcd {title}, of the same cluster, can't be read"));
-            return Some((RelatedEtcd { etcd: title, unhealthy, members: BTreeMap::new() }, None));
+    pub(super) fn related_etcd(&self, (namespace, name): &Name, current: Current) -> Option<RelatedEtcd> {
+        let Ok(etcd) = Etcd::read(&self.etcds.get(namespace, name)?) else {
+            let etcd = format!("{namespace}/{name}");
+            let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
+            let absences = vec![Absence::new(String::new(), Cause::Pod, why)];
+            return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
         let set = self
             .object(Kind::StatefulSet, namespace, name)
             .and_then(|set| set.metadata.uid)
             .unwrap_or_default();
-        let pods: Vec<Pod> = current.pods.iter().filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
+        let pods: Vec<Pod> = current.pods.into_iter().filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
         let config =
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
         let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
-        let neighbour = Neighbour::new(&etcd, &pods, budget.as_ref());
-        Some((RelatedEtcd::new(&etcd, config.as_ref(), &pods), Some(neighbour)))
+        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref()))
     }
 }
 
@@ -72,6 +69,8 @@ fn config_in(map: &DynamicObject) -> Option<Config> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use kube::runtime::watcher::Event;
     use serde_json::{Value, json};
 
@@ -160,7 +159,7 @@ mod tests {
             }
         }
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
-        names.iter().map(|name| watches.related_etcd(name, &watches.current(name)).unwrap().0).collect()
+        names.iter().map(|name| watches.related_etcd(name, watches.current(name)).unwrap()).collect()
     }
 
     #[test]
@@ -169,7 +168,7 @@ mod tests {
         let found = seen(two(), &[pod("two", 9, |_| {})], &[config("two")]);
         let url = "http://two-0.two-peer.shop.svc:2380".to_owned();
         let members = BTreeMap::from([("two-0".to_owned(), vec![url])]);
-        assert_eq!(found, [RelatedEtcd { etcd: "shop/two".to_owned(), unhealthy: None, members }]);
+        assert_eq!(found, [RelatedEtcd { etcd: "shop/two".to_owned(), members, ..RelatedEtcd::default() }]);
         assert!(
             seen(etcd("two", "http://other:2380", &[]), &[pod("two", 8, |_| {})], &[config("two")])
                 .is_empty()
@@ -181,7 +180,7 @@ mod tests {
         let two = || etcd("two", "http://other:2380", &["two-0"]);
         assert_eq!(seen(two(), &[pod("two", 9, |_| {})], &[]).len(), 1);
         let asleep = seen(two(), &[], &[record("two", "9")]);
-        assert!(asleep[0].unhealthy.as_deref().unwrap().contains("two-0 of the Etcd shop/two"), "{asleep:?}");
+        assert!(asleep[0].absences[0].why.contains("two-0 of the Etcd shop/two"), "{asleep:?}");
         assert!(seen(two(), &[], &[record("two", "8")]).is_empty());
     }
 
@@ -196,7 +195,7 @@ mod tests {
         ];
         for (said, change) in cases {
             let found = seen(etcd("two", "http://src:2380", &["two-0"]), &[pod("two", 9, change)], &[]);
-            let unhealthy = found[0].unhealthy.clone().unwrap_or_default();
+            let unhealthy = &found[0].absences[0].why;
             assert!(unhealthy.contains("two-0") && unhealthy.contains(said), "{said}: {unhealthy}");
         }
     }

@@ -1,6 +1,6 @@
 //! What is watched: Etcds, and every object with the controller's label.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,9 +19,7 @@ use super::cache::{Cache, Key, Keys, Name, name_of};
 use super::client::etcds;
 use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
-use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::observe::RelatedEtcd;
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
 use crate::kubernetes::watch_failed;
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
@@ -55,17 +53,17 @@ pub(super) struct RelatedEtcds(Arc<Mutex<HashMap<EtcdRef, Vec<EtcdRef>>>>);
 
 type EtcdRef = ObjectRef<DynamicObject>;
 
+fn reference((namespace, name): &Name) -> EtcdRef {
+    ObjectRef::new_with(name, etcds()).within(namespace)
+}
+
 impl RelatedEtcds {
-    pub(super) fn note(&self, etcd: &Etcd, related: &[RelatedEtcd]) {
-        let reference = |namespace: &str, name: &str| ObjectRef::new_with(name, etcds()).within(namespace);
-        let names = related.iter().filter_map(|related| related.etcd.split_once('/'));
-        let related: Vec<EtcdRef> = names.map(|(namespace, name)| reference(namespace, name)).collect();
-        let (own, mut all) =
-            (reference(&etcd.namespace, &etcd.name), self.0.lock().unwrap_or_else(PoisonError::into_inner));
+    pub(super) fn note(&self, etcd: &Name, related: &BTreeSet<Name>) {
+        let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if related.is_empty() {
-            all.remove(&own);
+            all.remove(&reference(etcd));
         } else {
-            all.insert(own, related);
+            all.insert(reference(etcd), related.iter().map(reference).collect());
         }
     }
 
@@ -86,29 +84,25 @@ impl RelatedEtcds {
 #[derive(Clone, Default)]
 pub(super) struct LastReports(Arc<Mutex<ByEtcd>>);
 
-/// By namespace and name of the Etcd, and then by pod.
-type ByEtcd = HashMap<(String, String), BTreeMap<String, SeenStarts>>;
+/// By Etcd, and then by pod.
+type ByEtcd = HashMap<Name, BTreeMap<String, SeenStarts>>;
 
 impl LastReports {
     fn note(&self, pod: &DynamicObject) -> Option<()> {
         let metadata = &pod.metadata;
         let report =
             Report::read(crate::renamed::annotation(metadata.annotations.as_ref(), MEMBER_REPORT)?).ok()?;
-        let etcd = metadata.labels.as_ref()?.get(PART_OF)?.clone();
-        let key = (metadata.namespace.clone()?, etcd);
-        self.all().entry(key).or_default().insert(metadata.name.clone()?, report.seen()?);
+        self.all().entry(belongs_to(pod)?).or_default().insert(metadata.name.clone()?, report.seen()?);
         Some(())
     }
 
     /// Of an Etcd's pods, by pod.
-    pub(super) fn of(&self, namespace: &str, etcd: &str) -> Vec<(String, SeenStarts)> {
-        let all = self.all();
-        let pods = all.get(&(namespace.to_owned(), etcd.to_owned()));
-        pods.into_iter().flatten().map(|(pod, seen)| (pod.clone(), *seen)).collect()
+    pub(super) fn of(&self, etcd: &Name) -> Vec<(String, SeenStarts)> {
+        self.all().get(etcd).cloned().into_iter().flatten().collect()
     }
 
-    pub(super) fn forget(&self, namespace: &str, etcd: &str) {
-        self.all().remove(&(namespace.to_owned(), etcd.to_owned()));
+    pub(super) fn forget(&self, etcd: &Name) {
+        self.all().remove(etcd);
     }
 
     fn all(&self) -> std::sync::MutexGuard<'_, ByEtcd> {
@@ -232,7 +226,7 @@ fn watched(
             Event::Init | Event::InitDone => None,
         };
         then(event);
-        ready(etcd.map(|(namespace, name)| Ok(ObjectRef::new_with(&name, etcds()).within(&namespace).into())))
+        ready(etcd.map(|etcd| Ok(reference(&etcd).into())))
     });
     (cache, touched.boxed())
 }

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::Observed;
+use crate::controller::observe::Derived;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
@@ -23,7 +23,7 @@ const OVERLAP_SECONDS: u64 = 3600;
 
 /// Moves the client port one step towards valid Secrets. Returns `None` if it can have them at once.
 pub(super) fn advance(
-    observed: &Observed,
+    observed: &Derived,
     (secrets, config): (Secrets<'_>, &Config),
     side: &mut Side,
     wanted: &SecretNames,

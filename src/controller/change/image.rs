@@ -3,7 +3,7 @@
 //! etcd's downgrade.
 
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
-use crate::controller::observe::Observed;
+use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
 use crate::controller::render::image;
 use crate::etcd::Minor;
@@ -13,7 +13,7 @@ use crate::etcd::operation::{Stage, State};
 pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
 
 /// Returns the earlier minor that the spec wants, while the pod template has the later one.
-pub(in crate::controller) fn downgrade_target(observed: &Observed) -> Option<Minor> {
+pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Minor> {
     let before = Minor::of_image(observed.stateful_set().and_then(|set| image(&set.object))?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier minor, so has the cluster: an update is only taken back.
@@ -21,7 +21,7 @@ pub(in crate::controller) fn downgrade_target(observed: &Observed) -> Option<Min
     (observed.etcd.spec.etcd.allow_downgrade && before.can_go_back_to(after) && !is_there).then_some(after)
 }
 
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     observed.target.image = retained(observed).map(|(image, _)| image.to_owned());
 }
 
@@ -30,7 +30,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 }
 
 /// Returns the image that stays until every member has reported that the wanted etcd can read its log, and a full snapshot is taken.
-fn retained(observed: &Observed) -> Option<(&str, Progress)> {
+fn retained(observed: &Derived) -> Option<(&str, Progress)> {
     let current = observed.stateful_set().and_then(|set| image(&set.object))?;
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;

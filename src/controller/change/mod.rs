@@ -35,29 +35,28 @@ pub(super) mod verification;
 
 use strum::IntoEnumIterator as _;
 
-use super::observe::Observed;
+use super::observe::{Derived, Observed};
 use super::plan::{Draft, Mechanism, Plan, Progress};
 
-/// Each builds on the earlier ones. Those after `objects` hold back a part of what it has rendered.
-const SHAPES: [fn(&mut Observed); 11] = [
-    operation::shape,
-    autoscaling::shape,
-    snapshot_first::shape,
-    size::shape,
-    image::shape,
-    timing::shape,
-    tls::shape,
-    operation::shape_users,
-    objects::shape,
-    upgrade::shape,
-    template::shape,
-];
+/// Works out the target, and renders it. Each step builds on the earlier ones.
+pub(super) fn shape(mut derived: Derived) -> Observed {
+    operation::shape(&mut derived);
+    autoscaling::shape(&mut derived);
+    snapshot_first::shape(&mut derived);
+    size::shape(&mut derived);
+    image::shape(&mut derived);
+    timing::shape(&mut derived);
+    let mut security = tls::shape(&mut derived);
+    operation::shape_users(&mut derived, &mut security);
 
-/// Works out the target, and renders it.
-pub(super) fn shape(observed: &mut Observed) {
-    for shape in SHAPES {
-        shape(observed);
-    }
+    let mut rendered = objects::render(&derived, &derived.target);
+    // These two hold back a part of what is rendered.
+    let (upgrade, template) = match &mut rendered {
+        Ok(all) => (upgrade::shape(&derived, all), template::shape(&derived, all)),
+        Err(_) => (derived.etcd.status.upgrade.clone(), None),
+    };
+    let (next_template, refusal) = template.unzip();
+    Observed { derived, security, rendered, next_template, refusal: refusal.flatten(), upgrade }
 }
 
 /// When a mechanism decides, and by which function.

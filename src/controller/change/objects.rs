@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::controller::diff::{differences, with_hash};
 use crate::controller::kind::Kind;
-use crate::controller::observe::{LiveObject, Observed};
+use crate::controller::observe::{Derived, LiveObject, Observed};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
@@ -14,10 +14,6 @@ use crate::controller::render::{
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::at;
 use crate::member::ClusterRecord;
-
-pub(super) fn shape(observed: &mut Observed) {
-    observed.rendered = render(observed, &observed.target);
-}
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let mut problems = Vec::new();
@@ -92,7 +88,7 @@ pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, String> 
 }
 
 /// Nothing can be rendered while the members' present configuration can't be read.
-fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendered>, Problem> {
+pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered>, Problem> {
     if let Some(fault) = &observed.unreadable_config {
         return Err(Problem::new(ProblemCode::ConfigMap, fault.clone()));
     }
@@ -128,7 +124,7 @@ fn render(observed: &Observed, target: &Target) -> Result<Vec<Rendered>, Problem
 }
 
 /// Whether there are to be pods, and none would have to restart for access to the backup.
-fn all_can_restore(observed: &Observed) -> bool {
+fn all_can_restore(observed: &Derived) -> bool {
     let mut outdated = observed.pods.iter().filter_map(|pod| pod.outdated.as_ref());
     observed.target.pods > 0 && outdated.all(|pod| can_restore(&json!({"spec": {"template": pod}})))
 }

@@ -1,9 +1,9 @@
 //! Which pod restarts next, and what that costs the cluster: for rollouts, restarts on request, and repairs during a deletion.
 
 use super::snapshot_first::awaited_snapshot;
-use super::tls::{failed_handshake, handshake_of};
+use super::tls::failed_handshake;
 use crate::controller::observe::membership::has_lost_quorum;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::image;
 use crate::controller::safeguard::Safeguard;
@@ -40,14 +40,13 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(why) = image_jumps(observed).or_else(hazard).or_else(|| failed_handshake(observed)) {
         return Err(Progress::Stalled(why));
     }
-    let next = pods().max_by_key(|pod| {
-        (handshake_of(observed, pod).is_some(), pod.role() != Some(Role::Leader), pod.ordinal)
-    });
+    let next = pods()
+        .max_by_key(|pod| (pod.failed_handshake().is_some(), pod.role() != Some(Role::Leader), pod.ordinal));
     next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
 }
 
 /// Proposes to restart or resize a pod. `priority` applies if its member is healthy.
-pub(super) fn propose(observed: &Observed, pod: &Pod, write: Write, priority: Priority) -> Proposal {
+pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Priority) -> Proposal {
     if is_no_member(observed, pod) || is_down(observed, pod) {
         return Proposal::new(write, Cost::Nothing, Priority::Repair);
     }
@@ -59,7 +58,7 @@ pub(super) fn propose(observed: &Observed, pod: &Pod, write: Write, priority: Pr
 }
 
 /// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
-pub(super) fn is_down(observed: &Observed, pod: &Pod) -> bool {
+pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
     // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
     let is_unready = |pod: &Pod| Some(pod.revision.as_str()) == observed.revision() && !pod.is_ready;
     let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
@@ -70,7 +69,7 @@ pub(super) fn is_down(observed: &Observed, pod: &Pod) -> bool {
 
 /// Whether the cluster has no quorum to lose, and the present template may be the correction. etcd must start with it, and another
 /// minor corrects nothing.
-fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
+fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let mut current =
         observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_stranded(other));
@@ -86,12 +85,12 @@ fn may_restore_quorum(observed: &Observed, pod: &Pod) -> bool {
 }
 
 /// Whether a pod isn't ready, and may restart if it is the only such one.
-pub(super) fn needs_repair(observed: &Observed, pod: &Pod) -> bool {
+pub(super) fn needs_repair(observed: &Derived, pod: &Pod) -> bool {
     !pod.is_ready && pod.role() != Some(Role::Learner) && image_jumps(observed).is_none()
 }
 
 /// Whether a pod has no member. One that holds a bootstrap permit is about to have one.
-fn is_no_member(observed: &Observed, pod: &Pod) -> bool {
+fn is_no_member(observed: &Derived, pod: &Pod) -> bool {
     if observed.record.is_none() && pod.permit.is_some() {
         return false;
     }
@@ -99,7 +98,7 @@ fn is_no_member(observed: &Observed, pod: &Pod) -> bool {
 }
 
 /// Names a member that runs an etcd from which the wanted image is more than one minor away: etcd supports no more.
-fn image_jumps(observed: &Observed) -> Option<String> {
+fn image_jumps(observed: &Derived) -> Option<String> {
     let image = observed.wanted_image()?;
     let wanted = Minor::of_image(image)?;
     observed.pods.iter().find_map(|pod| {

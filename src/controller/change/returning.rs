@@ -1,6 +1,6 @@
 //! A change is complete once every member has a pod, and has started in it.
 
-use crate::controller::observe::Observed;
+use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
 use crate::controller::safeguard::Safeguard;
 use crate::member::WaitReason;
@@ -18,7 +18,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 }
 
 /// Says how far a member is that hasn't returned.
-pub(super) fn of_member(observed: &Observed, ordinal: u32) -> Option<Progress> {
+pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
     let Some(pod) = observed.pod(ordinal) else {
         let name = format!("{}-{ordinal}", observed.etcd.name);
         return Some(match observed.check_successor(&name) {

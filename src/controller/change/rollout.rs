@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use super::restart::{check_replaceable, next_pod, propose};
+use super::upgrade::awaits_turn;
 use crate::controller::observe::resize::{RESIZING, Resize, resize};
 use crate::controller::observe::{NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Proposal, Write};
@@ -64,7 +65,9 @@ fn next_update(observed: &Observed) -> Result<(Proposal, String), Progress> {
 
 /// While an upgrade waits for its turn, a healthy pod only gets other resources.
 fn is_due(observed: &Observed, pod: &Pod) -> bool {
-    !observed.awaits_turn || !pod.is_ready || pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
+    !awaits_turn(observed.upgrade.as_ref())
+        || !pod.is_ready
+        || pod.outdated.is_some() && !observed.differs_in(pod, POD_HASH)
 }
 
 /// Why a pod has to be replaced; nothing if it is up to date.

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 
 use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
-use crate::controller::observe::{Observed, ReportState};
+use crate::controller::observe::{Derived, ReportState};
 use crate::controller::render::Target;
 use crate::member::MemberId;
 
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     let is_held = observed.succession().and_then(|succession| succession.pods(&observed.etcd)).is_some();
     if observed.etcd.spec.replicas > 0 && !is_held {
         observed.target.pods = needed_pods(observed);
@@ -23,7 +23,7 @@ pub(super) fn shape(observed: &mut Observed) {
 }
 
 /// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
-fn needed_pods(observed: &Observed) -> u32 {
+fn needed_pods(observed: &Derived) -> u32 {
     let wanted = observed.target.members;
     if !has_begun(observed) {
         return wanted;
@@ -38,7 +38,7 @@ fn needed_pods(observed: &Observed) -> u32 {
 }
 
 /// Whether a cluster was formed or joined, or may be at any moment.
-fn has_begun(observed: &Observed) -> bool {
+fn has_begun(observed: &Derived) -> bool {
     let status = &observed.etcd.status;
     observed.cluster_record().is_some()
         || status.bootstrap_attempt.is_some()
@@ -47,12 +47,12 @@ fn has_begun(observed: &Observed) -> bool {
 }
 
 /// Whether the members' configuration says already how many remain, so that no other member joins any more.
-fn is_told(observed: &Observed, wanted: u32) -> bool {
+fn is_told(observed: &Derived, wanted: u32) -> bool {
     observed.config().is_some_and(|config| !config.wants(wanted))
 }
 
 /// Whether the member with this ordinal is out of the cluster for good, and the others have seen that.
-fn is_out(observed: &Observed, ordinal: u32, is_told: bool) -> bool {
+fn is_out(observed: &Derived, ordinal: u32, is_told: bool) -> bool {
     let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
     let id = observed.member_id(ordinal);
     // Without an agent, nothing can add a member. One that starts now reads the configuration first.
@@ -67,7 +67,7 @@ fn is_out(observed: &Observed, ordinal: u32, is_told: bool) -> bool {
 
 /// Whether a member that answers lists this one, or a member that never started and may be this one. If there is a cluster and
 /// none answers, the list may contain it.
-fn is_listed(observed: &Observed, name: &str, id: Option<MemberId>) -> bool {
+fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     let has_cluster = observed.cluster_record().is_some() || !observed.etcd.status.members.is_empty();
     if has_cluster && seen_in_cluster(observed).next().is_none() {
         return true;

@@ -4,8 +4,8 @@
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Observed, Pod};
-use crate::controller::ops_task::{KnownTask, snapshot_time};
+use crate::controller::observe::{Derived, Observed, Pod};
+use crate::controller::ops_task::{OpsTask, snapshot_time};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::{Destination, image};
@@ -33,7 +33,7 @@ enum Change {
 }
 
 /// Keeps the pods of an Etcd that is to hibernate.
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     if let Some(SnapshotFirst { change: Change::Hibernation(pods), is_awaited: true, .. }) =
         SnapshotFirst::of(observed)
     {
@@ -48,14 +48,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 }
 
 /// Says for which snapshot a change waits.
-pub(super) fn awaited_snapshot(observed: &Observed) -> Option<String> {
+pub(super) fn awaited_snapshot(observed: &Derived) -> Option<String> {
     SnapshotFirst::of(observed)?.why()
 }
 
 impl SnapshotFirst {
     /// Returns the snapshot to take before the change that the spec asks for.
-    fn of(observed: &Observed) -> Option<Self> {
-        let (etcd, tasks) = (&observed.etcd, observed.ops_tasks.as_ref()?);
+    fn of(observed: &Derived) -> Option<Self> {
+        let (etcd, tasks) = (&observed.etcd, observed.tasks.as_ref()?);
         let is_held = observed.succession().and_then(|succession| succession.pods(etcd)).is_some();
         if etcd.is_terminating || is_held || !matches!(Destination::of(etcd), Destination::Store(..)) {
             return None;
@@ -66,8 +66,8 @@ impl SnapshotFirst {
             Change::Update(minor) => format!("etcd-{minor}"),
         };
         let task = snapshot_task(etcd, &format!("before-{name}"));
-        let (is_requested, is_awaited) = match tasks.get(&task) {
-            Some(known) if known.has_ended || is_late(observed, known) => return None,
+        let (is_requested, is_awaited) = match tasks.iter().find(|known| known.name == task) {
+            Some(known) if !known.is_active() || is_late(observed, known) => return None,
             Some(_) => (true, true),
             None if !observed.pods.iter().any(Pod::can_take_snapshot) => return None,
             None => (false, observed.failure(ProblemCode::CreateOpsTask).is_none()),
@@ -95,13 +95,13 @@ pub(in crate::controller) fn snapshot_task(etcd: &Etcd, occasion: &str) -> Strin
 }
 
 /// Whether a snapshot has taken longer than it may, perhaps since others are taken first.
-fn is_late(observed: &Observed, task: &KnownTask) -> bool {
+fn is_late(observed: &Derived, task: &OpsTask) -> bool {
     let passed = observed.now.as_second().saturating_sub(task.created.as_second());
     u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&observed.etcd))
 }
 
 impl Change {
-    fn of(observed: &Observed, set: &Value) -> Option<Self> {
+    fn of(observed: &Derived, set: &Value) -> Option<Self> {
         if observed.etcd.spec.replicas == 0 {
             let pods = set.pointer("/spec/replicas")?.as_u64()?;
             let pods = u32::try_from(pods).ok().filter(|pods| *pods > 0)?;
@@ -116,7 +116,7 @@ impl Change {
 }
 
 /// Names a member whose log etcd of the minor `after` can't read, or may not be able to read.
-pub(super) fn unreadable_log(observed: &Observed, before: Minor, after: Minor) -> Option<String> {
+pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) -> Option<String> {
     if !before.reads_v2() || after.reads_v2() {
         return None;
     }

@@ -6,27 +6,24 @@ use serde_json::{Value, json};
 use crate::controller::diff::contains;
 use crate::controller::etcd::without_nulls;
 use crate::controller::kind::Kind;
-use crate::controller::observe::Observed;
+use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Need, Plan, Progress};
-use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, annotation};
+use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered, annotation};
 use crate::etcd::raw::at;
 
-pub(super) fn shape(observed: &mut Observed) {
-    if !observed.has_members || observed.etcd.is_terminating {
-        return;
-    }
-    let Some((wanted, live)) = observed.rendered(Kind::StatefulSet).zip(observed.stateful_set()) else {
-        return;
-    };
-    if observed.adjustments.is_applied(&wanted.object, &live.object) {
-        return;
+/// Returns the template that the StatefulSet has yet to get, and why no pod could be created from it. The present one then stays.
+pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<(Value, Option<String>)> {
+    let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
+    let is_applied = observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
+    if !observed.has_members || observed.etcd.is_terminating || is_applied {
+        return None;
     }
     let template = at(&wanted.object, "spec.template").clone();
-    observed.refusal = observed.check_template(&template).err();
-    observed.next_template = Some(template);
-    if observed.refusal.is_some() {
-        keep_template(observed, |_, _| {});
+    let refusal = observed.check_template(&template).err();
+    if refusal.is_some() {
+        keep_template(observed, rendered, |_, _| {});
     }
+    Some((template, refusal))
 }
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
@@ -42,16 +39,19 @@ pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
 }
 
 /// Gives the rendered StatefulSet the present template. `update` may take something over into it from the rendered one.
-pub(super) fn keep_template(observed: &mut Observed, update: impl FnOnce(&mut Value, &Value)) -> Option<()> {
-    let live = observed.stateful_set()?.object.clone();
-    let all = observed.rendered.as_mut().ok()?;
+pub(super) fn keep_template(
+    observed: &Derived,
+    all: &mut Vec<Rendered>,
+    update: impl FnOnce(&mut Value, &Value),
+) -> Option<()> {
+    let live = &observed.stateful_set()?.object;
     let set = &mut all.iter_mut().find(|object| object.kind == Kind::StatefulSet)?.object;
-    let images = [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(&live, name))));
+    let images = [AGENT_IMAGE, ETCD_IMAGE].into_iter().map(|name| (name, json!(annotation(live, name))));
     json_patch::merge(set, &json!({"metadata": {"annotations": images.collect::<Value>()}}));
     let template = set.pointer_mut("/spec/template")?;
-    let rendered = std::mem::replace(template, without_nulls(at(&live, "spec.template").clone()));
+    let rendered = std::mem::replace(template, without_nulls(at(live, "spec.template").clone()));
     update(template, &rendered);
-    if contains(&live, set) {
+    if contains(live, set) {
         all.retain(|object| object.kind != Kind::StatefulSet);
     }
     Some(())

@@ -3,22 +3,22 @@
 
 use serde_json::Value;
 
-use crate::controller::observe::Observed;
+use crate::controller::observe::Derived;
 use crate::controller::plan::Progress;
 use crate::controller::render::{current_revision, settings_of_pod, usable_settings};
 use crate::etcd::settings::{HEARTBEATS, times};
 
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     observed.target.times = intermediate(observed);
 }
 
-pub(super) fn next(observed: &Observed) -> Progress {
+pub(super) fn next(observed: &Derived) -> Progress {
     let why = "heartbeat-interval and election-timeout change one after the other";
     observed.target.times.map_or(Progress::Done, |_| Progress::Waits(why.to_owned()))
 }
 
 /// Returns both for the next pod template, if they differ from the spec's.
-fn intermediate(observed: &Observed) -> Option<[u64; 2]> {
+fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
     let set = &observed.stateful_set().filter(|_| !observed.pods.is_empty())?.object;
     let of = |pod: &Value| times(&settings_of_pod(pod));
     let (template, wanted) = (of(set.pointer("/spec/template")?), times(&usable_settings(&observed.etcd)));

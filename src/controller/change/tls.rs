@@ -7,7 +7,7 @@ use super::client_ca;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
 use crate::controller::render::protection::{
     Certificates, Credentials, Level, Port, Protection, SECURITY_HASH, Side,
@@ -19,9 +19,11 @@ use crate::member::{Authentication, ClusterId, Config, Scheme};
 /// How the condition `Supported` names a reference that an earlier release has ignored. Those releases stored it nowhere else.
 pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
 
-pub(super) fn shape(observed: &mut Observed) {
-    observed.security = Security::of(observed);
-    observed.target.protection = observed.security.next.clone();
+/// Gives the target its next protection.
+pub(super) fn shape(observed: &mut Derived) -> Security {
+    let security = Security::of(observed);
+    observed.target.protection = security.next.clone();
+    security
 }
 
 pub(super) fn next(observed: &Observed) -> Progress {
@@ -36,7 +38,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 }
 
 /// Whether a restart gives a member other TLS settings, or other CAs.
-pub(super) fn has_former_tls(observed: &Observed, pod: &Pod) -> bool {
+pub(super) fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
     observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
 }
 
@@ -48,19 +50,15 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
     let peers = &observed.security.next.peers;
     // After a change is taken back, the only member with other settings is the one that fails.
     let is_taken_back =
-        peers.before == Level::Tls && matches!(former[..], [pod] if handshake_of(observed, pod).is_some());
+        peers.before == Level::Tls && matches!(former[..], [pod] if pod.failed_handshake().is_some());
     if peers.level != Level::Tls || former.is_empty() || is_taken_back || !Safeguard::PeerHandshake.is_on() {
         return None;
     }
-    let (pod, why) = changed.into_iter().find_map(|pod| Some((pod, handshake_of(observed, pod)?)))?;
+    let (pod, why) = changed.into_iter().find_map(|pod| Some((pod, pod.failed_handshake()?)))?;
     Some(format!(
         "no other member gets the TLS settings of {}, which has no peer handshake yet: {why}",
         pod.name
     ))
-}
-
-pub(super) fn handshake_of<'a>(observed: &'a Observed, pod: &Pod) -> Option<&'a String> {
-    observed.security_of(pod)?.handshake.as_ref()
 }
 
 impl Side {
@@ -80,7 +78,7 @@ impl Side {
 
 /// What the next step of a port depends on.
 struct Switch<'a> {
-    observed: &'a Observed,
+    observed: &'a Derived,
     port: Port,
     secrets: Option<(Secrets<'a>, &'a Config)>,
     was_rolled_out: bool,
@@ -121,14 +119,14 @@ impl Switch<'_> {
 
     /// Whether members are being registered with the present peer URLs, by a permit or a join.
     fn is_forming(&self) -> bool {
-        let Observed { record, target, .. } = self.observed;
+        let Derived { record, target, .. } = self.observed;
         let has_begun = self.observed.etcd.status.bootstrap_attempt.is_some() || self.observed.is_joining();
         target.frozen.is_some() && !matches!(record, Some(Ok(_))) && has_begun
     }
 }
 
 impl Security {
-    fn of(observed: &Observed) -> Self {
+    fn of(observed: &Derived) -> Self {
         let (etcd, stored) =
             (&observed.etcd, observed.target.frozen.as_ref().map(|frozen| &frozen.protection));
         let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
@@ -165,7 +163,7 @@ impl Security {
             Some(format!(
                 "{} keeps its former certificates: {}",
                 pod.name,
-                observed.security_of(pod)?.rejected.as_ref()?
+                pod.security()?.rejected.as_ref()?
             ))
         });
         security.hazard = security.hazard.take().or(rejected);
@@ -259,7 +257,7 @@ impl Security {
 
     fn next_credentials(
         &mut self,
-        observed: &Observed,
+        observed: &Derived,
         secrets: Option<Secrets<'_>>,
         cluster: Option<ClusterId>,
     ) {
@@ -288,7 +286,7 @@ impl Security {
 }
 
 /// Whether all members are healthy, and have this protection.
-fn is_rolled_out(observed: &Observed, protection: &Protection) -> bool {
+fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
     let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
     let hash =
         set.pointer("/spec/template/metadata/annotations").and_then(|all| all.get(SECURITY_HASH)?.as_str());
@@ -303,10 +301,9 @@ fn is_rolled_out(observed: &Observed, protection: &Protection) -> bool {
 }
 
 /// Returns `Denied` if a voter reports it, and otherwise what all agree on. Members notice a change one after the other.
-fn reported_authentication(observed: &Observed) -> Option<Authentication> {
+fn reported_authentication(observed: &Derived) -> Option<Authentication> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter());
-    let all: Vec<Authentication> =
-        voters.filter_map(|pod| observed.security_of(pod)?.authentication).collect();
+    let all: Vec<Authentication> = voters.filter_map(|pod| pod.security()?.authentication).collect();
     let agreed = all.first().copied().filter(|first| all.iter().all(|other| other == first));
     all.iter().copied().find(|one| *one == Authentication::Denied).or(agreed)
 }

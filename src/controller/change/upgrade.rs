@@ -7,9 +7,9 @@ use serde_json::Value;
 use super::template::keep_template;
 use crate::controller::kind::Kind;
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
-use crate::controller::render::{POD_HASH, agent_image, annotation, hash};
+use crate::controller::render::{POD_HASH, Rendered, agent_image, annotation, hash};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Upgrade;
 use crate::etcd::raw::{at, items_of};
@@ -37,13 +37,12 @@ const RETURNS_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 const WITHOUT_RESTART: [&str; 5] =
     ["compact", "defragment", "lead", "onDemandSnapshot", "syncAuthentication"];
 
-/// Keeps the former agent in the template until the Etcd has its turn. Only CPU and memory change meanwhile.
-pub(super) fn shape(observed: &mut Observed) {
-    observed.upgrade = upgrade(observed);
-    let queued = observed.upgrade.as_ref().filter(|upgrade| upgrade.revision.is_some());
-    observed.awaits_turn = Turn::of(queued) == Some(Turn::Waiting);
-    if observed.awaits_turn && has_former_agent(observed) {
-        keep_template(observed, |kept, rendered| {
+/// Returns the next `status.upgrade`. Keeps the former agent in the template until the Etcd has its turn: only CPU and memory
+/// change meanwhile.
+pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgrade> {
+    let upgrade = upgrade(observed, all);
+    if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
+        keep_template(observed, all, |kept, rendered| {
             for container in
                 kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut).into_iter().flatten()
             {
@@ -54,6 +53,12 @@ pub(super) fn shape(observed: &mut Observed) {
             }
         });
     }
+    upgrade
+}
+
+/// Whether the members wait for their turn to restart.
+pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
+    Turn::of(upgrade.filter(|upgrade| upgrade.revision.is_some())) == Some(Turn::Waiting)
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
@@ -79,15 +84,16 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
 }
 
-fn has_former_agent(observed: &Observed) -> bool {
+fn has_former_agent(observed: &Derived) -> bool {
     let present = observed.stateful_set().and_then(|set| agent_image(&set.object));
     present.is_some_and(|image| image != observed.installation.settings.agent_image)
 }
 
 /// Returns the next `status.upgrade`. It has a `revision` while the restart has no other reason.
-fn upgrade(observed: &Observed) -> Option<Upgrade> {
+fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
     let (etcd, before) = (&observed.etcd, observed.etcd.status.upgrade.as_ref());
-    let Some(wanted) = observed.stateful_set().and_then(|_| observed.rendered(Kind::StatefulSet)) else {
+    let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet);
+    let Some(wanted) = observed.stateful_set().and(wanted) else {
         return before.cloned();
     };
     let is_pending = has_former_agent(observed);
@@ -126,7 +132,7 @@ fn upgrade(observed: &Observed) -> Option<Upgrade> {
     Some(Upgrade { state: turn.to_string(), message, generation: etcd.generation, revision })
 }
 
-fn why_no_turn(observed: &Observed) -> Option<String> {
+fn why_no_turn(observed: &Derived) -> Option<String> {
     match observed.etcd.status.upgrade {
         _ if !observed.is_maintenance_time() => Some("spec.maintenanceWindow is closed".to_owned()),
         None => Some("it joins the queue".to_owned()),
@@ -135,14 +141,14 @@ fn why_no_turn(observed: &Observed) -> Option<String> {
 }
 
 /// Identifies the agent, and all else in a template that needs a restart.
-fn revision(observed: &Observed, template: &Value) -> String {
+fn revision(observed: &Derived, template: &Value) -> String {
     let lasting = annotation(template, POD_HASH).filter(|_| Safeguard::UpgradeInTurn.is_on());
     let agent = sha256(observed.installation.settings.agent_image.as_bytes());
     format!("{agent:.8}/{:.16}", lasting.map_or_else(|| hash(template), str::to_owned))
 }
 
 /// Whether the members have no other reason to restart. A broken cluster may need the new agent.
-fn can_wait(observed: &Observed, revision: &str) -> bool {
+fn can_wait(observed: &Derived, revision: &str) -> bool {
     let (etcd, status) = (&observed.etcd, &observed.etcd.status);
     let is_unchanged = match &status.upgrade {
         None => {
@@ -163,7 +169,7 @@ fn can_wait(observed: &Observed, revision: &str) -> bool {
     is_unchanged && !needs_restart(observed)
 }
 
-fn needs_restart(observed: &Observed) -> bool {
+fn needs_restart(observed: &Derived) -> bool {
     let needs_one = |pod: &Pod| {
         pod.report().is_some_and(|report| report.ca_changed)
             || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
@@ -173,7 +179,7 @@ fn needs_restart(observed: &Observed) -> bool {
         || active.any(|operation| !WITHOUT_RESTART.contains(&operation.kind.as_str()))
 }
 
-fn is_overdue(observed: &Observed, member: &str) -> bool {
+fn is_overdue(observed: &Derived, member: &str) -> bool {
     let down =
         observed.etcd.status.members.iter().find(|known| known.name == member && known.status != "Ready");
     down.is_some_and(|down| observed.is_older(&down.last_transition_time, RETURNS_WITHIN))

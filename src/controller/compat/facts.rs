@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::observed::{ClaimFacts, KnownTask, Neighbour, Pod, PodFacts, RelatedEtcd};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{
-    ClaimFacts, Inputs, LiveObject, Neighbour, Observed, Pod, PodFacts, RelatedEtcd,
-};
-use crate::controller::ops_task::{KnownTask, OpsTask};
+use crate::controller::observe::{self, Derived, Inputs, LiveObject};
+use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::Problem;
 use crate::controller::render::{Installation, Settings};
 use crate::controller::secret::Secret;
@@ -95,12 +94,12 @@ impl<'a> Facts<'a> {
 
     /// Whether the status lists the member of a pod.
     pub fn lists(&self, pod: &Pod) -> bool {
-        self.observed().lists(pod)
+        self.observed().lists(&pod.to_own())
     }
 
     /// Whether a pod's member is in no cluster, and never will be.
     pub fn is_outside(&self, pod: &Pod) -> bool {
-        self.observed().is_outside(pod)
+        self.observed().is_outside(&pod.to_own())
     }
 
     /// Returns the id of a member, as its pod reports it or as it was last known.
@@ -116,7 +115,7 @@ impl<'a> Facts<'a> {
     /// Lists who waits for what: each wanted member without a pod, and each for whose pod `reason` returns something. Adds
     /// the command that shows more where a pod is missing or hasn't reported.
     pub fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
-        self.observed().waits(reason)
+        self.observed().waits(|pod| reason(self.pod(pod.ordinal)?))
     }
 
     /// Whether the join is complete, now or once.
@@ -129,28 +128,33 @@ impl<'a> Facts<'a> {
         self.observed().sources()
     }
 
-    fn observed(&self) -> Observed {
-        Observed::new(self.with(MoreFacts::default()))
+    fn observed(&self) -> Derived {
+        Derived::new(self.with(MoreFacts::default()))
     }
 
-    pub(super) fn with(&self, mut more: MoreFacts) -> Inputs {
-        for (pod, security) in more.security {
-            more.pods.entry(pod).or_default().security = security;
-        }
+    pub(super) fn with(&self, more: MoreFacts) -> Inputs {
+        let pod = |pod: &Pod| {
+            let security = more.security.get(&pod.name).cloned().unwrap_or_default();
+            observe::Pod { security, ..pod.to_own() }
+        };
+        let task =
+            |(name, known): (&String, &KnownTask)| OpsTask::named(name, known.created, known.has_ended);
         Inputs {
             etcd: self.etcd.clone(),
             installation: Installation { settings: self.settings.clone(), ..Installation::default() },
             objects: self.objects.to_vec(),
-            pods: self.pods.to_vec(),
-            details: more.pods,
-            claims: more.claims,
+            pods: self.pods.iter().map(pod).collect(),
+            claims: more.claims.into_iter().map(|(pod, claim)| (pod, claim.into_own())).collect(),
             last_reports: self.last_reports.to_vec(),
             namespace_ends: self.namespace_ends,
             definition_ends: self.definition_ends,
-            tasks: more.tasks,
-            ops_tasks: self.ops_tasks.cloned(),
-            related_etcds: self.related_etcds.to_vec(),
-            neighbours: more.neighbours,
+            tasks_lack_specs: more.tasks.is_none(),
+            tasks: more.tasks.or_else(|| Some(self.ops_tasks?.iter().map(task).collect())),
+            related_etcds: self
+                .related_etcds
+                .iter()
+                .map(|related| related.to_own(&more.neighbours))
+                .collect(),
             secrets: more.secrets,
             failures: self.failures.to_vec(),
             now: self.now,

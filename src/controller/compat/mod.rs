@@ -1,6 +1,8 @@
 //! The released way to call the decision, as adapters. The controller doesn't use them.
+#![deprecated = "the controller's decision isn't part of the library's future API"]
 
 mod facts;
+mod observed;
 mod step;
 
 use super::decide::{Outcome, moves_on};
@@ -14,6 +16,7 @@ use crate::member::format::encode;
 use crate::member::{Action, ActionRequest, SNAPSHOT_REQUEST, TASK_REQUEST, TaskRequest};
 
 pub use facts::{Facts, MoreFacts};
+pub use observed::{Claim, ClaimFacts, KnownTask, Neighbour, Pod, PodFacts, RelatedEtcd};
 pub use step::{PodRequest, Step, VolumeWrite};
 
 /// What the controller writes.

@@ -1,14 +1,14 @@
 //! Who is absent in the cluster of an Etcd, by its own objects and by those of related Etcds.
 
 use super::absence::{Absence, Cause, evicted, requested};
-use super::observed::Observed;
+use super::derived::Derived;
 use super::pod::Pod;
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
 use crate::controller::render::agent_of_pod;
 
 /// Lists the absent members of an Etcd's cluster, as far as its own objects show them.
-pub(in crate::controller) fn absences(observed: &Observed) -> Vec<Absence> {
+pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
     let etcd = &observed.etcd;
     // A member on a lost node never answers the request to leave, so another one has to remove it.
     let is_gone = |pod: &Pod| {
@@ -38,21 +38,12 @@ pub(in crate::controller) fn absences(observed: &Observed) -> Vec<Absence> {
 }
 
 /// Lists the absent members of the other Etcds in the cluster.
-pub(in crate::controller) fn absences_elsewhere(observed: &Observed) -> impl Iterator<Item = Absence> {
-    observed.related_etcds.iter().flat_map(|related| {
-        match observed.neighbours.iter().find(|neighbour| neighbour.etcd == related.etcd) {
-            Some(neighbour) => neighbour.absences.clone(),
-            None => related
-                .unhealthy
-                .iter()
-                .map(|why| Absence::new(String::new(), Cause::Pod, why.clone()))
-                .collect(),
-        }
-    })
+pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iterator<Item = Absence> {
+    observed.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
 /// A pod of etcd-druid shows only whether it is ready.
-fn votes(observed: &Observed, pod: &Pod) -> bool {
+fn votes(observed: &Derived, pod: &Pod) -> bool {
     let is_druids = || {
         observed.inventory.is_some()
             && pod.outdated.as_ref().is_some_and(|whole| agent_of_pod(whole).is_none())
@@ -61,7 +52,7 @@ fn votes(observed: &Observed, pod: &Pod) -> bool {
 }
 
 /// Lists the source members that their StatefulSet is about to stop. Once they are down, the others report that.
-fn stopping(observed: &Observed) -> Vec<Absence> {
+fn stopping(observed: &Derived) -> Vec<Absence> {
     let healthy =
         super::membership::listed(observed).unwrap_or_default().iter().filter(|member| !member.unhealthy);
     let dropped =
@@ -74,7 +65,7 @@ fn stopping(observed: &Observed) -> Vec<Absence> {
 }
 
 /// Lists the members that the cluster has, and that have no pod.
-fn without_pod(observed: &Observed) -> Vec<Absence> {
+fn without_pod(observed: &Derived) -> Vec<Absence> {
     let is_missing = |ordinal: &u32| {
         let name = observed.etcd.member(*ordinal);
         let is_removed = *ordinal >= observed.target.members
@@ -90,14 +81,14 @@ fn without_pod(observed: &Observed) -> Vec<Absence> {
 
 /// Whether the cluster may count on the member of a pod. One that is to leave doesn't join any more: if it isn't a member, it
 /// keeps no other from leaving.
-fn is_required_voter(observed: &Observed, pod: &Pod) -> bool {
+fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
     let is_outside =
         observed.is_outside(pod) || pod.gave_up_joining() || pod.is_unlisted() || !is_known(observed, pod);
     !(observed.is_to_leave(pod) && is_outside)
 }
 
 /// Whether the pod itself, the status, or a list of the cluster's members shows a member in this pod.
-fn is_known(observed: &Observed, pod: &Pod) -> bool {
+fn is_known(observed: &Derived, pod: &Pod) -> bool {
     let name = observed.etcd.member(pod.ordinal);
     let mut listed = observed.pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
     pod.report().is_some_and(|report| report.id.is_some())
@@ -106,7 +97,7 @@ fn is_known(observed: &Observed, pod: &Pod) -> bool {
 }
 
 /// Lists the learners and the unhealthy voters in the lists that members report.
-fn listed(observed: &Observed) -> Vec<Absence> {
+fn listed(observed: &Derived) -> Vec<Absence> {
     let lists = observed.pods.iter().filter_map(|pod| Some((pod, &pod.report()?.members)));
     let listed = lists.flat_map(|(pod, members)| members.iter().map(move |member| (pod, member)));
     // A member's probe shows its own health. It may only lack the credentials to ask itself.

@@ -15,40 +15,25 @@ const AWAITS_NODE: &str = "FileSystemResizePending";
 
 /// The claim of a member's volume.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Claim {
-    /// Its name.
-    pub name: String,
+pub(crate) struct Claim {
+    pub(crate) name: String,
     /// Its UID, by which a volume is known again.
-    pub uid: String,
-    /// Its resource version.
-    pub resource_version: String,
+    pub(crate) uid: String,
+    pub(crate) resource_version: String,
+    pub(crate) class: Option<String>,
     /// The size that it requests, as the API server writes it.
-    pub requested: String,
+    pub(crate) requested: String,
     /// The size of the volume. `None` until there is one.
-    pub capacity: Option<String>,
+    pub(crate) capacity: Option<String>,
     /// Why the volume doesn't grow, in Kubernetes' own words.
-    pub fault: Option<String>,
+    pub(crate) fault: Option<String>,
     /// Since when only the file system has to grow, which the node does.
-    pub awaits_node: Option<Timestamp>,
-}
-
-/// A claim with its storage class. [`Claim`] can't get new fields, since other crates construct it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClaimFacts {
-    pub(in crate::controller) claim: Claim,
-    pub(in crate::controller) class: Option<String>,
-}
-
-impl ClaimFacts {
-    /// Puts both together.
-    pub const fn new(claim: Claim, class: Option<String>) -> Self {
-        Self { claim, class }
-    }
+    pub(crate) awaits_node: Option<Timestamp>,
 }
 
 impl Claim {
     /// Reads a claim.
-    pub fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
+    pub(crate) fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
         let metadata = &claim.metadata;
         let requests = claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
         let status = claim.status.as_ref();
@@ -63,6 +48,7 @@ impl Claim {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
+            class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),
             fault: fault.map(|fault| fault.message.clone().unwrap_or_else(|| fault.type_.clone())),
@@ -71,22 +57,22 @@ impl Claim {
     }
 
     /// Returns the requested size.
-    pub fn requested(&self) -> Option<Quantity> {
+    pub(crate) fn requested(&self) -> Option<Quantity> {
         Quantity::read(&self.requested)
     }
 
     /// Returns the volume's size.
-    pub fn capacity(&self) -> Option<Quantity> {
+    pub(crate) fn capacity(&self) -> Option<Quantity> {
         self.capacity.as_deref().and_then(Quantity::read)
     }
 
     /// Whether the volume is smaller than requested.
-    pub fn is_growing(&self) -> bool {
+    pub(crate) fn is_growing(&self) -> bool {
         self.capacity().zip(self.requested()).is_some_and(|(capacity, requested)| capacity < requested)
     }
 
     /// Whether the volume has to be mounted again to grow, by a pod that was created later than this one.
-    pub fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
+    pub(crate) fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool {
         let is_older = |since: Timestamp| created.is_some_and(|created| created < since);
         // If the node can't grow it, another pod couldn't even start.
         let awaits_node = self.awaits_node.filter(|_| self.fault.is_none());

@@ -6,22 +6,23 @@ use jiff::{SignedDuration, Timestamp};
 use kube::core::{DynamicObject, TypeMeta};
 use serde_json::Value;
 
-use super::claim::ClaimFacts;
-use super::pod::{Pod, PodFacts};
+use super::claim::Claim;
+use super::node::Placement;
+use super::pod::Pod;
 use super::quota::Trial;
-use super::related_etcd::{Neighbour, RelatedEtcd};
+use super::related_etcd::RelatedEtcd;
 use super::source_set::SourceSet;
 use super::succession::Succession;
 use crate::controller::diff::Adjustments;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::controller::ops_task::{KnownTask, OpsTask};
+use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{BELONGS_TO, Installation, annotation, current_revision};
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
-use crate::member::{ClusterRecord, Config, MemberId, SecurityReport, SeenStarts};
+use crate::member::{ClusterRecord, Config, MemberId, SeenStarts};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
@@ -44,28 +45,27 @@ pub struct LiveObject {
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator has set, and what became of the
 /// last writes.
 #[derive(Clone, Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(in crate::controller) struct Inputs {
     pub(in crate::controller) etcd: Etcd,
     pub(in crate::controller) installation: Installation,
     /// Every object that has a name of one of the Etcd's objects.
     pub(in crate::controller) objects: Vec<LiveObject>,
     pub(in crate::controller) pods: Vec<Pod>,
-    /// More about the pods, by name.
-    pub(in crate::controller) details: BTreeMap<String, PodFacts>,
     /// The claims of the pods, and that of a spare member whose pod is gone, by pod.
-    pub(in crate::controller) claims: BTreeMap<String, ClaimFacts>,
+    pub(in crate::controller) claims: BTreeMap<String, Claim>,
     /// The last reports of pods that are gone, by pod.
     pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
     /// Whether the namespace is being deleted. Looked up for a deletion, and before an irreversible write.
     pub(in crate::controller) namespace_ends: bool,
     /// Whether the CRD is being deleted without a confirmation. Looked up for a deletion.
     pub(in crate::controller) definition_ends: bool,
-    /// The `EtcdOpsTasks` about the Etcd, and the same by name. `None` if their CRD isn't installed.
+    /// The `EtcdOpsTasks` about the Etcd. `None` if their CRD isn't installed.
     pub(in crate::controller) tasks: Option<Vec<OpsTask>>,
-    pub(in crate::controller) ops_tasks: Option<BTreeMap<String, KnownTask>>,
+    /// Whether only their names and ends are known, as to callers of the released `decide`.
+    pub(in crate::controller) tasks_lack_specs: bool,
     /// Etcds with members in the same cluster, or that join the same one.
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
-    pub(in crate::controller) neighbours: Vec<Neighbour>,
     /// The `StatefulSets` that run source members which have to leave.
     pub(in crate::controller) source_sets: Vec<SourceSet>,
     /// The Secrets that the Etcd names or gets, as far as they exist. `None` if they can't be read.
@@ -105,10 +105,9 @@ pub(in crate::controller) struct Inventory {
 }
 
 impl Inputs {
-    pub(in crate::controller) fn set_tasks(&mut self, tasks: Option<Vec<OpsTask>>) {
-        self.ops_tasks =
-            tasks.as_ref().map(|tasks| tasks.iter().map(|task| (task.name.clone(), task.known())).collect());
-        self.tasks = tasks;
+    /// Returns the tasks, if it is known which operations they request.
+    pub(in crate::controller) fn requests(&self) -> Option<&[OpsTask]> {
+        self.tasks.as_deref().filter(|_| !self.tasks_lack_specs)
     }
 
     /// Returns the image of etcd that the spec, or else the administrator, names.
@@ -134,19 +133,15 @@ impl Inputs {
             .is_some_and(|(pod, template)| annotation(pod, hash) != annotation(template, hash))
     }
 
-    /// Returns what a member reports about TLS and authentication.
-    pub(in crate::controller) fn security_of(&self, pod: &Pod) -> Option<&SecurityReport> {
-        pod.report().and_then(|_| self.details.get(&pod.name)).map(|details| &details.security)
-    }
-
     /// Returns the node of a pod, if that doesn't answer.
-    pub(in crate::controller) fn lost_node(&self, pod: &Pod) -> Option<&str> {
-        self.details.get(&pod.name)?.lost_node(self.now)
+    pub(in crate::controller) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
+        pod.node.as_deref().filter(|_| pod.placement.is_lost(self.now))
     }
 
     /// Whether a pod is on a lost node, or finds no node for the volume that it has.
     pub(in crate::controller) fn is_stranded(&self, pod: &Pod) -> bool {
-        self.details.get(&pod.name).is_some_and(|details| details.is_stranded(pod, self.now))
+        let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
+        self.lost_node(pod).is_some() || pod.placement == Placement::Unschedulable && has_volume
     }
 
     /// Returns why the last write of a kind has failed.
@@ -161,9 +156,7 @@ impl Inputs {
 
     /// Returns another Etcd that has members in the cluster, or is about to. The old Etcd of a finished move has none.
     pub(in crate::controller) fn sharing_etcd(&self) -> Option<&RelatedEtcd> {
-        self.related_etcds
-            .iter()
-            .find(|related| !self.neighbours.iter().any(|other| other.etcd == related.etcd && other.is_out))
+        self.related_etcds.iter().find(|related| !related.is_out)
     }
 
     /// Whether a member reports this alarm.

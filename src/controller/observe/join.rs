@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::observed::Observed;
+use super::derived::Derived;
 use super::pod::Pod;
 use crate::etcd::OwnedBootstrap;
 use crate::member::{ClusterId, Report, Volume};
@@ -21,7 +21,7 @@ pub(in crate::controller) enum Join {
     },
 }
 
-impl Observed {
+impl Derived {
     /// Returns how far the join is, where the spec names a source cluster.
     pub(in crate::controller) fn join(&self) -> Option<Join> {
         self.etcd.spec.source().map(|source| join(self, source))
@@ -29,7 +29,7 @@ impl Observed {
 }
 
 /// Works out how far the join to `source` is, by the members' own reports.
-fn join(observed: &Observed, source: &OwnedBootstrap) -> Join {
+fn join(observed: &Derived, source: &OwnedBootstrap) -> Join {
     let wanted = observed.target.pods;
     let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| observed.pod(ordinal)).collect();
     let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();

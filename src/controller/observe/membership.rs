@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 
-use super::observed::Observed;
+use super::derived::Derived;
 use super::pod::Pod;
 use crate::controller::render::Others;
 use crate::etcd::OwnedMemberStatus;
@@ -19,7 +19,7 @@ pub(in crate::controller) fn has_vote(member: &OwnedMemberStatus) -> bool {
 }
 
 /// Names the wanted members that have no vote yet.
-pub(in crate::controller) fn new_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
+pub(in crate::controller) fn new_members(observed: &Derived) -> impl Iterator<Item = String> + '_ {
     let names = (0..observed.target.pods).map(|ordinal| observed.etcd.member(ordinal));
     let listed = listed(observed);
     let votes = move |member: &OwnedMemberStatus| match (&member.role, listed) {
@@ -38,7 +38,7 @@ pub(in crate::controller) fn new_members(observed: &Observed) -> impl Iterator<I
 }
 
 /// Names the cluster's voters that don't belong to this Etcd. Keeps the last known names while no voter lists them.
-pub(in crate::controller) fn other_voters(observed: &Observed) -> Vec<String> {
+pub(in crate::controller) fn other_voters(observed: &Derived) -> Vec<String> {
     if has_left_completely(observed) {
         return Vec::new();
     }
@@ -51,7 +51,7 @@ pub(in crate::controller) fn other_voters(observed: &Observed) -> Vec<String> {
 }
 
 /// Counts the cluster's voters that don't belong to this Etcd, and those of them that don't answer.
-pub(in crate::controller) fn others(observed: &Observed) -> Others {
+pub(in crate::controller) fn others(observed: &Derived) -> Others {
     let known = observed.etcd.status.other_voters.len();
     let all = listed(observed)
         .map(|listed| listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count());
@@ -59,43 +59,43 @@ pub(in crate::controller) fn others(observed: &Observed) -> Others {
 }
 
 /// Finds voters that don't belong to this Etcd and don't answer: their ids and names.
-pub(in crate::controller) fn dead(observed: &Observed) -> BTreeMap<MemberId, String> {
+pub(in crate::controller) fn dead(observed: &Derived) -> BTreeMap<MemberId, String> {
     let unhealthy = lists(observed).flatten().filter(|member| member.unhealthy && !member.learner);
     let others = unhealthy.filter(|member| !is_own(observed, member));
     others.map(|member| (member.id, member.name.clone())).collect()
 }
 
 /// Whether no member of this Etcd is in the cluster any more: each left, or was removed.
-fn has_left_completely(observed: &Observed) -> bool {
+fn has_left_completely(observed: &Derived) -> bool {
     !observed.pods.is_empty() && observed.pods.iter().all(Pod::is_out)
 }
 
 /// Whether every voter of this Etcd that reports a member list sees only members of this Etcd, and there is one.
-pub(in crate::controller) fn has_only_own_members(observed: &Observed) -> bool {
+pub(in crate::controller) fn has_only_own_members(observed: &Derived) -> bool {
     listed(observed).is_some() && lists(observed).flatten().all(|member| is_own(observed, member))
 }
 
 /// The member lists that the voters of this Etcd report.
-fn lists(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
+fn lists(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
     let voters = observed.pods.iter().filter(|pod| pod.is_voter()).filter_map(Pod::report);
     voters.map(|report| report.members.as_slice()).filter(|members| !members.is_empty())
 }
 
 /// The member lists of those that answer linearizable reads.
-pub(in crate::controller) fn seen_in_cluster(observed: &Observed) -> impl Iterator<Item = &[Listed]> {
+pub(in crate::controller) fn seen_in_cluster(observed: &Derived) -> impl Iterator<Item = &[Listed]> {
     let answering = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(Pod::report);
     answering.map(|report| report.members.as_slice())
 }
 
 /// The cluster's members, as one of its voters lists them.
-pub(in crate::controller) fn listed(observed: &Observed) -> Option<&[Listed]> {
+pub(in crate::controller) fn listed(observed: &Derived) -> Option<&[Listed]> {
     lists(observed).next()
 }
 
 /// Counts the voters that can be there, apart from one member, and all voters. The members that were ready a moment ago take a
 /// while to notice that pods are gone.
 pub(in crate::controller) fn count_voters(
-    observed: &Observed,
+    observed: &Derived,
     without: Option<&str>,
 ) -> Option<(usize, usize)> {
     let voters = listed(observed)?.iter().filter(|member| !member.learner);
@@ -109,18 +109,18 @@ pub(in crate::controller) fn count_voters(
 }
 
 /// Returns how many voters can be there and how many a quorum needs, if those are fewer.
-pub(in crate::controller) fn missing_quorum(observed: &Observed) -> Option<(usize, usize)> {
+pub(in crate::controller) fn missing_quorum(observed: &Derived) -> Option<(usize, usize)> {
     count_voters(observed, None)
         .map(|(there, all)| (there, quorum(all)))
         .filter(|(there, needed)| there < needed)
 }
 
 /// Whether a member answers linearizable reads, and enough voters are left for that.
-pub(in crate::controller) fn has_quorum(observed: &Observed) -> bool {
+pub(in crate::controller) fn has_quorum(observed: &Derived) -> bool {
     observed.pods.iter().any(Pod::proves_quorum) && missing_quorum(observed).is_none()
 }
 
-pub(in crate::controller) fn is_own(observed: &Observed, listed: &Listed) -> bool {
+pub(in crate::controller) fn is_own(observed: &Derived, listed: &Listed) -> bool {
     let is_id = |id: &str| id == listed.id.to_string();
     let known = observed.etcd.status.members.iter();
     let mut known = known.map(|member| (member.name.as_str(), member.id.as_deref()));
@@ -132,7 +132,7 @@ pub(in crate::controller) fn is_own(observed: &Observed, listed: &Listed) -> boo
 }
 
 /// Whether the pods have had no quorum for longer than a restart or an election takes.
-pub(in crate::controller) fn has_lost_quorum(observed: &Observed) -> bool {
+pub(in crate::controller) fn has_lost_quorum(observed: &Derived) -> bool {
     let ready = observed
         .etcd
         .status

@@ -2,12 +2,12 @@
 
 use serde_json::Value;
 
-use super::claim::ClaimFacts;
-use super::observed::Observed;
+use super::claim::Claim;
+use super::derived::Derived;
 use crate::controller::render::{storage, storage_class};
 use crate::etcd::checks::Quantity;
 
-impl Observed {
+impl Derived {
     fn wanted_class(&self) -> Option<&str> {
         self.etcd.spec.storage_class.as_deref().filter(|class| !class.is_empty())
     }
@@ -17,11 +17,12 @@ impl Observed {
     }
 
     /// Returns the claim of a pod if it is to be replaced. Without a class in the spec, every class fits.
-    pub(in crate::controller) fn misfit(&self, pod: &str) -> Option<&ClaimFacts> {
-        self.claims.get(pod).filter(|ClaimFacts { claim, class }| {
+    pub(in crate::controller) fn misfit(&self, pod: &str) -> Option<&Claim> {
+        self.claims.get(pod).filter(|claim| {
             let is_larger =
                 claim.requested().zip(self.wanted_size()).is_some_and(|(size, wanted)| size > wanted);
-            let is_elsewhere = self.wanted_class().is_some_and(|wanted| Some(wanted) != class.as_deref());
+            let is_elsewhere =
+                self.wanted_class().is_some_and(|wanted| Some(wanted) != claim.class.as_deref());
             self.etcd.spec.replace_volumes && (is_larger || is_elsewhere)
         })
     }

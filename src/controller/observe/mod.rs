@@ -2,7 +2,7 @@
 //!
 //! | file | what is in it |
 //! |---|---|
-//! | `inputs`, `observed` | all that a decision depends on, and what is derived from it once |
+//! | `inputs`, `derived`, `observed` | all that a decision depends on; what follows from it, with the target; and that with the rendered objects |
 //! | `pod`, `node`, `claim` | a member's pod with its agent's report, whether its node is lost, and its PVC |
 //! | `related_etcd`, `source_set` | other Etcds and `StatefulSets` with members in the same cluster |
 //! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
@@ -16,6 +16,7 @@
 pub(super) mod absence;
 pub(super) mod attendance;
 mod claim;
+mod derived;
 mod inputs;
 mod join;
 pub(super) mod membership;
@@ -34,16 +35,17 @@ pub(super) mod source_set;
 pub(super) mod succession;
 pub(super) mod trial;
 
-pub use claim::{Claim, ClaimFacts};
-pub(super) use inputs::Inputs;
-pub(super) use inputs::Inventory;
+pub(super) use claim::Claim;
+pub(super) use derived::Derived;
+pub(super) use inputs::{Inputs, Inventory};
 pub use inputs::{LiveObject, SEE_STATUS};
 pub(super) use join::Join;
 pub use join::clusters;
 pub(super) use observed::Observed;
+pub(crate) use pod::Pod;
 pub(super) use pod::REVISION;
-pub use pod::{HeldPermit, Pod, PodFacts, ReportState};
-pub use related_etcd::{Neighbour, RelatedEtcd};
+pub use pod::{HeldPermit, ReportState};
+pub(super) use related_etcd::RelatedEtcd;
 
 /// The alarm about a database that has reached its quota.
 pub(super) const NOSPACE: &str = "NOSPACE";

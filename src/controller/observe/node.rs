@@ -1,7 +1,7 @@
 //! Whether the node of a pod is lost. The pod shows that, so the controller needs no permission for nodes.
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::Pod as KubernetesPod;
+use k8s_openapi::api::core::v1::{Pod as KubernetesPod, PodCondition};
 
 use crate::controller::etcd::Etcd;
 
@@ -22,15 +22,13 @@ pub(in crate::controller) enum Placement {
 
 impl Placement {
     pub(super) fn of(pod: &KubernetesPod) -> Self {
-        let conditions = || pod.status.iter().flat_map(|status| status.conditions.iter().flatten());
-        let find = |kind: &str, status: &str| conditions().find(|it| it.type_ == kind && it.status == status);
         // The node controller takes `Ready` away, and leaves what the kubelet has said about the containers.
-        let is_marked = find("Ready", "False")
+        let is_marked = condition(pod, "Ready", "False")
             .is_some_and(|ready| ready.reason.as_deref() != Some("ReadinessGatesNotReady"));
         match &pod.metadata.deletion_timestamp {
-            _ if is_marked && find("ContainersReady", "True").is_some() => Self::Lost,
+            _ if is_marked && condition(pod, "ContainersReady", "True").is_some() => Self::Lost,
             Some(end) => Self::Ends(end.0),
-            None if find("PodScheduled", "False").is_some() => Self::Unschedulable,
+            None if condition(pod, "PodScheduled", "False").is_some() => Self::Unschedulable,
             None => Self::Usual,
         }
     }
@@ -38,6 +36,11 @@ impl Placement {
     pub(super) fn is_lost(self, now: Timestamp) -> bool {
         self == Self::Lost || matches!(self, Self::Ends(end) if now.duration_since(end) > REMOVED_WITHIN)
     }
+}
+
+/// Finds a pod's condition, if it has this status.
+pub(super) fn condition<'p>(pod: &'p KubernetesPod, kind: &str, status: &str) -> Option<&'p PodCondition> {
+    pod.status.as_ref()?.conditions.iter().flatten().find(|it| it.type_ == kind && it.status == status)
 }
 
 /// Says how the pods of lost nodes are removed.

@@ -1,241 +1,41 @@
-//! The inputs of a decision, with what follows from them.
+//! All that the mechanisms decide by. It exists only once the target is shaped and rendered.
 
 use std::ops::Deref;
 
 use serde_json::Value;
 
-use super::inputs::{Inputs, LiveObject, SEE_STATUS};
-use super::pod::Pod;
+use super::derived::Derived;
 use super::security::Security;
-use super::source_set::SourceSet;
-use super::succession::Succession;
-use crate::controller::etcd::Etcd;
-use crate::controller::kind::Kind;
 use crate::controller::problem::Problem;
-use crate::controller::render::{
-    Frozen, Rendered, Target, config, current_revision, is_spread, role_name, source_endpoints, storage,
-    storage_class,
-};
-use crate::etcd::raw::{at, items_of};
-use crate::etcd::{RESTORE, SOURCES_LEFT, Upgrade};
-use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
+use crate::controller::render::{Rendered, config};
+use crate::etcd::Upgrade;
+use crate::member::Config;
 
-/// The inputs, which it dereferences to, with everything that is derived from them.
+/// What is derived, which it dereferences to, with the objects of the final target.
 #[derive(Clone, Debug)]
 pub(in crate::controller) struct Observed {
-    inputs: Inputs,
-    /// The recorded cluster: none before there is one, and an error if the record can't be read.
-    pub(in crate::controller) record: Option<Result<ClusterRecord, String>>,
-    /// Whether a succeeding cluster has just been recorded, so that nothing counts which is known about members.
-    pub(in crate::controller) is_new: bool,
-    /// Whether there are, or were, members of this Etcd.
-    pub(in crate::controller) has_members: bool,
-    /// Why the members' present configuration can't be read. Whatever is rendered without it could move peer URLs of
-    /// running members.
-    pub(in crate::controller) unreadable_config: Option<String>,
-    pub(in crate::controller) target: Target,
+    pub(in crate::controller) derived: Derived,
     pub(in crate::controller) security: Security,
-    /// The objects of the target.
     pub(in crate::controller) rendered: Result<Vec<Rendered>, Problem>,
     /// The pod template of a StatefulSet that has to be changed.
     pub(in crate::controller) next_template: Option<Value>,
     /// Why no pod could be created from it. The present one stays meanwhile.
     pub(in crate::controller) refusal: Option<String>,
-    /// The next `status.upgrade`, and whether the members wait for their turn to restart for it.
+    /// The next `status.upgrade`.
     pub(in crate::controller) upgrade: Option<Upgrade>,
-    pub(in crate::controller) awaits_turn: bool,
 }
 
 impl Deref for Observed {
-    type Target = Inputs;
+    type Target = Derived;
 
-    fn deref(&self) -> &Inputs {
-        &self.inputs
+    fn deref(&self) -> &Derived {
+        &self.derived
     }
 }
 
 impl Observed {
-    /// Derives what follows from the inputs alone. The mechanisms shape the rest.
-    pub(in crate::controller) fn new(inputs: Inputs) -> Self {
-        let record = read_record(&inputs);
-        let cluster = record.iter().flatten().next().map(|record| record.cluster);
-        let is_new =
-            cluster.is_some() && inputs.succession().and_then(Succession::cluster_to_record) == cluster;
-        let starts = if is_new { Starts::default() } else { starts(&inputs) };
-        let has_members =
-            record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
-        let frozen = frozen(&inputs, has_members);
-        let target =
-            Target { starts, frozen: frozen.clone().unwrap_or_default(), ..existing(&inputs, has_members) };
-        Self {
-            inputs,
-            target,
-            record,
-            is_new,
-            has_members,
-            unreadable_config: frozen.err(),
-            security: Security::default(),
-            rendered: Ok(Vec::new()),
-            refusal: None,
-            next_template: None,
-            upgrade: None,
-            awaits_turn: false,
-        }
-    }
-
-    pub(in crate::controller) fn into_etcd(self) -> Etcd {
-        self.inputs.etcd
-    }
-
-    /// Whether the members have yet to join the source cluster that the spec names.
-    pub(in crate::controller) fn is_joining(&self) -> bool {
-        self.etcd.spec.source().is_some() && !self.is_joined()
-    }
-
     /// Returns the members' next configuration, unless nothing can be rendered.
     pub(in crate::controller) fn next_config(&self) -> Option<Config> {
         config(&self.etcd, &self.target).ok().filter(|_| self.rendered.is_ok())
-    }
-
-    /// Returns the first rendered object of a kind.
-    pub(in crate::controller) fn rendered(&self, kind: Kind) -> Option<&Rendered> {
-        self.rendered.iter().flatten().find(|object| object.kind == kind)
-    }
-
-    /// Lists who waits for what: each wanted member without a pod, and each for whose pod `reason` returns something. Adds
-    /// the command that shows more where a pod is missing or hasn't reported.
-    pub(in crate::controller) fn waits(&self, reason: impl Fn(&Pod) -> Option<String>) -> Vec<String> {
-        let Etcd { namespace, name, .. } = &self.etcd;
-        let of = |ordinal| match self.pod(ordinal) {
-            None => Some(format!("{name}-{ordinal} has no pod yet")),
-            Some(pod) => reason(pod),
-        };
-        let is_silent = |ordinal| self.pod(ordinal).is_none_or(Pod::is_silent);
-        let mut waits: Vec<String> = (0..self.target.pods).filter_map(of).collect();
-        if !waits.is_empty() && (0..self.target.pods).any(is_silent) {
-            waits.push(format!("{SEE_STATUS} {name} -n {namespace}"));
-        }
-        waits
-    }
-
-    /// Returns the id by which the cluster lists a member although its pod reports none: the pod may have just got another
-    /// volume. The id is the last that any pod of this name reported.
-    pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
-        let (name, pod) = (self.etcd.member(ordinal), format!("{}-{ordinal}", self.etcd.name));
-        if self.pod(ordinal).and_then(Pod::report).is_some_and(|report| report.id.is_some() || report.left) {
-            return None;
-        }
-        let last = self.target.starts.of(&pod)?.member;
-        // A member that has left sees no later list.
-        let reports = self.pods.iter().filter(|pod| !pod.has_left()).filter_map(Pod::report);
-        let mut listed = reports.flat_map(|report| &report.members);
-        listed.any(|listed| listed.id == last && listed.name == name).then_some(last)
-    }
-
-    /// Finds the StatefulSet of a source member that has to leave.
-    pub(in crate::controller) fn source_set(&self, member: &str) -> Option<&SourceSet> {
-        self.source_sets.iter().find(|set| set.member == member)
-    }
-
-    /// Whether the member of a pod has to leave its cluster.
-    pub(in crate::controller) fn is_to_leave(&self, pod: &Pod) -> bool {
-        let is_too_many = self.target.members < self.target.pods && pod.ordinal >= self.target.members;
-        self.etcd.is_terminating || is_too_many
-    }
-}
-
-/// Lists the `ServiceAccounts` of the present template, and of the pods from before it.
-fn former_accounts(inputs: &Inputs) -> Vec<String> {
-    let set = inputs.stateful_set().map(|set| &set.object);
-    let pods = inputs.pods.iter().filter_map(|pod| pod.outdated.as_ref());
-    let specs = pods
-        .chain(set.and_then(|set| set.pointer("/spec/template")))
-        .map(|pod| at(pod, "spec.serviceAccountName"));
-    // Until the StatefulSet's controller has seen a change, no pod is known to be outdated.
-    let is_unseen = set.is_some_and(|set| current_revision(set).is_none());
-    let binding = inputs.object(Kind::RoleBinding, &role_name(&inputs.etcd.name)).filter(|_| is_unseen);
-    let bound = binding.into_iter().flat_map(|binding| items_of(at(&binding.object, "subjects")));
-    let bound = bound.filter(|subject| {
-        at(subject, "kind") == "ServiceAccount" && *at(subject, "namespace") == inputs.etcd.namespace
-    });
-    specs
-        .chain(bound.map(|subject| at(subject, "name")))
-        .filter_map(|name| Some(name.as_str()?.to_owned()))
-        .collect()
-}
-
-/// Reads what is recorded of the cluster.
-fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, String>> {
-    let found = inputs.cluster_record()?;
-    if !found.belongs_to(&inputs.etcd.uid) {
-        return Some(Err(format!(
-            "it isn't this Etcd's; if it can be lost: kubectl delete configmap {} -n {}",
-            found.name, inputs.etcd.namespace
-        )));
-    }
-    let data = found.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
-    Some(ClusterRecord::read(data.as_ref()))
-}
-
-/// Whether the status, or a pod's volume, shows a member.
-fn shows_members(inputs: &Inputs) -> bool {
-    let has_data =
-        |pod: &Pod| pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
-    !inputs.etcd.status.members.is_empty() || inputs.pods.iter().any(has_data)
-}
-
-/// Reads what members are registered with, from the configuration that they have; nothing while there are none.
-fn frozen(inputs: &Inputs, has_members: bool) -> Result<Option<Frozen>, String> {
-    let name = Config::name(&inputs.etcd.name);
-    let set = inputs.stateful_set().map(|set| &set.object);
-    let config = inputs
-        .object(Kind::ConfigMap, &name)
-        .filter(|config| has_members && config.belongs_to(&inputs.etcd.uid));
-    let read = |config: &LiveObject| {
-        let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
-        crate::member::format::refuse_later(starts.unwrap_or_default())?;
-        Frozen::of(&config.object, set)
-    };
-    config.map(read).transpose().map_err(|fault| {
-        format!(
-            "ConfigMap {name} can't be read ({fault}), and it says how the members are registered: no object is changed. If \
-             a later release wrote it, use that one"
-        )
-    })
-}
-
-/// Merges the starts that the configuration holds with those that are reported now.
-fn starts(inputs: &Inputs) -> Starts {
-    let config = inputs.object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
-    let config = config.filter(|config| config.belongs_to(&inputs.etcd.uid));
-    let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
-    let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
-    let reported = inputs.pods.iter().filter_map(|pod| Some((&pod.name, pod.report()?.seen()?)));
-    for (pod, seen) in inputs.last_reports.iter().map(|(pod, seen)| (pod, *seen)).chain(reported) {
-        starts.note(pod, seen);
-    }
-    starts
-}
-
-/// Returns the spec's target, with what existing objects and members have to keep.
-fn existing(inputs: &Inputs, has_members: bool) -> Target {
-    let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
-    let pod = inputs.template().or_else(|| inputs.pods.first()?.outdated.as_ref());
-    Target {
-        is_joined: inputs.is_joined(),
-        storage: set.and_then(storage),
-        storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
-        source_endpoints: if etcd.status.is_true(SOURCES_LEFT) {
-            Some(Vec::new())
-        } else {
-            set.filter(|_| inputs.is_joined()).and_then(source_endpoints)
-        },
-        related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
-        restores: !has_members && etcd.annotations.contains_key(RESTORE),
-        // A running cluster isn't restarted for a new default.
-        spreads: pod.map_or(!has_members, |pod| is_spread(&etcd.name, pod)),
-        former_accounts: former_accounts(inputs),
-        refused_store: inputs.refused_store.clone(),
-        ..Target::of(etcd)
     }
 }

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
+use kube::ResourceExt as _;
+use serde::Deserialize as _;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::node::Placement;
+use super::node::{Placement, condition};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
 use crate::controller::observe::replacement;
@@ -24,53 +27,45 @@ use crate::renamed;
 pub(in crate::controller) const REVISION: &str = "controller-revision-hash";
 
 /// A member's pod.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 #[allow(clippy::struct_excessive_bools, reason = "what is seen of it, each apart")]
-pub struct Pod {
-    /// Its name.
-    pub name: String,
-    /// Its UID.
-    pub uid: String,
-    /// Its resource version.
-    pub resource_version: String,
+pub(crate) struct Pod {
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) resource_version: String,
     /// Its number in the StatefulSet, which is its member's too.
-    pub ordinal: u32,
+    pub(crate) ordinal: u32,
     /// Whether it is being deleted.
-    pub is_terminating: bool,
+    pub(crate) is_terminating: bool,
     /// Whether its agent answers the readiness probe, and its node is alive.
-    pub is_ready: bool,
+    pub(crate) is_ready: bool,
     /// Whether the container of etcd runs.
-    pub is_running: bool,
+    pub(crate) is_running: bool,
     /// Why its agent can't start, as the scheduler or the kubelet says.
-    pub trouble: Option<String>,
+    pub(crate) trouble: Option<String>,
     /// Revision of the StatefulSet that it was created from.
-    pub revision: String,
+    pub(crate) revision: String,
     /// The claim of its volume, once that is observed.
-    pub claim: Option<Claim>,
+    pub(in crate::controller) claim: Option<Claim>,
     /// The whole pod as the API server has it, if it isn't of the StatefulSet's present revision.
-    pub outdated: Option<Value>,
+    pub(crate) outdated: Option<Value>,
     /// The bootstrap permit that it holds.
-    pub permit: Option<HeldPermit>,
+    pub(crate) permit: Option<HeldPermit>,
     /// The member whose removal was requested of it.
-    pub removal_requested: Option<MemberId>,
+    pub(crate) removal_requested: Option<MemberId>,
     /// The other member that it was asked to remove.
-    pub eviction_requested: Option<MemberId>,
+    pub(crate) eviction_requested: Option<MemberId>,
     /// The occasion of the task that it was given last.
-    pub task_requested: Option<String>,
+    pub(crate) task_requested: Option<String>,
     /// The occasion of the snapshot that was requested of its backup process last.
-    pub snapshot_requested: Option<String>,
-    /// When it was created.
-    pub created: Option<Timestamp>,
+    pub(crate) snapshot_requested: Option<String>,
+    pub(crate) created: Option<Timestamp>,
     /// What its agent reports.
-    pub report_state: ReportState,
+    pub(crate) report_state: ReportState,
     /// What its backup reports.
-    pub backup: Option<BackupReport>,
-}
-
-/// More about a member's pod. [`Pod`] can't get new fields, since other crates construct it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct PodFacts {
+    pub(crate) backup: Option<BackupReport>,
     pub(in crate::controller) usage: Usage,
+    /// It counts only with the report.
     pub(in crate::controller) security: SecurityReport,
     pub(in crate::controller) node: Option<String>,
     pub(in crate::controller) placement: Placement,
@@ -80,32 +75,6 @@ pub struct PodFacts {
     pub(in crate::controller) whole: Arc<Value>,
     /// Whether a `VerticalPodAutoscaler` decides its requests.
     pub(in crate::controller) has_vertical_autoscaler: bool,
-}
-
-impl PodFacts {
-    /// Reads a pod, and its report if that counts.
-    pub(in crate::controller) fn read(pod: &KubernetesPod, whole: Value, report: Option<&String>) -> Self {
-        let annotations = pod.metadata.annotations.as_ref();
-        Self {
-            usage: report.map(|report| Usage::read(report)).unwrap_or_default(),
-            security: report.map(|report| SecurityReport::read(report)).unwrap_or_default(),
-            placement: Placement::of(pod),
-            ready_since: ready_since(pod),
-            whole: whole.into(),
-            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
-            // Its webhook writes this on each pod that it may change.
-            has_vertical_autoscaler: annotations.is_some_and(|all| all.contains_key("vpaObservedContainers")),
-        }
-    }
-
-    pub(in crate::controller) fn lost_node(&self, now: Timestamp) -> Option<&str> {
-        self.node.as_deref().filter(|_| self.placement.is_lost(now))
-    }
-
-    pub(in crate::controller) fn is_stranded(&self, pod: &Pod, now: Timestamp) -> bool {
-        let has_volume = pod.claim.as_ref().is_some_and(|claim| claim.capacity.is_some());
-        self.lost_node(now).is_some() || self.placement == Placement::Unschedulable && has_volume
-    }
 }
 
 /// The bootstrap permit in a pod's annotation.
@@ -118,9 +87,10 @@ pub enum HeldPermit {
 }
 
 /// The report in a pod's annotation.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ReportState {
     /// There is none yet.
+    #[default]
     Missing,
     /// An earlier container wrote it.
     Stale,
@@ -147,7 +117,8 @@ impl ReportState {
 
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
-    pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+    pub(crate) fn read(whole: Value, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+        let pod = &KubernetesPod::deserialize(&whole).ok()?;
         let metadata = &pod.metadata;
         let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
         let is_own = owner.is_some_and(|owner| owner.uid == stateful_set);
@@ -163,45 +134,44 @@ impl Pod {
         let ordinal = name.strip_prefix(&etcd.name)?.strip_prefix('-')?;
         let ordinal = crate::etcd::ordinal(ordinal).and_then(|ordinal| u32::try_from(ordinal).ok())?;
         let annotation = |key: &str| renamed::annotation(metadata.annotations.as_ref(), key);
-        let has_former_agent =
-            metadata.annotations.as_ref().is_some_and(|all| !all.contains_key(MEMBER_REPORT));
-        let label = |key: &str| metadata.labels.as_ref()?.get(key).cloned();
+        let present_report = pod.annotations().get(MEMBER_REPORT);
         let started = container(pod).and_then(running_since);
+        let report_state = report_state(annotation(MEMBER_REPORT), started, etcd, ordinal)
+            .of_agent(present_report.is_none());
+        let counting = present_report.filter(|_| matches!(report_state, ReportState::Current(_)));
+        let ready = condition(pod, "Ready", "True");
         let mut read = Self {
+            name,
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone()?,
             ordinal,
             is_terminating: metadata.deletion_timestamp.is_some(),
-            is_ready: condition(pod, "Ready").is_some_and(|(status, _)| status == "True"),
+            is_ready: ready.is_some(),
             is_running: started.is_some(),
             trouble: trouble(pod),
-            revision: label(REVISION).unwrap_or_default(),
+            revision: pod.labels().get(REVISION).cloned().unwrap_or_default(),
             claim: None,
             outdated: None,
             permit: annotation(BOOTSTRAP_PERMIT)
                 .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
-            removal_requested: annotation(REMOVAL_REQUEST)
-                .and_then(|text| decode(text).ok())
-                .map(|leave: RemovalRequest| leave.member),
-            eviction_requested: annotation(EVICTION_REQUEST)
-                .and_then(|text| decode(text).ok())
-                .map(|eviction: EvictionRequest| eviction.member),
-            task_requested: annotation(TASK_REQUEST)
-                .and_then(|text| decode(text).ok())
-                .map(|request: ActionRequest| request.occasion),
-            snapshot_requested: annotation(SNAPSHOT_REQUEST)
-                .and_then(|text| decode(text).ok())
-                .map(|request: SnapshotRequest| request.occasion),
+            removal_requested: decoded(annotation(REMOVAL_REQUEST)).map(|it: RemovalRequest| it.member),
+            eviction_requested: decoded(annotation(EVICTION_REQUEST)).map(|it: EvictionRequest| it.member),
+            task_requested: decoded(annotation(TASK_REQUEST)).map(|it: ActionRequest| it.occasion),
+            snapshot_requested: decoded(annotation(SNAPSHOT_REQUEST)).map(|it: SnapshotRequest| it.occasion),
             created: metadata.creation_timestamp.as_ref().map(|created| created.0),
-            report_state: report_state(annotation(MEMBER_REPORT), started, etcd, ordinal)
-                .of_agent(has_former_agent),
-            backup: annotation(BACKUP_REPORT)
-                .filter(|text| text.len() <= Report::BYTES_MAX)
-                .and_then(|text| decode(text).ok()),
-            name,
+            report_state,
+            backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
+            usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
+            security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
+            node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
+            placement: Placement::of(pod),
+            ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
+            whole: whole.into(),
+            // Its webhook writes this on each pod that it may change.
+            has_vertical_autoscaler: pod.annotations().contains_key("vpaObservedContainers"),
         };
-        if Placement::of(pod) == Placement::Lost {
-            read.lose_node(pod.spec.as_ref().and_then(|spec| spec.node_name.as_deref()).unwrap_or_default());
+        if read.placement == Placement::Lost {
+            read.lose_node(&read.node.clone().unwrap_or_default());
         }
         Some(read)
     }
@@ -226,20 +196,30 @@ impl Pod {
     }
 
     /// Returns the UID of its volume's claim, by which the volume is known again.
-    pub fn claim_uid(&self) -> Option<&String> {
+    pub(crate) fn claim_uid(&self) -> Option<&String> {
         self.claim.as_ref().map(|claim| &claim.uid)
     }
 
     /// Returns the report, if it counts.
-    pub fn report(&self) -> Option<&Report> {
+    pub(crate) fn report(&self) -> Option<&Report> {
         match &self.report_state {
             ReportState::Current(report) => Some(report),
             ReportState::Missing | ReportState::Stale | ReportState::Invalid(_) => None,
         }
     }
 
+    /// Returns what it reports about TLS and authentication.
+    pub(in crate::controller) fn security(&self) -> Option<&SecurityReport> {
+        self.report().map(|_| &self.security)
+    }
+
+    /// Says with which peer it has no handshake.
+    pub(in crate::controller) fn failed_handshake(&self) -> Option<&String> {
+        self.security()?.handshake.as_ref()
+    }
+
     /// Returns its role in the cluster, as it reports it.
-    pub fn role(&self) -> Option<Role> {
+    pub(crate) fn role(&self) -> Option<Role> {
         self.report()?.role
     }
 
@@ -249,7 +229,7 @@ impl Pod {
     }
 
     /// Whether it reports that it votes.
-    pub fn is_voter(&self) -> bool {
+    pub(crate) fn is_voter(&self) -> bool {
         matches!(self.role(), Some(Role::Voter | Role::Leader))
     }
 
@@ -259,18 +239,18 @@ impl Pod {
     }
 
     /// Whether it answers linearizable reads, by its probe and by its own report.
-    pub fn proves_quorum(&self) -> bool {
+    pub(crate) fn proves_quorum(&self) -> bool {
         self.is_ready && self.is_voter() && self.wait_reason() != Some(WaitReason::Unhealthy)
     }
 
     /// Whether its backup process can take a snapshot with everything that was written until now. A member without a quorum may
     /// lack what was written since it lost it.
-    pub fn can_take_snapshot(&self) -> bool {
+    pub(crate) fn can_take_snapshot(&self) -> bool {
         self.proves_quorum() && self.backup.as_ref().is_some_and(|backup| backup.failure().is_none())
     }
 
     /// Whether its container, its agent or its etcd isn't up yet, without any sign of trouble.
-    pub fn is_starting(&self) -> bool {
+    pub(crate) fn is_starting(&self) -> bool {
         let is_new = match &self.report_state {
             ReportState::Missing | ReportState::Stale => true,
             ReportState::Invalid(_) => false,
@@ -282,18 +262,18 @@ impl Pod {
     }
 
     /// Whether the removal of its present member was requested. It may have joined again under another id meanwhile.
-    pub fn is_leaving(&self) -> bool {
+    pub(crate) fn is_leaving(&self) -> bool {
         let id = self.report().and_then(|report| report.id);
         self.removal_requested.is_some_and(|member| id.is_none_or(|id| id == member))
     }
 
     /// Whether its member has left the cluster at the controller's request.
-    pub fn has_left(&self) -> bool {
+    pub(crate) fn has_left(&self) -> bool {
         self.report().is_some_and(|report| report.left)
     }
 
     /// Returns the result of the task that it was given on this occasion.
-    pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
+    pub(crate) fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
         self.report()?.result_of(occasion)
     }
 
@@ -309,13 +289,13 @@ impl Pod {
     }
 
     /// Whether it has removed another member at the controller's request.
-    pub fn has_evicted(&self, member: MemberId) -> bool {
+    pub(crate) fn has_evicted(&self, member: MemberId) -> bool {
         let eviction = self.report().and_then(|report| report.eviction.as_ref());
         eviction.is_some_and(|eviction| eviction.member == member && eviction.waiting.is_none())
     }
 
     /// Whether it reports that etcd can't run in it: a restart costs its cluster nothing more.
-    pub fn runs_no_etcd(&self) -> bool {
+    pub(crate) fn runs_no_etcd(&self) -> bool {
         !self.is_ready && self.role().is_none() && self.wait_reason().is_some_and(WaitReason::prevents_etcd)
     }
 
@@ -323,7 +303,7 @@ impl Pod {
     /// up joining. A pod whose member has an id reports itself when that has left, so that the next pod on its volume knows.
     /// `id` is the last known one. Without it the name decides, although an Etcd of that name in another Kubernetes cluster may
     /// have joined.
-    pub fn is_outside(&self, id: Option<MemberId>) -> bool {
+    pub(crate) fn is_outside(&self, id: Option<MemberId>) -> bool {
         let is_unlisted = |report: &Report| {
             let is_it = |listed: &Listed| id.map_or(listed.name == report.name, |id| listed.id == id);
             report.id.is_none() && !report.members.is_empty() && !report.members.iter().any(is_it)
@@ -332,19 +312,19 @@ impl Pod {
     }
 
     /// Whether its member is out of the cluster, whoever removed it, and the agent only has to record that.
-    pub fn is_unlisted(&self) -> bool {
+    pub(crate) fn is_unlisted(&self) -> bool {
         let has_id = self.report().is_some_and(|report| report.id.is_some());
         has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))
     }
 
     /// Returns why it waits, as it reports it.
-    pub fn wait_reason(&self) -> Option<WaitReason> {
+    pub(crate) fn wait_reason(&self) -> Option<WaitReason> {
         Some(self.report()?.waiting.as_ref()?.why)
     }
 
     /// Whether it has no member, and has seen that it must not join any more. An id that no list shows is one that it gave up
     /// to join again.
-    pub fn gave_up_joining(&self) -> bool {
+    pub(crate) fn gave_up_joining(&self) -> bool {
         self.report().is_some_and(|report| {
             let is_aware = self.wait_reason() == Some(WaitReason::Terminating);
             let gave_up =
@@ -355,7 +335,7 @@ impl Pod {
 
     /// Whether its agent may be about to add a member: its volume has no data, and it hasn't seen yet that the member isn't
     /// wanted. One that has lost data, or can't use its volume, waits for a person and adds none.
-    pub fn may_join(&self) -> bool {
+    pub(crate) fn may_join(&self) -> bool {
         let may_add = |report: &Report| match (&report.volume, self.wait_reason()) {
             (Volume::Data { .. }, _)
             | (_, Some(WaitReason::DataLost))
@@ -366,13 +346,13 @@ impl Pod {
     }
 
     /// Whether nothing shows yet why it makes no progress.
-    pub fn is_silent(&self) -> bool {
+    pub(crate) fn is_silent(&self) -> bool {
         let has_no_report = matches!(self.report_state, ReportState::Missing | ReportState::Stale);
         has_no_report && self.trouble.is_none() && !self.is_terminating
     }
 
     /// Explains what it waits for; nothing if it doesn't report that it waits.
-    pub fn waits_for(&self) -> Option<String> {
+    pub(crate) fn waits_for(&self) -> Option<String> {
         let what = match &self.report_state {
             _ if self.is_terminating => {
                 format!(
@@ -393,6 +373,10 @@ impl Pod {
         };
         Some(format!("{}{what}", self.name))
     }
+}
+
+fn decoded<T: DeserializeOwned>(annotation: Option<&str>) -> Option<T> {
+    decode(annotation?).ok()
 }
 
 fn report_state(
@@ -441,23 +425,10 @@ fn running_since(status: &ContainerStatus) -> Option<Timestamp> {
     Some(earliest.map_or(noted, |earliest| earliest.min(noted)))
 }
 
-fn ready_since(pod: &KubernetesPod) -> Option<Timestamp> {
-    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    let ready =
-        conditions.iter().find(|condition| condition.type_ == "Ready" && condition.status == "True")?;
-    ready.last_transition_time.as_ref().map(|time| time.0)
-}
-
-fn condition<'p>(pod: &'p KubernetesPod, kind: &str) -> Option<(&'p str, &'p str)> {
-    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    let condition = conditions.iter().find(|condition| condition.type_ == kind)?;
-    Some((&condition.status, condition.message.as_deref().unwrap_or_default()))
-}
-
 /// Returns what the scheduler or the kubelet reports as trouble.
 fn trouble(pod: &KubernetesPod) -> Option<String> {
-    if let Some(("False", message)) = condition(pod, "PodScheduled") {
-        return Some(format!("can't be scheduled: {message}"));
+    if let Some(unscheduled) = condition(pod, "PodScheduled", "False") {
+        return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
     }
     let status = pod.status.as_ref()?;
     let all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();

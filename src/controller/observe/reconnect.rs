@@ -2,25 +2,21 @@
 
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 
 use super::{Inputs, Pod};
 
 impl Inputs {
-    fn ready_since(&self, pod: &Pod) -> Option<Timestamp> {
-        self.details.get(&pod.name)?.ready_since
-    }
-
     /// Returns how much longer clients may need to find a ready member. A node whose clock is far ahead delays nothing.
     pub(in crate::controller) fn time_to_reconnect(&self, pod: &Pod) -> Option<Duration> {
-        let passed = self.now.duration_since(self.ready_since(pod)?).unsigned_abs();
+        let passed = self.now.duration_since(pod.ready_since?).unsigned_abs();
         let left = self.installation.platform.reconnect_time.saturating_sub(passed);
         (!left.is_zero() && self.pods.len() > 1).then_some(left)
     }
 
     /// Whether a serving cluster has got a pod within this time which clients may not have found yet.
     pub(in crate::controller) fn has_unfound_pod(&self, within: SignedDuration) -> bool {
-        let serves_since = self.pods.iter().filter_map(|pod| self.ready_since(pod)).min();
+        let serves_since = self.pods.iter().filter_map(|pod| pod.ready_since).min();
         let is_new = |(created, since)| created > since && self.now.duration_since(created) < within;
         let mut new = self.pods.iter().filter(|pod| pod.created.zip(serves_since).is_some_and(is_new));
         !self.installation.platform.reconnect_time.is_zero()

@@ -11,31 +11,12 @@ use crate::controller::render::Hold;
 use crate::member::Config;
 
 /// Another Etcd whose members are in the same cluster, or join it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct RelatedEtcd {
-    /// Namespace and name.
-    pub etcd: String,
-    /// Which of its members is unavailable, or has an open request.
-    pub unhealthy: Option<String>,
-    /// Its members that have an id, by name, with their peer URLs.
-    pub members: BTreeMap<String, Vec<String>>,
-}
-
-impl RelatedEtcd {
-    /// Derives it from its pods and its members' configuration.
-    pub fn new(etcd: &Etcd, config: Option<&Config>, pods: &[Pod]) -> Self {
-        let title = format!("{}/{}", etcd.namespace, etcd.name);
-        let members = config.map(|config| members(config, pods)).unwrap_or_default();
-        let unhealthy = of_other_etcd(etcd, pods, None).into_iter().next().map(|absence| absence.why);
-        Self { etcd: title, unhealthy, members }
-    }
-}
-
-/// What a disruption depends on in a [`RelatedEtcd`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Neighbour {
-    /// Namespace and name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::controller) struct RelatedEtcd {
+    /// Namespace and name, for messages.
     pub(in crate::controller) etcd: String,
+    /// Its members that have an id, by name, with their peer URLs.
+    pub(in crate::controller) members: BTreeMap<String, Vec<String>>,
     pub(in crate::controller) absences: Vec<Absence>,
     /// Its members that can't join while an alarm is raised.
     pub(in crate::controller) await_alarm: Vec<String>,
@@ -45,13 +26,19 @@ pub struct Neighbour {
     pub(in crate::controller) is_out: bool,
 }
 
-impl Neighbour {
+impl RelatedEtcd {
     /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
-    pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
+    pub(in crate::controller) fn new(
+        etcd: &Etcd,
+        config: Option<&Config>,
+        pods: &[Pod],
+        budget: Option<&Value>,
+    ) -> Self {
         let can_hold = !etcd.is_terminating && etcd.spec.replicas > 0 && pods.iter().any(|pod| pod.is_ready);
         let awaiting = pods.iter().filter(|pod| pod.awaits_alarm());
         Self {
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
+            members: config.map(|config| members(config, pods)).unwrap_or_default(),
             absences: of_other_etcd(etcd, pods, budget),
             await_alarm: awaiting.map(|pod| etcd.member(pod.ordinal)).collect(),
             is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),

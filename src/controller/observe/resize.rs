@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use crate::controller::diff::contains;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{Derived, Pod};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::{POD_HASH, RESIZABLE, annotation};
 use crate::etcd::checks::Quantity;
@@ -37,7 +37,7 @@ pub(in crate::controller) enum Resize {
 type Sizes<'a> = BTreeMap<(&'static str, &'static str), &'a str>;
 
 /// Compares a pod of an earlier revision with the present template of its StatefulSet.
-pub(in crate::controller) fn resize(observed: &Observed, pod: &Pod, set: &Value) -> Resize {
+pub(in crate::controller) fn resize(observed: &Derived, pod: &Pod, set: &Value) -> Resize {
     let (Some(live), Some(template)) = (&pod.outdated, set.pointer("/spec/template")) else {
         return Resize::Impossible;
     };
@@ -73,7 +73,7 @@ pub(in crate::controller) fn resize(observed: &Observed, pod: &Pod, set: &Value)
 }
 
 /// Whether the node of a ready pod has still to give it other resources.
-pub(in crate::controller) fn is_being_resized(observed: &Observed, pod: &Pod) -> bool {
+pub(in crate::controller) fn is_being_resized(observed: &Derived, pod: &Pod) -> bool {
     let set = observed.stateful_set().filter(|_| pod.is_ready && pod.revision == RESIZING);
     set.is_some_and(|set| matches!(resize(observed, pod, &set.object), Resize::UnderWay(_)))
 }

@@ -67,13 +67,13 @@ pub(in crate::controller) fn references(value: &Value) -> Vec<Reference<'_>> {
 impl Inputs {
     /// Lists the pods as the API server has them.
     pub(in crate::controller) fn whole_pods(&self) -> Vec<&Value> {
-        self.details.values().map(|details| &*details.whole).collect()
+        self.pods.iter().map(|pod| &*pod.whole).collect()
     }
 
     /// Checks that the present template can give a member its next pod, once the one with this name is gone.
     pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), String> {
         let Some(template) = self.template() else { return Ok(()) };
-        let gone: Vec<&Value> = self.details.get(pod).map(|details| &*details.whole).into_iter().collect();
+        let gone: Vec<&Value> = self.pods.iter().filter(|it| it.name == pod).map(|it| &*it.whole).collect();
         self.check_pods(template, &gone, 1, &Demand::default())
     }
 

@@ -67,7 +67,7 @@ impl Draft {
             return plan;
         }
         let (proposers, proposals): (Vec<_>, Vec<_>) = proposals.into_iter().unzip();
-        let verdict = Gate::new(observed, &plan.unmet).decide(&proposals);
+        let verdict = Gate::new(observed, &plan.unmet).decide(&proposals, &observed.rendered);
         plan.may_delete_pod = verdict.may_delete_pod;
         plan.holds_evictions = verdict.holds_evictions;
         // The gate's version of the budget has every other change, too.

@@ -14,9 +14,9 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
 use crate::controller::observe::attendance::{absences, absences_elsewhere};
 use crate::controller::observe::membership::{count_voters, dead};
-use crate::controller::observe::{CORRUPT, Inputs, Observed};
-use crate::controller::problem::ProblemCode;
-use crate::controller::render::Hold;
+use crate::controller::observe::{CORRUPT, Derived, Inputs};
+use crate::controller::problem::{Problem, ProblemCode};
+use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
 use crate::member::quorum;
 
@@ -41,7 +41,7 @@ fn present_hold(inputs: &Inputs) -> Option<Hold> {
 
 /// Knows who is absent in a cluster.
 pub(super) struct Gate<'g> {
-    observed: &'g Observed,
+    observed: &'g Derived,
     unmet: &'g Unmet,
     absences: Vec<Absence>,
     /// Whether this Etcd has an open request.
@@ -61,7 +61,7 @@ pub(super) struct Verdict {
 }
 
 impl<'g> Gate<'g> {
-    pub(super) fn new(observed: &'g Observed, unmet: &'g Unmet) -> Self {
+    pub(super) fn new(observed: &'g Derived, unmet: &'g Unmet) -> Self {
         let mut absences = absences(observed);
         let has_request = absences.iter().any(|absence| absence.cause == Cause::Request);
         absences.extend(absences_elsewhere(observed));
@@ -70,12 +70,16 @@ impl<'g> Gate<'g> {
             .iter()
             .filter(|pod| pod.awaits_alarm())
             .map(|pod| observed.etcd.member(pod.ordinal));
-        let others = observed.neighbours.iter().flat_map(|neighbour| neighbour.await_alarm.clone());
+        let others = observed.related_etcds.iter().flat_map(|related| related.await_alarm.clone());
         Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
 
     /// Grants the most urgent proposal that the cluster can bear; of equal ones, the first. One whose write keeps failing comes last.
-    pub(super) fn decide(&self, proposals: &[Proposal]) -> Verdict {
+    pub(super) fn decide(
+        &self,
+        proposals: &[Proposal],
+        rendered: &Result<Vec<Rendered>, Problem>,
+    ) -> Verdict {
         let observed = self.observed;
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
         let fails = |proposal: &Proposal| {
@@ -93,14 +97,15 @@ impl<'g> Gate<'g> {
         let hold =
             present.map(|present| if unmet.is_some() { present } else { self.hold(present, takes_voter) });
         let budget = hold.filter(|_| hold != present).and_then(|hold| {
-            let mut budget = observed.rendered(Kind::PodDisruptionBudget)?.clone();
+            let mut budget =
+                rendered.iter().flatten().find(|it| it.kind == Kind::PodDisruptionBudget)?.clone();
             hold.apply(&mut budget, observed.target.pods);
             Write::apply(observed, &budget)
         });
 
         if let Some((first, proposal)) = first {
             let wait = unmet
-                .or_else(|| self.open_budget(proposal, hold != present))
+                .or_else(|| self.open_budget(proposal, hold != present, rendered.as_ref().err()))
                 .or_else(|| self.await_clients(proposal));
             let title = proposal.write.at_gate().unwrap_or_default().1;
             for (at, answer) in answers.iter_mut().enumerate().filter(|(_, answer)| answer.is_ok()) {
@@ -136,9 +141,14 @@ impl<'g> Gate<'g> {
     }
 
     /// Names a budget that has yet to hold evictions back for a proposal.
-    fn open_budget(&self, proposal: &Proposal, is_changing: bool) -> Option<Progress> {
+    fn open_budget(
+        &self,
+        proposal: &Proposal,
+        is_changing: bool,
+        unrendered: Option<&Problem>,
+    ) -> Option<Progress> {
         let error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
-        let error = error.or_else(|| Some(&self.observed.rendered.as_ref().err()?.message));
+        let error = error.or_else(|| Some(&unrendered?.message));
         match error {
             _ if proposal.cost != Cost::Voter => None,
             _ if !is_changing => self.open_neighbour().map(|etcd| {
@@ -212,7 +222,7 @@ impl<'g> Gate<'g> {
             || present == Hold::Own && (is_revoking || self.expects_return())
         {
             Hold::Own
-        } else if self.observed.neighbours.iter().any(|neighbour| neighbour.hold == Some(Hold::Own)) {
+        } else if self.observed.related_etcds.iter().any(|related| related.hold == Some(Hold::Own)) {
             Hold::ForNeighbour
         } else {
             Hold::None
@@ -235,9 +245,8 @@ impl<'g> Gate<'g> {
 
     /// Names another Etcd of the cluster whose budget still allows evictions.
     fn open_neighbour(&self) -> Option<&str> {
-        let open = self.observed.neighbours.iter().find(|neighbour| neighbour.hold == Some(Hold::None));
+        let open = self.observed.related_etcds.iter().find(|related| related.hold == Some(Hold::None));
         // Only a hold of this Etcd's own budget asks the others for theirs.
-        open.filter(|_| present_hold(self.observed) == Some(Hold::Own))
-            .map(|neighbour| neighbour.etcd.as_str())
+        open.filter(|_| present_hold(self.observed) == Some(Hold::Own)).map(|related| related.etcd.as_str())
     }
 }

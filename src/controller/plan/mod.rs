@@ -14,7 +14,7 @@ mod write;
 
 use std::collections::BTreeMap;
 
-use super::observe::{Inputs, Observed};
+use super::observe::{Derived, Inputs};
 use super::problem::Problem;
 use crate::etcd::OwnedStatus;
 
@@ -114,12 +114,12 @@ impl Plan {
     }
 
     /// Checks that the cluster could bear a disruption now, without asking for it.
-    pub(super) fn check(&self, observed: &Observed, proposal: &Proposal) -> Result<(), Progress> {
+    pub(super) fn check(&self, observed: &Derived, proposal: &Proposal) -> Result<(), Progress> {
         Gate::new(observed, &self.unmet).check(proposal).map_err(|why| why.after(&proposal.preface))
     }
 
     /// Asks the gate at once, for a mechanism that acts alone and keeps the budget itself.
-    pub(super) fn pass(&mut self, observed: &Observed, proposal: Proposal) -> Result<(), Progress> {
+    pub(super) fn pass(&mut self, observed: &Derived, proposal: Proposal) -> Result<(), Progress> {
         self.check(observed, &proposal)?;
         self.writes.push(proposal.write);
         Ok(())

@@ -13,7 +13,7 @@ use crate::controller::render::users::declared;
 use crate::controller::render::{Target, backup_store, default_resources, wanted_root_password};
 use crate::etcd::checks::Quantity;
 use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
-use crate::member::{TlsFiles, WaitReason, quorum};
+use crate::member::{TlsFiles, Usage, WaitReason, quorum};
 
 /// What is known of an Etcd.
 #[derive(Clone, Copy)]
@@ -59,11 +59,9 @@ const OLD_PASSWORD: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Lists the recommendations that an Etcd and its pods show by themselves.
 pub(crate) fn recommendations(etcd: &Etcd, pods: &[Pod], now: Timestamp) -> Vec<Recommendation> {
-    recommend(
-        &Inputs { etcd: etcd.clone(), pods: pods.to_vec(), now, ..Inputs::default() },
-        &Target::of(etcd),
-        &etcd.status,
-    )
+    // Advice about nodes and usage needs the PVCs and the target, which only the controller has.
+    let pods = pods.iter().map(|pod| Pod { node: None, usage: Usage::default(), ..pod.clone() }).collect();
+    recommend(&Inputs { etcd: etcd.clone(), pods, now, ..Inputs::default() }, &Target::of(etcd), &etcd.status)
 }
 
 pub(in crate::controller) fn recommend(
@@ -234,7 +232,7 @@ fn quota_nearly_full(of: Evidence<'_>) -> Found {
 fn voters_on_one_node(of: Evidence<'_>) -> Found {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for pod in of.inputs.pods.iter().filter(|pod| pod.ordinal < of.etcd.spec.replicas) {
-        nodes.entry(of.inputs.details.get(&pod.name)?.node.as_deref()?).or_default().push(&pod.name);
+        nodes.entry(pod.node.as_deref()?).or_default().push(&pod.name);
     }
     let voters = usize::try_from(of.etcd.spec.replicas).ok()? + of.status.other_voters.len();
     let (node, pods) = nodes.iter().find(|(_, pods)| voters > 2 && voters - pods.len() < quorum(voters))?;
@@ -326,7 +324,7 @@ fn old_password(of: Evidence<'_>) -> Found {
 }
 
 fn slow_disk(of: Evidence<'_>) -> Found {
-    let slow = of.inputs.details.iter().map(|(pod, facts)| (facts.usage.slow_fsync_milliseconds, pod));
+    let slow = of.inputs.pods.iter().map(|pod| (pod.usage.slow_fsync_milliseconds, &pod.name));
     let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some([
         "move to a faster storage class".to_owned(),
@@ -344,9 +342,9 @@ fn memory(of: Evidence<'_>) -> Found {
     const WASTED: u64 = 1 << 30;
     let (used, pod) = of
         .inputs
-        .details
+        .pods
         .iter()
-        .map(|(pod, facts)| (facts.usage.memory_bytes, pod))
+        .map(|pod| (pod.usage.memory_bytes, &pod.name))
         .max()
         .filter(|(used, _)| *used > 0)?;
     let resources = of.target.resources.clone().unwrap_or_else(default_resources);
@@ -354,7 +352,7 @@ fn memory(of: Evidence<'_>) -> Found {
     let [request, limit] = [resources.requests, resources.limits]
         .map(|all| Quantity::read(&all?.get("memory")?.0)?.rounded_up());
     let is_scaled = of.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
-        || of.inputs.details.values().any(|pod| pod.has_vertical_autoscaler);
+        || of.inputs.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let (request, enough) =
         (request.or(limit).unwrap_or_default(), (used / 2).saturating_mul(3).div_ceil(STEP) * STEP);
     // A member that has just started, or hasn't got its data yet, shows nothing about what it needs.

@@ -1,10 +1,10 @@
 //! The status of an Etcd that is etcd-druid's, or on its way from or to it.
 
-use super::conditions::{STALLED, check, written};
+use super::conditions::{STALLED, check_stalled, written};
 use super::phase::Phase;
 use super::time;
 use crate::controller::change::takeover::{State, TAKEN_OVER};
-use crate::controller::observe::Observed;
+use crate::controller::observe::Derived;
 use crate::controller::plan::{Mechanism, Plan};
 use crate::etcd::OwnedStatus;
 
@@ -23,7 +23,7 @@ pub(super) const fn condition_status(state: State) -> &'static str {
     if takeover_phase(state).is_none() { "True" } else { "False" }
 }
 
-pub(in crate::controller) fn takeover_status(observed: &Observed, plan: &Plan, state: State) -> OwnedStatus {
+pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, state: State) -> OwnedStatus {
     let (before, mut status, phase) = (&observed.etcd.status, plan.status.clone(), takeover_phase(state));
     let written = |kind, status, message| {
         written(kind, (status, state.to_string()), message, before.condition(kind), &time(observed.now))
@@ -33,7 +33,7 @@ pub(in crate::controller) fn takeover_status(observed: &Observed, plan: &Plan, s
         // Nothing keeps the others true meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
         status.conditions = vec![written("Ready", "Unknown", message)];
-        status.conditions.extend(check(observed, plan, STALLED).filter(|stalled| stalled.status != "False"));
+        status.conditions.extend(check_stalled(observed, plan).filter(|stalled| stalled.status != "False"));
         if status.is_true(STALLED) {
             status.observed_generation = Some(observed.etcd.generation);
         }

@@ -1,4 +1,5 @@
 //! The released way to call the decision.
+#![allow(deprecated)]
 
 use super::*;
 use crate::controller::{Facts, MoreFacts, Step, reconcile};
@@ -14,7 +15,7 @@ fn writes_arrive_in_their_released_places() {
         let facts = Facts {
             etcd: &world.etcd,
             objects: &world.objects,
-            pods: &world.pods,
+            pods: &Vec::from_iter(world.pods.iter().cloned().map(crate::controller::Pod::of)),
             last_reports: &[],
             namespace_ends: false,
             ops_tasks: None,

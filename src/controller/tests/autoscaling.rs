@@ -137,7 +137,7 @@ fn lower_requests_wait_for_the_window_and_a_vpa_wins() {
         world.settle();
         assert_eq!(world.scaled().cpu.as_deref(), Some(request));
     }
-    world.details.get_mut("main-1").unwrap().has_vertical_autoscaler = true;
+    world.pods[1].has_vertical_autoscaler = true;
     world.settle();
     assert_eq!(
         (world.condition("Autoscaling").1.as_str(), world.etcd.status.autoscaling),

@@ -1,7 +1,6 @@
 //! Tests that disruptions of different planners, and evictions, wait for each other.
 
 use super::*;
-use crate::controller::observe::Neighbour;
 use crate::controller::render::CONFIG_HASH;
 use crate::member::Alarm;
 
@@ -79,9 +78,8 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     let (mut world, mut other) = (restart_is_requested(), at_rest(&three()));
     other.etcd.namespace = "other".to_owned();
     let relate = |world: &mut World, other: &mut World| {
-        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods)];
         let budget = other.budget().clone();
-        world.neighbours = vec![Neighbour::new(&other.etcd, &other.pods, Some(&budget))];
+        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget))];
     };
     relate(&mut world, &mut other);
     assert_eq!(world.settle(), []);
@@ -142,7 +140,7 @@ fn with_new_pod() -> World {
     world.installation.platform.reconnect_time = std::time::Duration::from_secs(30);
     for (ordinal, seconds) in [(0, 1), (1, 999), (2, 10)] {
         world.pods[ordinal].created = Some(world.now);
-        world.details.entry(format!("main-{ordinal}")).or_default().ready_since = Some(world.now);
+        world.pods[ordinal].ready_since = Some(world.now);
         world.pass(seconds);
     }
     world

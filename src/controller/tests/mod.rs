@@ -29,8 +29,8 @@ use super::decide::{Outcome, decide};
 use super::diff::with_hash;
 use super::etcd::Etcd;
 use super::kind::Kind;
-use super::observe::{Claim, HeldPermit, Inputs, LiveObject, Observed, Pod, RelatedEtcd, ReportState};
-use super::ops_task::{KnownTask, OpsTask};
+use super::observe::{Claim, Derived, HeldPermit, Inputs, LiveObject, Pod, RelatedEtcd, ReportState};
+use super::ops_task::OpsTask;
 use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
 use super::render::{Hold, Installation, Settings, Target, config, render_for};
@@ -96,21 +96,11 @@ fn pod(ordinal: u32, report: Report) -> Pod {
         uid: format!("pod-{ordinal}"),
         resource_version: format!("{ordinal}"),
         ordinal,
-        is_terminating: false,
-        is_ready: false,
         is_running: true,
-        trouble: None,
         revision: TEMPLATE.to_owned(),
         claim: Some(claim(&format!("claim-{ordinal}"))),
-        outdated: None,
-        permit: None,
-        removal_requested: None,
-        eviction_requested: None,
-        task_requested: None,
-        snapshot_requested: None,
-        created: None,
         report_state: ReportState::Current(Box::new(report)),
-        backup: None,
+        ..Pod::default()
     }
 }
 
@@ -185,8 +175,7 @@ impl World {
 
     /// Replaces the objects with those that the controller renders now. Keeps the record of the cluster.
     fn make(&mut self) {
-        let mut observed = Observed::new(self.clone());
-        super::change::shape(&mut observed);
+        let observed = super::change::shape(Derived::new(self.clone()));
         let budget = self.objects.iter().find(|object| object.kind == Kind::PodDisruptionBudget);
         let budget = budget.map(|budget| budget.object.clone()).unwrap_or_default();
         let record: Vec<LiveObject> =
@@ -287,9 +276,8 @@ impl World {
 
     /// Lets every member report this usage.
     fn uses(&mut self, usage: &Value) {
-        for pod in &self.pods {
-            self.details.entry(pod.name.clone()).or_default().usage =
-                serde_json::from_value(usage.clone()).unwrap();
+        for pod in &mut self.pods {
+            pod.usage = serde_json::from_value(usage.clone()).unwrap();
         }
     }
 

@@ -162,7 +162,6 @@ fn members_that_are_about_to_hibernate_take_a_snapshot() {
     let mut world = backed_up_world();
     world.etcd.spec.replicas = 0;
     let [Write::CreateOpsTask(name)] = &world.settle()[..] else { panic!() };
-    world.ops_tasks = Some([(name.clone(), KnownTask { created: world.now, has_ended: false })].into());
     world.request(name, &full());
     assert_eq!(ask(&mut world).unwrap().0, "main-1");
 }
@@ -176,7 +175,7 @@ fn backed_up_world() -> World {
         of(pod).members = list(&["main-0", "main-1", "main-2"]);
         of(pod).holds_v2 = Some(false);
     }
-    world.ops_tasks = Some(BTreeMap::new());
+    world.tasks = Some(Vec::new());
     assert_eq!(world.settle(), []);
     world
 }
@@ -199,10 +198,9 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         let mut world = backed_up_world();
         change(&mut world);
         assert_eq!(world.settle(), [Write::CreateOpsTask(name.to_owned())]);
-        let task = |created: &str, has_ended| {
-            Some([(name.to_owned(), KnownTask { created: created.parse().unwrap(), has_ended })].into())
-        };
-        world.ops_tasks = task("2026-11-29T20:00:00Z", false);
+        let task =
+            |created: &str, has_ended| Some(vec![OpsTask::named(name, created.parse().unwrap(), has_ended)]);
+        world.tasks = task("2026-11-29T20:00:00Z", false);
         assert_eq!(world.settle(), []);
         assert_eq!(set(&world), (3, "etcd:v3.6.4"));
         let (status, _, message) = world.condition("AllMembersUpdated");
@@ -213,7 +211,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         // Whatever becomes of it.
         for (created, has_ended) in [("2026-11-29T20:00:00Z", true), ("2026-11-29T19:54:00Z", false)] {
             let (etcd, objects) = (world.etcd.clone(), world.objects.clone());
-            world.ops_tasks = task(created, has_ended);
+            world.tasks = task(created, has_ended);
             world.settle();
             assert_eq!(set(&world), after, "{created}");
             (world.etcd, world.objects) = (etcd, objects);
@@ -224,7 +222,7 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
 #[test]
 fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
     let changes: [(&str, Change); 5] = [
-        ("there is no definition of tasks", |world| world.ops_tasks = None),
+        ("there is no definition of tasks", |world| world.tasks = None),
         ("the task can't be created", |world| {
             world.failures = vec![Problem::new(ProblemCode::CreateOpsTask, "forbidden")];
         }),

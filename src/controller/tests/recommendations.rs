@@ -12,7 +12,7 @@ fn each_recommendation_needs_its_evidence() {
     sound.uses(&json!({"memoryBytes": 100 << 20}));
     for pod in &mut sound.pods {
         of(pod).etcd_version = Some("3.6.12".to_owned());
-        sound.details.get_mut(&pod.name).unwrap().node = Some(pod.name.clone());
+        pod.node = Some(pod.name.clone());
     }
     let found = |world: &World| recommend(world, &Target::of(&world.etcd), &world.etcd.status);
     assert_eq!(found(&sound), []);
@@ -29,7 +29,7 @@ fn each_recommendation_needs_its_evidence() {
             of(&mut world.pods[1]).quota_used = Some(80);
         }),
         ("VotersOnOneNode", "DoNotSchedule", |world| {
-            world.details.get_mut("main-1").unwrap().node = Some("main-0".to_owned());
+            world.pods[1].node = Some("main-0".to_owned());
         }),
         ("EvenVoters", r#""replicas":5"#, |world| world.etcd.spec.replicas = 4),
         ("BackupNotVerified", "verificationSchedule", |world| {

@@ -9,10 +9,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{World, Write, live_object, pod, three};
+use super::{Pod, World, Write, live_object, pod, three};
 use crate::controller::operation::{Request, check_cancellable, operation_kinds};
 use crate::controller::render::protection::Protection;
-use crate::controller::{Etcd, Kind, Pod, Secret};
+use crate::controller::{Etcd, Kind, Secret};
 use crate::etcd::Operation;
 use crate::etcd::operation::State;
 use crate::member::format::{decode, encode};
@@ -222,8 +222,8 @@ fn open_cluster(stored: &Value) -> World {
     for (ordinal, member) in (0..).zip(list("pods")) {
         let report = member["report"].as_str().unwrap();
         let pod = pod(ordinal, Report::read(report).unwrap());
-        world.details.entry(pod.name.clone()).or_default().security = SecurityReport::read(report);
-        world.pods.push(Pod { is_ready: true, revision: typed(&member["revision"]), ..pod });
+        let security = SecurityReport::read(report);
+        world.pods.push(Pod { is_ready: true, security, revision: typed(&member["revision"]), ..pod });
     }
     world
 }

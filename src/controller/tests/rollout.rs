@@ -1,6 +1,7 @@
 //! Tests rolling changes.
 
 use super::*;
+use crate::controller::observe::absence::{Absence, Cause};
 
 fn replaced(world: &mut World) -> Option<String> {
     match &world.settle()[..] {
@@ -57,8 +58,12 @@ fn rollout_waits_if_quorum_is_at_risk() {
         ("the Etcd other/main", |world| {
             world.related_etcds.push(RelatedEtcd {
                 etcd: "other/main".to_owned(),
-                unhealthy: Some("main-0 of the Etcd other/main is not ready".to_owned()),
-                members: BTreeMap::new(),
+                absences: vec![Absence::new(
+                    String::new(),
+                    Cause::Pod,
+                    "main-0 of the Etcd other/main is not ready".to_owned(),
+                )],
+                ..RelatedEtcd::default()
             });
         }),
         ("more than one minor away", |world| of(&mut world.pods[1]).etcd_version = Some("3.4.9".to_owned())),

@@ -117,8 +117,8 @@ fn shared_cluster_says_that_authentication_is_off() {
     world.record("9");
     world.secrets = Some(Vec::new());
     write_secrets(&mut world);
-    for pod in world.pods.clone() {
-        world.details.entry(pod.name).or_default().security.authentication = Some(Authentication::Disabled);
+    for pod in &mut world.pods {
+        pod.security.authentication = Some(Authentication::Disabled);
     }
     let (status, reason, message) = world.condition("AuthenticationReady");
     assert_eq!((status.as_str(), reason.as_str()), ("False", "SharedCluster"));

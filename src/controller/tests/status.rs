@@ -390,8 +390,8 @@ fn members_of_other_joining_etcds_are_listed() {
     let members = members.map(|(name, url)| (name.to_owned(), vec![url.to_owned()]));
     world.related_etcds.push(RelatedEtcd {
         etcd: "other/other".to_owned(),
-        unhealthy: None,
         members: members.into(),
+        ..RelatedEtcd::default()
     });
     world.make();
     let config = world.objects.iter().find(|object| object.name == "main-config").unwrap();

@@ -120,7 +120,7 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         time.and_then(|time| time.parse::<Timestamp>().ok())
             .is_some_and(|time| now.duration_since(time) <= span)
     };
-    let has_rival = observed.details.values().any(|pod| pod.has_vertical_autoscaler);
+    let has_rival = observed.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let recent = status.compute_changes.iter().filter(|time| is_within(Some(time), DAY)).count();
     let refusal = refusal(observed);
     let may_rise = recent < CHANGES_MAX && !is_within(status.lowered_at.as_ref(), HOUR);

@@ -6,7 +6,7 @@ mod storage;
 
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
 
-use crate::controller::observe::Observed;
+use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Plan, Progress};
 use crate::controller::render::{Target, default_resources};
 use crate::etcd::checks::Quantity;
@@ -16,7 +16,7 @@ use crate::member::Usage;
 pub(super) use storage::wants_defragmentation;
 
 /// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a manifest in Git.
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
     if let Some(scaled) = observed.etcd.status.autoscaling.clone() {
         put_in_force(&scaled, scales_compute, &mut observed.target);
@@ -60,9 +60,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
 /// Returns the highest value that a member reports, and whether all of them report one.
 fn highest(observed: &Observed, of: impl Fn(&Usage) -> u64) -> (u64, bool) {
-    let reported = |ordinal| {
-        observed.details.get(&format!("{}-{ordinal}", observed.etcd.name)).map_or(0, |pod| of(&pod.usage))
-    };
+    let reported = |ordinal| observed.pod(ordinal).map_or(0, |pod| of(&pod.usage));
     let all = || (0..observed.target.members).map(reported);
     (all().max().unwrap_or_default(), observed.target.members > 0 && all().all(|value| value > 0))
 }

@@ -4,7 +4,8 @@ use serde::Deserialize;
 
 use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, end_with, follow};
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::security::Security;
+use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
 use crate::controller::render::protection::binding_secret;
 use crate::controller::render::users::{declared, wanted_users};
@@ -21,29 +22,27 @@ const DISABLED: &str = "disabled";
 pub(super) struct SyncAuthentication {}
 
 /// Lists the wanted users for the agents, and finds the latest result of their logins.
-pub(in crate::controller::change) fn shape_users(observed: &mut Observed) {
-    let security = &observed.security;
+pub(in crate::controller::change) fn shape_users(observed: &mut Derived, security: &mut Security) {
     let (Some(wanted), Some(Ok(revision))) = (&security.wanted.authentication, &security.passwords) else {
         return;
     };
-    if observed.pods.iter().all(|pod| logins(observed, pod).is_none()) {
+    if observed.pods.iter().all(|pod| logins(pod).is_none()) {
         return;
     }
     let users = wanted_users(&observed.etcd, &wanted.root)
         .ok()
         .map(|users| Users { revision: revision.clone(), ..users });
-    let reported =
-        observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(|pod| logins(observed, pod));
+    let reported = observed.pods.iter().filter(|pod| pod.proves_quorum()).filter_map(logins);
     let latest = reported
         .filter(|it| it.revision == *revision)
         .max_by_key(|it| (it.auth_revision, it.rejected.is_some()))
         .cloned();
-    (observed.target.users, observed.security.logins) = (users, latest);
+    (observed.target.users, security.logins) = (users, latest);
 }
 
 /// Returns `None` for an agent of a release without declared users.
-fn logins<'a>(observed: &'a Observed, pod: &Pod) -> Option<&'a Logins> {
-    observed.security_of(pod)?.logins.as_ref()
+fn logins(pod: &Pod) -> Option<&Logins> {
+    pod.security()?.logins.as_ref()
 }
 
 /// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
@@ -135,19 +134,15 @@ impl Kind for SyncAuthentication {
             None => {}
         }
         // An agent without the key would be locked out.
-        let lacks_key = |pod: &Pod| pod.is_voter() && !has_key(observed, pod);
+        let lacks_key = |pod: &Pod| pod.is_voter() && !has_key(pod);
         let has_all_pods = (0..observed.target.members)
             .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
         let is_first = security.authentication != Some(Authentication::Enabled) && revision != DISABLED;
         if is_first && (!has_all_pods || observed.pods.iter().any(lacks_key)) {
             return Next::Waits("waits until all members have the key that signs tokens".to_owned());
         }
-        let knows_action =
-            |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(observed, pod).is_some();
-        let pod = match able(observed)
-            .filter(|pod| has_key(observed, pod))
-            .min_by_key(|pod| !knows_action(pod))
-        {
+        let knows_action = |pod: &Pod| !matches!(action, Action::SyncUsers { .. }) || logins(pod).is_some();
+        let pod = match able(observed).filter(|pod| has_key(pod)).min_by_key(|pod| !knows_action(pod)) {
             None => return Next::Waits("no member has a quorum".to_owned()),
             Some(pod) if knows_action(pod) => pod,
             Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
@@ -162,7 +157,7 @@ impl Kind for SyncAuthentication {
 }
 
 /// Whether the agent in a pod signs its own tokens. Only such a one reports whether authentication is enabled.
-fn has_key(observed: &Observed, pod: &Pod) -> bool {
-    let reported = observed.security_of(pod).and_then(|report| report.authentication);
+fn has_key(pod: &Pod) -> bool {
+    let reported = pod.security().and_then(|report| report.authentication);
     matches!(reported, Some(Authentication::Enabled | Authentication::Disabled))
 }

@@ -126,7 +126,7 @@ fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -
         return Next::Waits(why);
     }
     let name = snapshot_task(&observed.etcd, &format!("before-etcd-{minor}"));
-    let task = observed.tasks.iter().flatten().find(|task| task.name == name);
+    let task = observed.requests().into_iter().flatten().find(|task| task.name == name);
     let is_made_up_for = earlier.iter().any(|other| {
         other.kind == super::snapshot::NAME
             && other.is(State::Succeeded)
@@ -134,7 +134,7 @@ fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -
     });
     match task {
         _ if is_made_up_for || !Safeguard::DowngradeSnapshot.is_on() => {}
-        _ if observed.ops_tasks.is_none() => {
+        _ if observed.tasks.is_none() => {
             return Next::Waits(format!(
                 "a snapshot must come first, which needs the CRD {TASKS}: apply manifests/crd/etcdopstasks.yaml"
             ));
@@ -174,6 +174,6 @@ pub(in crate::controller::change) fn snapshot_after_downgrade(observed: &Observe
     let ended: Timestamp = last.ended_at.as_ref().filter(|_| last.is(State::Succeeded))?.parse().ok()?;
     let name = snapshot_task(&observed.etcd, "after-downgrade");
     let is_recent = observed.now.duration_since(ended) < SignedDuration::from_mins(10);
-    (is_recent && observed.target.members > 0 && !observed.ops_tasks.as_ref()?.contains_key(&name))
-        .then_some(name)
+    let is_requested = observed.tasks.as_ref()?.iter().any(|task| task.name == name);
+    (is_recent && observed.target.members > 0 && !is_requested).then_some(name)
 }

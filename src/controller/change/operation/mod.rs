@@ -33,7 +33,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::{Observed, replacement};
+use crate::controller::observe::{Derived, Observed, replacement};
 use crate::controller::plan::{Plan, Progress};
 use crate::etcd::operation::{Stage, State};
 use crate::etcd::{Operation, OwnedStatus};
@@ -119,7 +119,7 @@ impl Request {
 }
 
 /// Sets the number of members, and the access to a backup, that the running operations need.
-pub(super) fn shape(observed: &mut Observed) {
+pub(super) fn shape(observed: &mut Derived) {
     let (etcd, succession) = (&observed.etcd, observed.succession());
     let moves = replacement::of(etcd).is_some_and(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
     let spare = u32::from(moves && etcd.spec.replicas > 0 && !etcd.is_terminating);

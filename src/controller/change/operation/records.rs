@@ -25,7 +25,7 @@ const HISTORY: usize = 5;
 
 /// Advances the stored operations, and records new ones. Those do nothing before their record is read back.
 pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
-    let (mut all, tasks) = (Operations::default(), observed.tasks.as_deref());
+    let (mut all, tasks) = (Operations::default(), observed.requests());
     for mut operation in std::mem::take(&mut draft.status.operations) {
         if operation.is_active() {
             all.advance(observed, draft, &mut operation);
@@ -187,7 +187,7 @@ fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -
             .err()
             .map(|fault| (State::Failed, fault));
     }
-    if is_withdrawn(&observed.etcd, observed.tasks.as_deref(), operation) {
+    if is_withdrawn(&observed.etcd, observed.requests(), operation) {
         return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled".to_owned())));
     }
     let state = if operation.is(State::Pending) { State::Rejected } else { State::Failed };

@@ -215,7 +215,7 @@ impl ReplaceMember {
             return Next::Waits(why_no_voter(observed, name));
         }
         Next::Propose(
-            Entry { removes: Some(id), deletes: claim.map(|found| found.claim.uid.clone()), ..stage },
+            Entry { removes: Some(id), deletes: claim.map(|claim| claim.uid.clone()), ..stage },
             proposal,
         )
     }

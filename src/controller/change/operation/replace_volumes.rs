@@ -92,7 +92,7 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
 /// Deletes a claim that has never got a volume, and doesn't fit any more.
 fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
-        let claim = &observed.misfit(&pod.name).filter(|misfit| misfit.claim.capacity.is_none())?.claim;
+        let claim = observed.misfit(&pod.name).filter(|claim| claim.capacity.is_none())?;
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
         Some(Next::Enter(stay(format!("the PVC {} has no volume, and is created again", claim.name)), write))
     })
@@ -189,7 +189,7 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
         return Next::Waits("the spare member leaves: see the condition ScaleOperationComplete".to_owned());
     }
-    let left = observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name)).map(|left| &left.claim);
+    let left = observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name));
     left.filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()).map_or_else(done, |claim| {
         let stage = Entry::new(
             Stage::Retire,

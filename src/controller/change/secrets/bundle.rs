@@ -20,10 +20,7 @@ impl Planner<'_> {
         let copy = self.secrets.find(&name);
         // Members that still mount the issued Secret may be split already.
         if let (None, Some(hazard)) = (copy, &observed.security.hazard)
-            && observed
-                .pods
-                .iter()
-                .any(|pod| observed.security_of(pod).is_some_and(|report| report.rejected.is_some()))
+            && observed.pods.iter().any(|pod| pod.security().is_some_and(|report| report.rejected.is_some()))
         {
             return self.faults.push(hazard.clone());
         }

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::observe::{Inputs, Inventory, LiveObject, Observed};
+use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
@@ -64,11 +64,11 @@ fn stage(message: &str, writes: impl IntoIterator<Item = Write>) -> Stage {
 struct Takeover<'a> {
     etcd: &'a Etcd,
     inventory: &'a Inventory,
-    observed: &'a Observed,
+    observed: &'a Derived,
 }
 
 /// Keeps the number of members until the takeover is complete.
-pub(in crate::controller) fn shape(observed: &mut Observed) {
+pub(in crate::controller) fn shape(observed: &mut Derived) {
     let Some(inventory) =
         observed.inventory.as_ref().filter(|_| State::of(&observed.etcd) == Some(State::InProgress))
     else {
@@ -83,7 +83,7 @@ pub(in crate::controller) fn shape(observed: &mut Observed) {
 }
 
 /// Decides what is next. Returns `None` for an Etcd that the controller runs as any other.
-pub(in crate::controller) fn next(observed: &Observed) -> Option<(State, Plan)> {
+pub(in crate::controller) fn next(observed: &Derived) -> Option<(State, Plan)> {
     let takeover = Takeover { etcd: &observed.etcd, inventory: observed.inventory.as_ref()?, observed };
     let mut plan = Plan::new(observed);
     let (state, (progress, writes)) = takeover.next(&mut plan)?;
@@ -105,7 +105,7 @@ pub(crate) struct Preview {
 }
 
 pub(in crate::controller) fn preview(inputs: Inputs) -> Preview {
-    let (inventory, observed) = (inputs.inventory.clone().unwrap_or_default(), Observed::new(inputs));
+    let (inventory, observed) = (inputs.inventory.clone().unwrap_or_default(), Derived::new(inputs));
     let takeover = Takeover { etcd: &observed.etcd, inventory: &inventory, observed: &observed };
     Preview {
         forward: takeover.checks(),

@@ -49,7 +49,7 @@ fn decide(change: Change) -> Option<Next> {
     change(&mut etcd, &mut all);
     let inventory = Some(Inventory { pods: all.pods, druid: all.druid, claims: Vec::new() });
     let (state, plan) =
-        next(&Observed::new(Inputs { etcd, objects: all.objects, inventory, ..Inputs::default() }))?;
+        next(&Derived::new(Inputs { etcd, objects: all.objects, inventory, ..Inputs::default() }))?;
     Some(Next {
         state,
         message: plan.progress(Mechanism::Takeover).message()?.to_owned(),

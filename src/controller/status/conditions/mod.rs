@@ -17,7 +17,7 @@ use crate::controller::change::operation::DEFRAGMENTATION;
 use crate::controller::change::takeover::TAKEN_OVER;
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::observe::membership::{dead, has_only_own_members, has_quorum, missing_quorum};
-use crate::controller::observe::{Join, Observed, Pod, clusters};
+use crate::controller::observe::{Derived, Join, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
@@ -63,7 +63,7 @@ const CONDITIONS: [(&str, Check); 19] = [
     ("Reconciling", reconciling),
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
     (SOURCES_LEFT, sources_left),
-    (STALLED, stalled),
+    (STALLED, |observed, plan| stalled(observed, plan)),
     ("Supported", supported),
     (TLS_READY, tls_ready),
     (VERIFICATION_SCHEDULED, verification_scheduled),
@@ -80,23 +80,23 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
     let before = &observed.etcd.status;
     let is_foreign = |condition: &&OwnedCondition| CONDITIONS.iter().all(|(kind, _)| *kind != condition.kind);
     let mut conditions: Vec<OwnedCondition> = before.conditions.iter().filter(is_foreign).cloned().collect();
-    conditions.extend(CONDITIONS.iter().filter_map(|(kind, _)| check(observed, plan, kind)));
+    conditions.extend(
+        CONDITIONS.iter().filter_map(|(kind, check)| Some(condition(observed, kind, check(observed, plan)?))),
+    );
     conditions.sort_by(|one, other| one.kind.cmp(&other.kind));
     conditions
 }
 
-/// Checks one condition.
-pub(super) fn check(observed: &Observed, plan: &Plan, kind: &str) -> Option<OwnedCondition> {
-    let Finding { reason, message } = CONDITIONS.iter().find(|(known, _)| *known == kind)?.1(observed, plan)?;
+/// Checks the only condition that holds during a takeover, too.
+pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> Option<OwnedCondition> {
+    Some(condition(observed, STALLED, stalled(observed, plan)?))
+}
+
+fn condition(observed: &Derived, kind: &str, Finding { reason, message }: Finding) -> OwnedCondition {
     #[cfg(test)]
     assert!(reason.explain().conditions.contains(&kind), "{reason:?} isn't explained for {kind}");
-    Some(written(
-        kind,
-        (reason.status(), format!("{reason:?}")),
-        &message,
-        observed.etcd.status.condition(kind),
-        &time(observed.now),
-    ))
+    let before = observed.etcd.status.condition(kind);
+    written(kind, (reason.status(), format!("{reason:?}")), &message, before, &time(observed.now))
 }
 
 /// Writes a condition. Its times change only if something else does.

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use super::reason::Reason;
 use super::{Finding, STALLED, finding, stopped};
 use crate::controller::observe::membership::new_members;
-use crate::controller::observe::{CORRUPT, NOSPACE, Observed};
+use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
 use crate::controller::plan::{Farewell, Mechanism, Plan, Progress};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
@@ -51,7 +51,7 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     })
 }
 
-pub(super) fn stalled(observed: &Observed, plan: &Plan) -> Option<Finding> {
+pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Option<Finding> {
     let (etcd, mut stalls) = (&observed.etcd, plan.open().filter(|(_, progress)| progress.is_stalled()));
     // The patience begins again with a corrected spec.
     let is_corrected =

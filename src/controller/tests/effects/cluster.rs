@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use super::super::*;
 use super::issuers;
-use crate::controller::observe::ClaimFacts;
 use crate::controller::render::image;
 use crate::etcd::operation::Stage;
 use crate::member::format::decode;
@@ -27,7 +26,7 @@ impl Cluster {
         let mut world = World::running(spec);
         world.record("9");
         world.pods.clear();
-        world.set_tasks(Some(Vec::new()));
+        world.tasks = Some(Vec::new());
         world.secrets = Some(issuers::secrets_of_user(world.now));
         let members = world
             .etcd
@@ -58,7 +57,7 @@ impl Cluster {
         for pod in &mut self.world.pods {
             let claim = pod.claim.as_mut().unwrap();
             (claim.requested, claim.capacity) = (size.to_owned(), Some(size.to_owned()));
-            self.world.claims.get_mut(&pod.name).unwrap().claim = claim.clone();
+            self.world.claims.insert(pod.name.clone(), claim.clone());
         }
     }
 
@@ -130,7 +129,7 @@ impl Cluster {
                 let task = json!({"metadata": {"name": name}, "status": {"state": "Succeeded"}});
                 let mut tasks = self.world.tasks.take().unwrap();
                 tasks.push(OpsTask::read(&serde_json::from_value(task).unwrap()));
-                self.world.set_tasks(Some(tasks));
+                self.world.tasks = Some(tasks);
             }
             Write::RevokeRequests(pod) | Write::RevokeTask(pod) => self.pod(&pod.name).task_requested = None,
             // Pods follow their template at once here, so these would have another cause.
@@ -214,12 +213,12 @@ impl Cluster {
                 let new = pod.claim.insert(Claim {
                     requested: size.clone(),
                     capacity: Some(size),
+                    class: Some(template["storageClassName"].as_str().unwrap_or("standard").to_owned()),
                     ..claim(&pod.name)
                 });
-                let class = template["storageClassName"].as_str().unwrap_or("standard").to_owned();
-                world.claims.insert(pod.name.clone(), ClaimFacts::new(new.clone(), Some(class)));
+                world.claims.insert(pod.name.clone(), new.clone());
             }
-            let security = &mut world.details.entry(pod.name.clone()).or_default().security;
+            let security = &mut pod.security;
             security.logins = has_token_key.then(Logins::default);
             security.authentication = has_token_key.then_some(authentication);
             let report = of(pod);

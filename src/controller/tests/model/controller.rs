@@ -14,12 +14,12 @@ use super::run::pause;
 use super::world::{Shared, World};
 use crate::controller::change::takeover::may_concern;
 use crate::controller::decide::{Outcome, decide};
-use crate::controller::observe::Inputs;
 use crate::controller::observe::quota::{Demand, Trial};
+use crate::controller::observe::{Inputs, RelatedEtcd};
 use crate::controller::plan::Write;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
 use crate::controller::render::{Installation, Platform, Settings};
-use crate::controller::{Etcd, EtcdEvent, Kind, Neighbour, OpsTask, Problem, RelatedEtcd, ReportState};
+use crate::controller::{Etcd, EtcdEvent, Kind, OpsTask, Problem, ReportState};
 use crate::etcd::OwnedStatus;
 use crate::member::{Config, WaitReason};
 
@@ -82,7 +82,7 @@ impl Controller {
     }
 
     /// Returns the other Etcds in this Kubernetes cluster, which join the same etcd cluster.
-    fn related_etcds(&self) -> (Vec<RelatedEtcd>, Vec<Neighbour>) {
+    fn related_etcds(&self, world: &World) -> Vec<RelatedEtcd> {
         let others = self.known.iter().filter(|other| other.place == self.own().place && !other.is_gone);
         let others = others.filter(|other| other.etcd.name != self.own().etcd.name);
         let related_etcd = |other: &Kubernetes| {
@@ -90,16 +90,18 @@ impl Controller {
             let (config, pods) = (config.and_then(|text| Config::read(text).ok()), other.read_pods());
             let budget =
                 other.object(Kind::PodDisruptionBudget, &other.etcd.name).map(|budget| &budget.object);
-            (
-                RelatedEtcd::new(&other.etcd, config.as_ref(), &pods),
-                Neighbour::new(&other.etcd, &pods, budget),
+            RelatedEtcd::new(
+                &other.etcd,
+                config.as_ref(),
+                &pods,
+                budget.filter(|_| !world.lacks("neighbours")),
             )
         };
-        others.map(related_etcd).unzip()
+        others.map(related_etcd).collect()
     }
 
     fn inputs(&self, world: &World) -> Inputs {
-        let (own, (related_etcds, neighbours)) = (self.own(), self.related_etcds());
+        let own = self.own();
         let settings = Settings { etcd_image: Some(ETCD.to_owned()), agent_image: world.agent_image() };
         let reconnect_time = Duration::from_secs(if world.upkeep.has_clients { 6 } else { 0 });
         let mut inputs = Inputs {
@@ -111,15 +113,9 @@ impl Controller {
             },
             objects: own.objects.to_vec(),
             pods: own.read_pods(),
-            details: own
-                .pods
-                .iter()
-                .map(|(ordinal, pod)| (own.pod(*ordinal), pod.details(&own.usage)))
-                .collect(),
             claims: own.read_claims(),
             last_reports: own.last_reports.iter().map(|(pod, seen)| (pod.clone(), *seen)).collect(),
-            related_etcds,
-            neighbours,
+            related_etcds: self.related_etcds(world),
             source_sets: world.source_sets(&own.etcd),
             secrets: Some(own.secrets.to_vec()),
             certificates: own.certificates.clone(),
@@ -134,9 +130,7 @@ impl Controller {
             inputs.pods.clear();
         }
         let read = |task: &Value| OpsTask::read(&serde_json::from_value(task.clone()).unwrap());
-        inputs.set_tasks(
-            (!world.has(Obstacle::NoTaskDefinition)).then(|| own.tasks.iter().map(read).collect()),
-        );
+        inputs.tasks = (!world.has(Obstacle::NoTaskDefinition)).then(|| own.tasks.iter().map(read).collect());
         withhold(&mut inputs, world);
         inputs
     }
@@ -150,7 +144,6 @@ fn withhold(inputs: &mut Inputs, world: &World) {
         status.other_voters.clear();
         status.bootstrap_with_existing_cluster.iter_mut().for_each(|source| source.members.clear());
     }
-    inputs.neighbours.retain(|_| !world.lacks("neighbours"));
     for pod in &mut inputs.pods {
         pod.task_requested.take_if(|_| world.lacks("open_requests"));
         if let ReportState::Current(report) = &mut pod.report_state {

@@ -22,7 +22,7 @@ impl World {
                 "a member calls elections between another's heartbeats",
             ),
             (pod.release().starts_with("3.7") && self.holds_v2(), "etcd 3.7 starts on a log of 3.5"),
-            (quota > site.volumes[&pod.claim].claim.capacity(), "the quota is larger than a volume"),
+            (quota > site.volumes[&pod.claim].capacity(), "the quota is larger than a volume"),
         ];
         for (_, fault) in faults.into_iter().filter(|(applies, _)| *applies) {
             self.violation(fault.to_owned());
@@ -57,6 +57,6 @@ impl Kubernetes {
     /// Whether all pods have volumes of at least the spec's size.
     pub(super) fn has_large_volumes(&self) -> bool {
         let wanted = Quantity::read(&self.etcd.spec.storage_capacity.as_text());
-        self.pods.values().all(|pod| self.volumes[&pod.claim].claim.capacity() >= wanted)
+        self.pods.values().all(|pod| self.volumes[&pod.claim].capacity() >= wanted)
     }
 }

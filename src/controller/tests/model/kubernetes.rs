@@ -11,8 +11,9 @@ use serde_json::{Value, json};
 
 use super::pod::Pod;
 use crate::controller::observe::node::Placement;
+use crate::controller::observe::{self, Claim};
 use crate::controller::render::storage;
-use crate::controller::{Claim, ClaimFacts, Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
+use crate::controller::{Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
 use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, Usage};
 
 /// Everything that an API server stores for one Etcd.
@@ -28,7 +29,7 @@ pub(super) struct Kubernetes {
     /// The claim of each ordinal, as the name of its volume.
     pub(super) claims: BTreeMap<u32, String>,
     /// Class and size of each volume.
-    pub(super) volumes: BTreeMap<String, ClaimFacts>,
+    pub(super) volumes: BTreeMap<String, Claim>,
     /// The volumes whose node is lost.
     pub(super) stranded: BTreeSet<String>,
     /// The volumes whose claims have etcd-druid's label.
@@ -169,7 +170,7 @@ impl Kubernetes {
         let claim = self.claims.entry(missing).or_insert(volume).clone();
         let new =
             Claim { uid: claim.clone(), requested: size.clone(), capacity: Some(size), ..Claim::default() };
-        self.volumes.entry(claim.clone()).or_insert_with(|| ClaimFacts::new(new, class));
+        self.volumes.entry(claim.clone()).or_insert_with(|| Claim { class, ..new });
         let pod = Pod {
             placement: if self.stranded.contains(&claim) {
                 Placement::Unschedulable
@@ -235,17 +236,17 @@ impl Kubernetes {
     }
 
     /// Returns the claims as the controller reads them. One that is deleted stays while its pod does.
-    pub(super) fn read_claims(&self) -> BTreeMap<String, ClaimFacts> {
+    pub(super) fn read_claims(&self) -> BTreeMap<String, Claim> {
         let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
 
         all.map(|(ordinal, volume)| (self.pod(*ordinal), self.volumes[volume].clone())).collect()
     }
 
     /// Returns the pods as the controller reads them.
-    pub(super) fn read_pods(&self) -> Vec<crate::controller::Pod> {
+    pub(super) fn read_pods(&self) -> Vec<observe::Pod> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name);
         let present = set.and_then(|set| set.object["status"]["updateRevision"].as_str());
-        let read = |(ordinal, pod): (&u32, &Pod)| crate::controller::Pod {
+        let read = |(ordinal, pod): (&u32, &Pod)| observe::Pod {
             name: self.pod(*ordinal),
             uid: pod.uid.clone(),
             resource_version: pod.version.to_string(),
@@ -255,7 +256,7 @@ impl Kubernetes {
             is_running: pod.trouble().is_none(),
             trouble: pod.trouble().map(str::to_owned),
             revision: pod.revision.clone(),
-            claim: Some(self.volumes[&pod.claim].claim.clone()),
+            claim: Some(self.volumes[&pod.claim].clone()),
             outdated: (Some(pod.revision.as_str()) != present).then(|| pod.whole(self.pod(*ordinal))),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
@@ -269,6 +270,13 @@ impl Kubernetes {
                 Some((_, report)) => ReportState::Current(Box::new(report.clone())),
             },
             backup: pod.backup.clone(),
+            usage: if pod.ready { self.usage } else { Usage::default() },
+            security: pod.security.clone(),
+            node: Some(format!("node-of-{}", pod.claim)),
+            placement: pod.placement,
+            ready_since: pod.ready.then_some(pod.ready_since),
+            whole: Arc::clone(&pod.template),
+            has_vertical_autoscaler: false,
         };
         let mut all: Vec<_> = self.pods.iter().map(read).collect();
         all.iter_mut()

@@ -1,6 +1,6 @@
 //! A user who reads the members' messages once nothing changes any more, and does exactly what they ask for.
 
-use crate::controller::Pod;
+use crate::controller::observe::Pod;
 use crate::member::MemberId;
 
 use super::kubernetes::Kubernetes;

@@ -6,11 +6,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use crate::controller::observe::PodFacts;
 use crate::controller::observe::node::Placement;
 use crate::member::{
     ActionRequest, BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report, SecurityReport,
-    Usage,
 };
 
 /// The image of etcd, unless the spec names one.
@@ -89,17 +87,5 @@ impl Pod {
         whole["metadata"]["name"] = name.into();
         whole["status"] = json!({"observedGeneration": 1, "conditions": [{"type": "Ready", "status": if self.ready { "True" } else { "False" }}]});
         whole
-    }
-
-    pub(super) fn details(&self, usage: &Usage) -> PodFacts {
-        PodFacts {
-            usage: if self.ready { *usage } else { Usage::default() },
-            security: self.security.clone(),
-            node: Some(format!("node-of-{}", self.claim)),
-            placement: self.placement,
-            ready_since: self.ready.then_some(self.ready_since),
-            whole: Arc::clone(&self.template),
-            has_vertical_autoscaler: false,
-        }
     }
 }

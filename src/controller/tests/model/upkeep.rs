@@ -274,9 +274,9 @@ impl World {
     fn grow_volumes(&mut self, site: usize) {
         let site = &mut self.sites[site];
         if self.upkeep.rounds.is_multiple_of(10)
-            && let Some(volume) = site.volumes.values_mut().find(|volume| volume.claim.is_growing())
+            && let Some(volume) = site.volumes.values_mut().find(|volume| volume.is_growing())
         {
-            volume.claim.capacity = Some(volume.claim.requested.clone());
+            volume.capacity = Some(volume.requested.clone());
             site.next();
         }
     }

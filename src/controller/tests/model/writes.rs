@@ -78,7 +78,7 @@ impl World {
             }
             Write::MarkRevision(pod, revision) => self.patch(at, pod)?.revision.clone_from(revision),
             Write::GrowVolume { claim, size, .. } => {
-                site.volumes.get_mut(&claim.uid)?.claim.requested.clone_from(size);
+                site.volumes.get_mut(&claim.uid)?.requested.clone_from(size);
             }
             Write::DeleteClaim { claim, .. } => site.claims.retain(|_, volume| *volume != claim.uid),
             Write::OrphanPods { uid, .. } => {
@@ -188,7 +188,7 @@ impl World {
                     .pods
                     .values()
                     .filter(|pod| pod.claim != claim.uid)
-                    .map(|pod| &site.volumes[&pod.claim].claim);
+                    .map(|pod| &site.volumes[&pod.claim]);
                 others
                     .any(|other| {
                         other.is_growing()

@@ -1,0 +1,270 @@
+//! The released types of pods, claims, tasks and other Etcds. The controller's own types have more fields.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod as KubernetesPod};
+use serde_json::{Value, json};
+
+use crate::controller::etcd::Etcd;
+use crate::controller::observe::absence::{Absence, Cause};
+use crate::controller::observe::{self, HeldPermit, ReportState};
+use crate::controller::plan::VersionedRef;
+use crate::etcd::checks::Quantity;
+use crate::member::{BackupReport, Config, MemberId, Report, Role, TaskResult, WaitReason};
+
+/// Converts in both directions between a released struct and the controller's own, which has at least these fields.
+macro_rules! convert {
+    ($name:ident: $($field:ident),+ $(; $nested:ident)?) => {
+        impl $name {
+            pub(crate) fn to_own(&self) -> observe::$name {
+                observe::$name {
+                    $($field: self.$field.clone(),)+
+                    $($nested: self.$nested.as_ref().map(Claim::to_own),)?
+                    ..Default::default()
+                }
+            }
+
+            pub(in crate::controller) fn of(own: observe::$name) -> Self {
+                Self { $($field: own.$field,)+ $($nested: own.$nested.map(Claim::of))? }
+            }
+        }
+
+        impl From<&$name> for VersionedRef {
+            fn from(released: &$name) -> Self {
+                (&released.to_own()).into()
+            }
+        }
+    };
+}
+
+/// Declares methods that call those of the controller's own type.
+macro_rules! forward {
+    ($($(#[$doc:meta])+ fn $name:ident(&self $(, $argument:ident: $type:ty)*) -> $result:ty;)+) => {
+        $($(#[$doc])+ pub fn $name(&self $(, $argument: $type)*) -> $result {
+            self.to_own().$name($($argument),*)
+        })+
+    };
+}
+
+/// A member's pod.
+#[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::struct_excessive_bools, reason = "what is seen of it, each apart")]
+pub struct Pod {
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Its resource version.
+    pub resource_version: String,
+    /// Its number in the StatefulSet, which is its member's too.
+    pub ordinal: u32,
+    /// Whether it is being deleted.
+    pub is_terminating: bool,
+    /// Whether its agent answers the readiness probe, and its node is alive.
+    pub is_ready: bool,
+    /// Whether the container of etcd runs.
+    pub is_running: bool,
+    /// Why its agent can't start, as the scheduler or the kubelet says.
+    pub trouble: Option<String>,
+    /// Revision of the StatefulSet that it was created from.
+    pub revision: String,
+    /// The claim of its volume, once that is observed.
+    pub claim: Option<Claim>,
+    /// The whole pod as the API server has it, if it isn't of the StatefulSet's present revision.
+    pub outdated: Option<Value>,
+    /// The bootstrap permit that it holds.
+    pub permit: Option<HeldPermit>,
+    /// The member whose removal was requested of it.
+    pub removal_requested: Option<MemberId>,
+    /// The other member that it was asked to remove.
+    pub eviction_requested: Option<MemberId>,
+    /// The occasion of the task that it was given last.
+    pub task_requested: Option<String>,
+    /// The occasion of the snapshot that was requested of its backup process last.
+    pub snapshot_requested: Option<String>,
+    /// When it was created.
+    pub created: Option<Timestamp>,
+    /// What its agent reports.
+    pub report_state: ReportState,
+    /// What its backup reports.
+    pub backup: Option<BackupReport>,
+}
+
+convert! {
+    Pod: name, uid, resource_version, ordinal, is_terminating, is_ready, is_running, trouble, revision, outdated,
+    permit, removal_requested, eviction_requested, task_requested, snapshot_requested, created, report_state,
+    backup; claim
+}
+
+impl Pod {
+    /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
+    pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+        observe::Pod::read(json!(pod), etcd, stateful_set).map(Self::of)
+    }
+
+    /// Returns the UID of its volume's claim.
+    pub fn claim_uid(&self) -> Option<&String> {
+        self.claim.as_ref().map(|claim| &claim.uid)
+    }
+
+    /// Returns the report, if it counts.
+    pub fn report(&self) -> Option<&Report> {
+        if let ReportState::Current(report) = &self.report_state { Some(report) } else { None }
+    }
+
+    /// Returns the result of the task that it was given on this occasion.
+    pub fn result_of(&self, occasion: &str) -> Option<&TaskResult> {
+        self.report()?.result_of(occasion)
+    }
+
+    forward! {
+        /// Returns its role in the cluster, as it reports it.
+        fn role(&self) -> Option<Role>;
+        /// Whether it reports that it votes.
+        fn is_voter(&self) -> bool;
+        /// Whether it answers linearizable reads, by its probe and by its own report.
+        fn proves_quorum(&self) -> bool;
+        /// Whether its backup process can take a snapshot with everything that was written until now.
+        fn can_take_snapshot(&self) -> bool;
+        /// Whether its container, its agent or its etcd isn't up yet, without any sign of trouble.
+        fn is_starting(&self) -> bool;
+        /// Whether the removal of its present member was requested.
+        fn is_leaving(&self) -> bool;
+        /// Whether its member has left the cluster at the controller's request.
+        fn has_left(&self) -> bool;
+        /// Whether it has removed another member at the controller's request.
+        fn has_evicted(&self, member: MemberId) -> bool;
+        /// Whether it reports that etcd can't run in it: a restart costs its cluster nothing more.
+        fn runs_no_etcd(&self) -> bool;
+        /// Whether it has no member in any cluster, and never will. `id` is the last known one.
+        fn is_outside(&self, id: Option<MemberId>) -> bool;
+        /// Whether its member is out of the cluster, whoever removed it, and the agent only has to record that.
+        fn is_unlisted(&self) -> bool;
+        /// Returns why it waits, as it reports it.
+        fn wait_reason(&self) -> Option<WaitReason>;
+        /// Whether it has no member, and has seen that it must not join any more.
+        fn gave_up_joining(&self) -> bool;
+        /// Whether its agent may be about to add a member: its volume has no data, and it hasn't seen yet that the member isn't wanted.
+        fn may_join(&self) -> bool;
+        /// Whether nothing shows yet why it makes no progress.
+        fn is_silent(&self) -> bool;
+        /// Explains what it waits for; nothing if it doesn't report that it waits.
+        fn waits_for(&self) -> Option<String>;
+    }
+}
+
+/// More about a member's pod. Only its default can be constructed.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PodFacts {}
+
+/// The claim of a member's volume.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Claim {
+    /// Its name.
+    pub name: String,
+    /// Its UID, by which a volume is known again.
+    pub uid: String,
+    /// Its resource version.
+    pub resource_version: String,
+    /// The size that it requests, as the API server writes it.
+    pub requested: String,
+    /// The size of the volume. `None` until there is one.
+    pub capacity: Option<String>,
+    /// Why the volume doesn't grow, in Kubernetes' own words.
+    pub fault: Option<String>,
+    /// Since when only the file system has to grow, which the node does.
+    pub awaits_node: Option<Timestamp>,
+}
+
+convert! { Claim: name, uid, resource_version, requested, capacity, fault, awaits_node }
+
+impl Claim {
+    /// Reads a claim.
+    pub fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
+        observe::Claim::read(claim).map(Self::of)
+    }
+
+    forward! {
+        /// Returns the requested size.
+        fn requested(&self) -> Option<Quantity>;
+        /// Returns the volume's size.
+        fn capacity(&self) -> Option<Quantity>;
+        /// Whether the volume is smaller than requested.
+        fn is_growing(&self) -> bool;
+        /// Whether the volume has to be mounted again to grow, by a pod that was created later than this one.
+        fn needs_another_pod(&self, created: Option<Timestamp>, now: Timestamp) -> bool;
+    }
+}
+
+/// A claim with its storage class.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClaimFacts {
+    claim: Claim,
+    class: Option<String>,
+}
+
+impl ClaimFacts {
+    /// Puts both together.
+    pub const fn new(claim: Claim, class: Option<String>) -> Self {
+        Self { claim, class }
+    }
+
+    pub(super) fn into_own(self) -> observe::Claim {
+        observe::Claim { class: self.class, ..self.claim.to_own() }
+    }
+}
+
+/// An `EtcdOpsTask` about an Etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KnownTask {
+    /// When it was created.
+    pub created: Timestamp,
+    /// Whether it has ended.
+    pub has_ended: bool,
+}
+
+/// Another Etcd whose members are in the same cluster, or join it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RelatedEtcd {
+    /// Namespace and name.
+    pub etcd: String,
+    /// Which of its members is unavailable, or has an open request.
+    pub unhealthy: Option<String>,
+    /// Its members that have an id, by name, with their peer URLs.
+    pub members: BTreeMap<String, Vec<String>>,
+}
+
+impl RelatedEtcd {
+    /// Derives it from its pods and its members' configuration.
+    pub fn new(etcd: &Etcd, config: Option<&Config>, pods: &[Pod]) -> Self {
+        let own =
+            observe::RelatedEtcd::new(etcd, config, &Vec::from_iter(pods.iter().map(Pod::to_own)), None);
+        let unhealthy = own.absences.into_iter().next().map(|absence| absence.why);
+        Self { etcd: own.etcd, unhealthy, members: own.members }
+    }
+
+    pub(super) fn to_own(&self, neighbours: &[Neighbour]) -> observe::RelatedEtcd {
+        let absences = self.unhealthy.iter().map(|why| Absence::new(String::new(), Cause::Pod, why.clone()));
+        let more = match neighbours.iter().find(|neighbour| neighbour.own.etcd == self.etcd) {
+            Some(neighbour) => neighbour.own.clone(),
+            None => observe::RelatedEtcd { absences: absences.collect(), ..Default::default() },
+        };
+        observe::RelatedEtcd { etcd: self.etcd.clone(), members: self.members.clone(), ..more }
+    }
+}
+
+/// What a disruption depends on in a [`RelatedEtcd`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Neighbour {
+    own: observe::RelatedEtcd,
+}
+
+impl Neighbour {
+    /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
+    pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
+        let pods = Vec::from_iter(pods.iter().map(Pod::to_own));
+        Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget) }
+    }
+}
