@@ -9,6 +9,11 @@ use aws_lc_rs::digest::{SHA256, digest};
 /// least.
 pub const VALUE_MAX: usize = 160;
 
+/// Begins the warning about a violation while the whole server only warns.
+pub(crate) const WOULD_BE_REJECTED: &str = "would be rejected: ";
+/// Begins the warning about a violation of a rule with the level `warn`.
+pub(crate) const ONLY_A_WARNING: &str = "only a warning here: ";
+
 /// Cuts a value to [`VALUE_MAX`] characters, escapes it and puts it in quotes.
 pub fn quoted(value: &str) -> String {
     let shown = shortened(value, VALUE_MAX);

@@ -24,19 +24,8 @@ pub(crate) struct Scanner {
 pub(crate) struct Neighbours {
     /// One with its backups at the same place.
     pub(crate) same: Option<String>,
-    /// One whose prefix overlaps.
+    /// One whose prefix overlaps, if etcd-druid runs them.
     pub(crate) near: Option<String>,
-}
-
-impl Neighbours {
-    /// Finds those of the Etcd with this name, whose backups are at a place.
-    pub(crate) fn at<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
-        place: &BackupPlace,
-        name: &str,
-        all: &BackupPlaces<P>,
-    ) -> Self {
-        Self { same: all.names_at(place).find(|other| *other != name).cloned(), near: all.near(place) }
-    }
 }
 
 /// A violation or a warning. The field names are part of the output of `scan`.
@@ -49,6 +38,17 @@ pub(crate) struct Scanned {
 }
 
 impl Scanner {
+    /// Finds the neighbours of the Etcd with this name, whose backups are at a place.
+    pub(crate) fn neighbours<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
+        &self,
+        place: &BackupPlace,
+        name: &str,
+        all: &BackupPlaces<P>,
+    ) -> Neighbours {
+        let near = if self.settings.controller_user.is_none() { all.near(place) } else { None };
+        Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
+    }
+
     /// Returns the findings in an Etcd. Returns `None` if it can't be read, or has more than `values_max` values.
     pub(crate) fn check(
         &self,
@@ -64,8 +64,7 @@ impl Scanner {
         let etcd = Etcd::parse(json)?;
         let mut view = View::new(&etcd, namespace);
         view.backup_place_of = neighbours.same;
-        let near = neighbours.near.filter(|_| self.settings.controller_user.is_none());
-        let more = near.iter().map(|other| rules::overlapping_prefix(other)).collect();
+        let more = neighbours.near.iter().map(|other| rules::overlapping_prefix(other)).collect();
         let found = validate_write(&view, None, "", (&self.settings, &self.options), more);
         let violation =
             |level| move |Violation { rule, field, message, .. }| Scanned { rule, level, field, message };
@@ -80,7 +79,8 @@ impl Scanner {
         Some(rejecting.chain(tolerated).chain(found.verdict.warnings.into_iter().map(warning)).collect())
     }
 
-    /// Lists the findings that [`Self::check`] would add because of these neighbours.
+    /// Lists the findings that [`Self::check`] would add because of these neighbours. It runs no rule, since a scrape
+    /// asks this for every Etcd while it locks the cache.
     pub(crate) fn check_neighbours(
         &self,
         namespace: &str,
@@ -89,8 +89,33 @@ impl Scanner {
         let levels = self.options.levels.in_namespace(namespace);
         let same =
             neighbours.same.as_ref().map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
-        let near = neighbours.near.as_ref().filter(|_| self.settings.controller_user.is_none());
-        let near = near.map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
+        let near = neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
         same.into_iter().chain(near).filter(|(_, level)| *level != Level::Off)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::rules::{Levels, Setting};
+
+    #[test]
+    fn neighbours_add_what_the_rules_find_at_each_level() {
+        let neighbours = Neighbours { same: Some("a/same".into()), near: Some("a/near".into()) };
+        for (level, count) in [("reject", 2), ("warn", 2), ("off", 0)] {
+            let settings = format!("a/{BACKUP_STORE_SHARED}={level},a/{DRUID_PREFIX}={level}");
+            let levels = Levels::new(Setting::parse_all(&settings).unwrap()).unwrap();
+            let scanner =
+                Scanner { settings: Settings::default(), options: Options { levels, ..Options::default() } };
+            let check = |neighbours| -> BTreeSet<_> {
+                let found = scanner.check("{}", "a", neighbours, usize::MAX).unwrap();
+                found.iter().map(|found| (found.rule, found.level)).collect()
+            };
+            let added = &check(neighbours.clone()) - &check(Neighbours::default());
+            assert_eq!(added.len(), count, "{level}");
+            assert_eq!(scanner.check_neighbours("a", &neighbours).collect::<BTreeSet<_>>(), added, "{level}");
+        }
     }
 }

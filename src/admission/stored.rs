@@ -59,8 +59,10 @@ pub(super) fn find_other_backups(
 ) -> Option<Warning> {
     let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
     new.backup_place_of = stored.with_backups_at(&place, own);
-    let near = policy.settings.controller_user.is_none().then(|| stored.with_backups_near(&place, own))??;
-    Some(rules::overlapping_prefix(&near))
+    if policy.settings.controller_user.is_some() {
+        return None;
+    }
+    stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))
 }
 
 /// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas` changes. Returns an

@@ -12,7 +12,7 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done};
-use crate::admission::{Neighbours, Options, Scanned, Scanner, VALUES_MAX};
+use crate::admission::{Options, Scanned, Scanner, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::kubernetes::{CallError, Watched, has_own_crd, list};
 use crate::remote::RemoteError;
@@ -141,7 +141,7 @@ impl Scan {
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
             let ((namespace, name), key) = (etcd.key().unwrap_or_default(), key.clone().unwrap_or_default());
             let neighbours =
-                place.as_ref().map(|place| Neighbours::at(place, &key, &places)).unwrap_or_default();
+                place.as_ref().map(|place| scanner.neighbours(place, &key, &places)).unwrap_or_default();
             let Some(found) = scanner.check(etcd.json(), namespace, neighbours, VALUES_MAX) else {
                 scan.unchecked.push(key);
                 continue;

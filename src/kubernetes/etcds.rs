@@ -179,8 +179,11 @@ impl Etcds {
         places.compare();
         for (key, entry) in entries {
             let (namespace, _) = key.split_once('/').unwrap_or_default();
-            let neighbours =
-                entry.backups.as_ref().map(|place| Neighbours::at(place, key, &places)).unwrap_or_default();
+            let neighbours = entry
+                .backups
+                .as_ref()
+                .map(|place| scanner.neighbours(place, key, &places))
+                .unwrap_or_default();
             let own = entry.broken.iter().flatten().copied();
             for series in own.chain(scanner.check_neighbours(namespace, &neighbours)) {
                 *counts.by_rule.entry(series).or_default() += 1;

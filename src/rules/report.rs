@@ -1,7 +1,7 @@
 //! The reports of rules: violations and warnings.
 
 use super::levels::{InForce, Level};
-use crate::text::{escaped, is_plain, quoted, shortened};
+use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, is_plain, quoted, shortened};
 use std::collections::HashMap;
 use std::fmt::{self, Display, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -95,19 +95,21 @@ impl Violation {
 
     /// Returns the warning that goes with the API server's own rejection.
     pub(crate) fn as_advice(&self) -> Warning {
-        Warning::new(self.rule, format_args!("{}: {}", self.field, self.sentence())).at(&self.field)
+        self.as_warning_after("")
     }
 
     /// Returns the warning that a rule with the level `warn` gives.
     pub(crate) fn as_tolerated(&self) -> Warning {
-        let sentence = format_args!("only a warning here: {}: {}", self.field, self.sentence());
-        Warning::new(self.rule, sentence).at(&self.field)
+        self.as_warning_after(ONLY_A_WARNING)
     }
 
     /// Returns the warning that is given if the violation doesn't reject the request.
     pub fn as_warning(&self) -> Warning {
-        let sentence = format_args!("would be rejected: {}: {}", self.field, self.sentence());
-        Warning::new(self.rule, sentence).at(&self.field)
+        self.as_warning_after(WOULD_BE_REJECTED)
+    }
+
+    fn as_warning_after(&self, prefix: &str) -> Warning {
+        Warning::new(self.rule, format_args!("{prefix}{}: {}", self.field, self.sentence())).at(&self.field)
     }
 }
 

@@ -137,7 +137,7 @@ impl Connections {
     }
 
     /// Records that the client waits for the server.
-    pub(super) fn is_served(&self, number: u64) {
+    pub(super) fn begins_serving(&self, number: u64) {
         self.set(number, |connection| connection.waits_since = None);
     }
 
@@ -277,7 +277,7 @@ mod tests {
         let connections = Connections::new(3, Counter::default());
         let served = add_later(&connections, 1).await;
         let (first, second) = (add_later(&connections, 1).await, add_later(&connections, 2).await);
-        connections.is_served(served.0);
+        connections.begins_serving(served.0);
         let third = add_later(&connections, 1).await;
         assert!(is_closed(&first) && !is_closed(&served) && !is_closed(&second) && !is_closed(&third));
         tokio::time::advance(Duration::from_millis(1)).await;
@@ -312,7 +312,7 @@ mod tests {
     async fn room_waits_while_all_clients_are_served() {
         let connections = Connections::new(1, Counter::default());
         let (number, _) = connections.add(address(1));
-        connections.is_served(number);
+        connections.begins_serving(number);
         let room = async || tokio::time::timeout(Duration::from_secs(1), connections.room()).await.is_ok();
         assert!(!room().await);
         connections.was_answered(number, false);
@@ -325,7 +325,7 @@ mod tests {
         let [silent, other, proven, served] = std::array::from_fn(|_| connections.add(address(1)));
         connections.was_answered(other.0, false);
         connections.was_answered(proven.0, true);
-        connections.is_served(served.0);
+        connections.begins_serving(served.0);
         let closed = || [&silent, &other, &proven, &served].map(is_closed);
         let late = |after| connections.open().close_late(Instant::now() + after, PATIENCE);
         late(Duration::from_secs(9));

@@ -85,13 +85,13 @@ impl Webhooks {
         };
         match body::read(body, deadline).await? {
             Received::Whole(bytes) => {
-                peer.is_served();
+                peer.begins_serving();
                 Ok((bytes, place(&self.short).await?))
             }
             Received::Begun(begun) => {
                 let place = place(&self.long).await?;
                 let bytes = body::read_on(body, begun, deadline).await?;
-                peer.is_served();
+                peer.begins_serving();
                 Ok((bytes, place))
             }
         }

@@ -45,8 +45,8 @@ impl Peer {
     }
 
     /// Records that a request has arrived completely: from now on the client waits for the server.
-    pub(super) fn is_served(&self) {
-        self.connection.connections.is_served(self.connection.number);
+    pub(super) fn begins_serving(&self) {
+        self.connection.connections.begins_serving(self.connection.number);
     }
 
     /// Records that a request is answered. After a connection's first response, axum-server's graceful shutdown loses
@@ -256,7 +256,7 @@ mod tests {
         let _clients = [Client::connect(address).unwrap(), Client::connect(address).unwrap()];
         let (_stream, first) = timeout(SOON, listener.accept_stream()).await.unwrap().unwrap();
         assert_eq!(listener.gauge.get(), 1);
-        first.is_served();
+        first.begins_serving();
         assert!(timeout(Duration::from_millis(50), listener.accept_stream()).await.is_err());
         drop(first);
         assert!(timeout(SOON, listener.accept_stream()).await.unwrap().is_ok());

@@ -2,7 +2,7 @@
 
 use crate::audit::query::{Entry, Found};
 use crate::diagnostics::Sentence;
-use crate::text::shortened;
+use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, shortened};
 
 use super::html::Html;
 use super::tables::sentence;
@@ -71,7 +71,7 @@ pub(super) fn warnings(html: &mut Html, entry: &Entry) {
     let violations = entry.violations.iter().take(COMPARED_MAX);
     let marks: Vec<_> = violations.map(|it| (format!("{}: ", it.field), format!(" [{}]", it.rule))).collect();
     let is_repeat = |warning: &str| {
-        let mut prefixes = ["would be rejected: ", "only a warning here: "].into_iter();
+        let mut prefixes = [WOULD_BE_REJECTED, ONLY_A_WARNING].into_iter();
         let text = prefixes.find_map(|prefix| warning.strip_prefix(prefix)).unwrap_or(warning);
         marks.iter().any(|(field, rule)| text.starts_with(field) && text.ends_with(rule))
     };
