@@ -9,6 +9,7 @@ use super::outcome::validate_write;
 use super::policy::Options;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
+use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
 use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Level, Settings, View, Violation, Warning};
 
@@ -45,7 +46,7 @@ impl Scanner {
         name: &str,
         all: &BackupPlaces<P>,
     ) -> Neighbours {
-        let near = if self.settings.controller_user.is_none() { all.near(place) } else { None };
+        let near = if self.settings.operator() == Operator::Druid { all.near(place) } else { None };
         Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
     }
 

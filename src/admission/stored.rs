@@ -7,6 +7,7 @@ use super::case::Change;
 use super::policy::Policy;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
+use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
 use crate::rules::{self, Findings, Request, View, Violation, Warning};
 
@@ -59,7 +60,7 @@ pub(super) fn find_other_backups(
 ) -> Option<Warning> {
     let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
     new.backup_place_of = stored.with_backups_at(&place, own);
-    if policy.settings.controller_user.is_some() {
+    if policy.settings.operator() == Operator::Warden {
         return None;
     }
     stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))

@@ -130,7 +130,7 @@ fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
 
 impl Scan {
     fn of(etcds: &[Watched], scanner: &Scanner) -> Self {
-        let operator = if scanner.settings.controller_user.is_some() { "etcd-warden" } else { "etcd-druid" };
+        let operator = scanner.settings.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
         let with_place =
             |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));

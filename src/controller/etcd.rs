@@ -6,6 +6,8 @@ use kube::core::DynamicObject;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::etcd::desired::Desired;
+use crate::etcd::json::own::read_owned;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus};
 
 /// An Etcd.
@@ -72,6 +74,11 @@ impl Etcd {
         (self.namespace.clone(), self.name.clone())
     }
 
+    /// Returns what its spec means.
+    pub(crate) fn desired(&self) -> Desired<'_> {
+        Desired { name: &self.name, spec: &self.spec }
+    }
+
     /// Returns the name of a member, as etcd knows it.
     pub fn member(&self, ordinal: u32) -> String {
         match &self.spec.member_name_prefix {
@@ -101,37 +108,7 @@ fn part<T: DeserializeOwned + Default>(part: &'static str, value: Value) -> Resu
     if value.is_null() {
         return Ok(T::default());
     }
-    // A field that is `null` is the same as absent.
-    let mut value = without_nulls(value);
-    write_quantities_as_text(&mut value);
-    serde_json::from_value(value).map_err(|error| Unreadable { part, cause: error.to_string() })
-}
-
-/// Removes every `null`: the API server rejects one in a field that isn't nullable.
-pub(super) fn without_nulls(value: Value) -> Value {
-    match value {
-        Value::Array(items) => items.into_iter().map(without_nulls).collect(),
-        Value::Object(fields) => fields
-            .into_iter()
-            .filter(|(_, value)| !value.is_null())
-            .map(|(key, value)| (key, without_nulls(value)))
-            .collect(),
-        other => other,
-    }
-}
-
-/// Turns the numbers in `requests` and `limits` into strings. The CRD accepts both, Kubernetes' own type only strings.
-fn write_quantities_as_text(value: &mut Value) {
-    for (key, value) in value.as_object_mut().into_iter().flatten() {
-        match value {
-            Value::Object(quantities) if key == "requests" || key == "limits" => {
-                for quantity in quantities.values_mut().filter(|quantity| quantity.is_number()) {
-                    *quantity = quantity.to_string().into();
-                }
-            }
-            value => write_quantities_as_text(value),
-        }
-    }
+    read_owned(value).map_err(|error| Unreadable { part, cause: error.to_string() })
 }
 
 /// Finds fields of `raw` that were lost when it was read.

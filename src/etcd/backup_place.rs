@@ -2,45 +2,7 @@
 
 use super::resource::object::Etcd;
 use super::resource::status::Status;
-
-/// Types of object stores, by the protocol that they speak.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum StoreType {
-    /// Amazon S3, and everything with the same protocol.
-    S3,
-    /// Azure Blob Storage.
-    Azure,
-    /// Google Cloud Storage.
-    Google,
-    /// A directory of the node.
-    Local,
-    /// Swift, the object store of `OpenStack`.
-    Swift,
-    /// Alibaba Cloud Object Storage Service.
-    Oss,
-}
-
-/// The providers of each type, with the spellings of etcd-druid.
-const PROVIDERS: [(StoreType, &[&str]); 6] = [
-    (StoreType::S3, &["aws", "S3", "s3", "stackit", "dell", "ECS", "ecs", "openshift", "OCS", "ocs"]),
-    (StoreType::Azure, &["azure", "ABS", "abs"]),
-    (StoreType::Google, &["gcp", "GCS", "gcs"]),
-    (StoreType::Local, &["Local", "local"]),
-    (StoreType::Swift, &["openstack", "Swift", "swift"]),
-    (StoreType::Oss, &["alicloud", "OSS", "oss"]),
-];
-
-impl StoreType {
-    /// Returns the type of a provider's stores, or `None` if there is no such provider.
-    pub fn of(provider: &str) -> Option<Self> {
-        PROVIDERS.iter().find(|(_, spellings)| spellings.contains(&provider)).map(|(kind, _)| *kind)
-    }
-
-    /// Whether etcd-warden can read and write stores of this type.
-    pub(crate) const fn is_supported(self) -> bool {
-        !matches!(self, Self::Swift | Self::Oss)
-    }
-}
+use super::store_type::StoreType;
 
 /// The place of an Etcd's backups. If those of two Etcds are equal, it is certainly the same place.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -59,7 +21,7 @@ impl BackupPlace {
     pub fn of(etcd: &Etcd<'_>, namespace: &str) -> Option<Self> {
         let spec = etcd.spec.get()?;
         let store = spec.backup.get()?.store.get()?;
-        let kind = StoreType::of(store.provider.text()?)?;
+        let kind = store.kind()?;
         if shares_its_cluster(etcd) {
             return None;
         }
@@ -114,7 +76,6 @@ mod tests {
 
     use super::*;
     use crate::etcd::Field;
-    use crate::etcd::checks::PROVIDERS;
 
     fn place(namespace: &str, store: &Value, more: &Value) -> Option<BackupPlace> {
         let mut etcd = json!({"spec": {"backup": {"store": store}, "etcd": {}}});
@@ -128,14 +89,6 @@ mod tests {
 
     fn of_store(namespace: &str, store: &Value) -> BackupPlace {
         place(namespace, store, &json!({})).unwrap()
-    }
-
-    #[test]
-    fn every_provider_has_a_type() {
-        for provider in PROVIDERS {
-            assert!(StoreType::of(provider).is_some(), "{provider}");
-        }
-        assert_eq!(StoreType::of("minio"), None);
     }
 
     #[test]

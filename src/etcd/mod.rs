@@ -11,18 +11,21 @@ mod backup_places;
 pub mod checks;
 pub(crate) mod ciphers;
 pub mod crd;
+pub(crate) mod desired;
 pub(crate) mod effects;
 pub(crate) mod extras;
 pub(crate) mod json;
 mod names;
+mod operator;
 mod release;
 mod resource;
 pub mod settings;
+mod store_type;
 pub(crate) mod users;
 
 pub use address::{Address, Fault, MemberUrl, Place, canonical};
 pub use annotations::{ANNOTATIONS, Annotation};
-pub use backup_place::{BackupPlace, StoreType};
+pub use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;
 pub(crate) use json::declaration::Effect;
 pub use json::field::{Decode, Field, Json, Wrong};
@@ -35,35 +38,38 @@ pub use names::{
     LABEL_MAX, MemberNames, is_dns1035_label, is_label_value, is_qualified_name, is_rfc1123_label,
     is_rfc1123_subdomain,
 };
+pub(crate) use operator::Operator;
 pub use release::{Minor, NoRelease, Release};
 pub use resource::advertised::{AdditionalUrls, MemberUrls, UrlsOfMembers};
 pub use resource::backup::{
     BACKUP_PORT, Backup, Compression, LeaderElection, OwnedBackup, OwnedStore, SnapshotCompaction, Store,
 };
-pub(crate) use resource::config::METRICS_PORT;
 pub use resource::config::{
     AdvertisedUrls, Bootstrap, CLIENT_PORT, ClientService, EtcdConfig, SecretRef, Tls,
 };
+pub(crate) use resource::config::{DEFAULT_QUOTA, METRICS_PORT};
 pub use resource::config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
 pub(crate) use resource::declared::{declared, switches};
 pub use resource::json_names::json_name;
+pub(crate) use resource::object::DEFAULT_CAPACITY;
 pub use resource::object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
 pub(crate) use resource::operation;
 pub use resource::operation::{FormerCluster, Operation, OperationResult};
 pub use resource::security::{
     Binding, IssuedTls, IssuerRef, OwnedIssuedTls, OwnedIssuerRef, OwnedSecurity, Security,
 };
+pub(crate) use resource::security::{CERT_MANAGER, DEFAULT_ISSUER_KIND};
 pub use resource::source_member::{OwnedSourceMember, SourceMember};
 pub use resource::status::{Condition, MemberStatus, Snapshot, Status};
 pub use resource::status::{
     CrossVersionRef, LastError, LastOperation, OwnedCondition, OwnedMemberStatus, OwnedSnapshot, OwnedStatus,
 };
+pub use store_type::StoreType;
 
 pub use resource::tuning::{
     Autoscaled, Autoscaling, Compute, ComputeBounds, HealthCheck, OwnedAutoscaling, OwnedCompute,
     OwnedComputeBounds, OwnedHealthCheck, OwnedStorageBounds, Recommendation, StorageBounds, Upgrade,
 };
-pub(crate) use resource::window::split_time_zone;
 pub use resource::window::{MaintenanceWindow, OwnedMaintenanceWindow};
 
 /// API group of the resource.

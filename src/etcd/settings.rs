@@ -17,6 +17,9 @@ pub(crate) const REQUEST_BYTES: &str = "max-request-bytes";
 pub(crate) const WALS: &str = "max-wals";
 pub(crate) const TLS_MINIMUM: &str = "tls-min-version";
 
+/// The field that decides the setting `auth-token-ttl`.
+pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
+
 /// etcd's defaults of the heartbeat interval and the election timeout, in milliseconds.
 const TIMES: [u64; 2] = [100, 1000];
 /// The election timeout is at least so many heartbeat intervals.
@@ -102,7 +105,7 @@ const OWNED: &[(&str, Option<&str>)] = &[
     ("auto-compaction-", Some("spec.sharedConfig")),
     ("client-", Some("spec.security")),
     ("peer-", Some("spec.security")),
-    ("auth-token-ttl", Some(super::users::TOKEN_LIFETIME)),
+    ("auth-token-ttl", Some(TOKEN_LIFETIME)),
     ("auth-token", Some("spec.security")),
     ("name", Some("spec.memberNamePrefix")),
     ("initial-cluster", None),

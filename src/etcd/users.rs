@@ -4,12 +4,11 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::checks::Duration;
-use super::is_rfc1123_label;
 use super::json::raw::items_of;
+use super::names::is_rfc1123_label;
 pub(crate) use super::resource::security::OwnedUser;
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
-pub(crate) const TOKEN_LIFETIME: &str = "spec.security.authentication.tokenLifetime";
 /// The default lifetime of a token. It is short, since only a change of a user revokes one.
 pub(crate) const TOKEN_SECONDS: u64 = 600;
 /// The controller reads each user's Secret in every reconciliation.
@@ -28,9 +27,9 @@ pub(crate) fn read(list: &Value) -> Vec<OwnedUser> {
     items_of(list).iter().map(|user| OwnedUser::deserialize(user).unwrap_or_default()).collect()
 }
 
-/// Reads it for comparisons, whose cost grows with the square of its size. A list with a fault counts as absent.
-pub(crate) fn read_valid(list: &Value) -> Option<Vec<OwnedUser>> {
-    Some(read(list)).filter(|users| faults(users).is_empty())
+/// Whether a list has no fault. Only such a list is compared, at a cost that grows with the square of its size.
+pub(crate) fn are_valid(users: &[OwnedUser]) -> bool {
+    faults(users).is_empty()
 }
 
 /// A value that keeps the users from being created.

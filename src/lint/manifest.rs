@@ -4,6 +4,7 @@ use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::{mutate, validate_write};
 use crate::diagnostics::{Finding, Level};
+use crate::etcd::Operator;
 use crate::etcd::crd::{self, TYPE_RULE};
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd, KIND};
 use crate::manifest::Part;
@@ -70,7 +71,7 @@ impl Lint {
         findings.extend(verdict.warnings.iter().map(|warning| {
             finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
         }));
-        if self.settings.controller_user.is_none() && !findings.is_empty() {
+        if self.settings.operator() == Operator::Druid && !findings.is_empty() {
             let ours = Settings { controller_user: Some(String::new()), ..self.settings.clone() };
             advice::name_controller_flag(&mut findings, &verdict, &validated_with(&ours, part.value()));
         }
@@ -112,7 +113,7 @@ impl Lint {
         view.backup_place_of =
             place.as_ref().and_then(|place| backups.names_at(place).find(is_other).cloned());
         let near =
-            place.filter(|_| settings.controller_user.is_none()).and_then(|place| backups.near(&place));
+            place.filter(|_| settings.operator() == Operator::Druid).and_then(|place| backups.near(&place));
         let validate = |old: Option<&View<'_>>, more_warnings| {
             let Findings { mut verdict, tolerated } =
                 validate_write(&view, old, "", (settings, &self.filter.options), more_warnings);

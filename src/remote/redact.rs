@@ -2,11 +2,11 @@
 
 use serde_json::{Map, Value};
 
-use crate::controller::render::{CONTAINER, COPY_AGENT};
 use crate::credentials::REMOVED;
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 
 /// The containers whose arguments and output are known: in the pods of an Etcd, and in those of the installation.
-pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, "backup-restore", "verify"];
+pub(super) const OF_ETCD: &[&str] = &[CONTAINER, COPY_AGENT, BACKUP_CONTAINER, "verify"];
 pub(super) const OF_INSTALLATION: &[&str] = &["controller", "server"];
 
 /// The domains of the annotations that keep their values.

@@ -14,8 +14,8 @@ use zeroize::Zeroizing;
 
 use super::{Named, RemoteError};
 use crate::controller::Etcd;
-use crate::controller::render::{client_secrets, root_password, token_secret};
-use crate::etcd::CLIENT_PORT;
+use crate::controller::render::{client_secrets, root_password};
+use crate::etcd::desired::OwnSecret;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust, User};
 use crate::kubernetes::Target;
@@ -38,8 +38,7 @@ impl Tunnel {
         ordinal: u32,
         clients: &Clients,
     ) -> Result<Self, RemoteError> {
-        let (pod, port) =
-            (format!("{}-{ordinal}", etcd.name), etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT));
+        let (pod, port) = (format!("{}-{ordinal}", etcd.name), etcd.desired().client_port());
         let failed = |why: &str| {
             RemoteError::Member(escaped(&format!(
                 "can't reach {pod} by kubectl port-forward: {}",
@@ -95,7 +94,11 @@ impl Tunnel {
 /// Returns the factory of clients that are root at an Etcd. With the members' token key, they need no quorum to log in.
 pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, RemoteError> {
     let Some(place) = root_password(etcd) else { return Ok(Clients::default()) };
-    let key = named.secret(&PasswordRef::new(token_secret(etcd), TOKEN_KEY)).await.ok().map(Zeroizing::new);
+    let key = named
+        .secret(&PasswordRef::new(OwnSecret::TokenKey.name(&etcd.name), TOKEN_KEY))
+        .await
+        .ok()
+        .map(Zeroizing::new);
     let secret = match named.secret(&place).await {
         Err(failure) if key.is_none() => return Err(failure),
         secret => secret.ok().map(Zeroizing::new),

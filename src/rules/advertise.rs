@@ -6,6 +6,7 @@ use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
 use super::view::{ADVERTISED, View, items};
+use crate::etcd::desired::Port;
 use crate::etcd::{AdvertisedUrls, Field, Text};
 
 /// Maximum number of entries, as in etcd-druid.
@@ -27,7 +28,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
         count(report, format_args!("{ADVERTISED}[{index}].urls"), &entry.urls, URLS_MAX, detail, owner);
     }
     source_urls::syntax(&view.advertised_urls, report);
-    source_urls::scheme(&view.advertised_urls, view.peer_tls(), report);
+    source_urls::scheme(&view.advertised_urls, view.tls(Port::Peers), report);
     source_urls::host(&view.advertised_urls, report);
     source_urls::unique(&view.advertised_urls, report);
 }

@@ -122,12 +122,12 @@ pub(super) fn restore(view: &View<'_>, _: &Settings, report: &mut Report) {
             "spec.backup.store",
             format!("write where the backup is that the annotation {RESTORE} asks for"),
         );
-    } else if let Some(store) = view.backup().and_then(|backup| backup.store.get()) {
+    } else if let Some(store) = view.store() {
         let detail =
             format!("the annotation {RESTORE} needs a store of aws, azure, gcp or Local; write its provider");
         match &store.provider {
             Field::Absent => _ = report.required(PROVIDER, detail),
-            Field::Set(name) if StoreType::of(name).is_some_and(|kind| !kind.is_supported()) => {
+            Field::Set(name) if store.kind().is_some_and(|kind| !kind.is_supported()) => {
                 report.not_supported(PROVIDER, name, detail);
             }
             Field::Set(_) | Field::Wrong(_) => {}
@@ -147,7 +147,7 @@ pub(super) fn restore_prefix(view: &View<'_>, report: &mut Report) {
 /// Checks that no other Etcd has its backups at the same place.
 pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(other) = &view.backup_place_of else { return };
-    let store = view.backup().and_then(|backup| backup.store.get());
+    let store = view.store();
     let prefix = store.and_then(|store| store.prefix.text()).unwrap_or_default();
     let own = format!("{}/{}", view.namespace, view.name());
     let is_free = !view.namespace.is_empty() && !view.name().is_empty() && own != prefix.trim_matches('/');
@@ -158,7 +158,7 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
 
 /// Checks that the store has a prefix and a container. Its other fields are checked one by one in `etcd::checks`.
 pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(store) = view.backup().and_then(|backup| backup.store.get()) else { return };
+    let Some(store) = view.store() else { return };
     if store.prefix.is_absent() {
         let detail = "write the path of this cluster's backups in the container, or \"\" for its root";
         report.required(PREFIX, detail);
@@ -166,8 +166,7 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
     if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
         report.invalid(PREFIX, prefix, "a path in a store has no \"..\"; remove it");
     }
-    let kind = store.provider.text().and_then(StoreType::of);
-    if kind.is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
+    if store.kind().is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
         report.required("spec.backup.store.container", "write the bucket of the backups");
     }
 }

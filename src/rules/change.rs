@@ -4,6 +4,7 @@ use super::levels::{InForce, Level};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{UrlAt, View, items};
+use crate::etcd::Operator;
 use crate::etcd::effects::{Cluster, Edit, Effects, effects};
 use crate::etcd::fields::is_within;
 use crate::etcd::{Address, Status};
@@ -75,12 +76,12 @@ impl<'a> Change<'a> {
     /// Whether a controller takes members out of the cluster when the spec no longer wants them: that of this program, or
     /// another one that reports such changes in the status.
     pub fn takes_members_out(&self) -> bool {
-        self.settings.controller_user.is_some() || self.old.status().is_some_and(Status::can_scale_in)
+        self.settings.operator() == Operator::Warden || self.old.status().is_some_and(Status::can_scale_in)
     }
 
     /// Whether etcd-druid runs the cluster. Its release isn't known.
     pub(super) fn is_run_by_druid(&self) -> bool {
-        self.settings.controller_user.is_none() && self.old.is_run_by_druid()
+        self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
     }
 
     /// Whether the cluster has members. A manifest from Git has no status, and then its replicas count.
@@ -95,18 +96,17 @@ impl<'a> Change<'a> {
     pub(super) fn effects(&self) -> &Effects {
         self.effects.get_or_init(|| {
             let specs = self.old.spec().zip(self.new.spec());
-            let Some(edit) = specs.and_then(|(old, new)| Edit::between(old, new)) else {
+            let Some(edit) = specs.and_then(|(old, new)| Edit::between(self.new.name(), old, new)) else {
                 return Effects::default();
             };
             let cluster = Cluster {
-                name: self.new.name(),
                 has_members: self.has_members(),
                 sources: self.recorded_sources(),
                 is_shared: self
                     .old
                     .status()
                     .is_some_and(|status| status.other_voters.get().is_some_and(|voters| !voters.is_empty())),
-                has_controller: self.settings.controller_user.is_some(),
+                operator: self.settings.operator(),
             };
             effects(&edit, &cluster)
         })

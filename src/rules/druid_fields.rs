@@ -8,9 +8,11 @@ use super::report::Report;
 use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
-use super::view::{CLIENT_TLS, PEER_TLS, UrlAt, View, is_on, items};
+use super::view::{UrlAt, View, items};
 use crate::etcd::Address;
+use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
+use crate::etcd::desired::Port;
 
 /// Field path of the further URLs since etcd-druid 0.39.
 pub(super) const ADDITIONAL_URLS: &str = "spec.etcd.additionalAdvertisedURLs";
@@ -18,12 +20,10 @@ const EXTERNAL: &str = "spec.externallyManagedMemberAddresses";
 
 /// Checks the further client and peer URLs, as `advertise-peer-urls` checks those of earlier releases.
 pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let Some(config) = view.config() else { return };
-    let Some(all) = config.additional_advertised_urls.get() else { return };
-    for (kind, list, tls, tls_field) in [
-        ("clientURLs", &all.client_urls, &config.client_url_tls, CLIENT_TLS),
-        ("peerURLs", &all.peer_urls, &config.peer_url_tls, PEER_TLS),
-    ] {
+    let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else { return };
+    for (kind, list, port) in
+        [("clientURLs", &all.client_urls, Port::Clients), ("peerURLs", &all.peer_urls, Port::Peers)]
+    {
         let Some(list) = list.get() else { continue };
         let path = format!("{ADDITIONAL_URLS}.{kind}.members");
         count(report, &path, &list.members, ENTRIES_MAX, "list 1 to 10 members, or remove the block", "");
@@ -43,10 +43,10 @@ pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report
             }));
         }
         source_urls::syntax(&urls, report);
-        source_urls::scheme(&urls, (is_on(tls), tls_field), report);
+        source_urls::scheme(&urls, view.own_tls(port), report);
         source_urls::host(&urls, report);
         // Clients may reach several members through one load balancer.
-        if tls_field == PEER_TLS {
+        if port == Port::Peers {
             source_urls::unique(&urls, report);
         }
     }
@@ -65,7 +65,7 @@ pub(super) fn druid_schedules<'a>(
 
 /// Checks that etcd-druid's CRD accepts the schedules, unless etcd-warden's controller runs them.
 pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    for (field, text) in druid_schedules(view).filter(|_| settings.controller_user.is_none()) {
+    for (field, text) in druid_schedules(view).filter(|_| settings.operator() == Operator::Druid) {
         // The field's own check reports what is no schedule at all.
         if let Some(fault) = check_druid_schedule(text).err().filter(|_| Schedule::read(text).is_some()) {
             report.invalid(field, text, format_args!(
@@ -80,7 +80,7 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
 pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(list) = view.spec().map(|spec| &spec.externally_managed_member_addresses) else { return };
     let Some(listed) = list.get().map(Vec::len).filter(|listed| *listed > 0) else { return };
-    if settings.controller_user.is_some() {
+    if settings.operator() == Operator::Warden {
         report.forbidden(
             EXTERNAL,
             "only etcd-druid supports this: the controller would start other members; remove the field",

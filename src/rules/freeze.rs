@@ -9,6 +9,7 @@ use super::security::TlsUse;
 use super::size::replicas_changed;
 use super::source_urls::by_address;
 use super::view::{ADVERTISED, BOOTSTRAP, UrlAt, View};
+use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT};
 use crate::text::quoted;
 
@@ -199,8 +200,9 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     };
     frozen_port(report, "spec.etcd.serverPort", PEER_PORT, (&old.server_port, &new.server_port));
     frozen_port(report, "spec.etcd.clientPort", CLIENT_PORT, (&old.client_port, &new.client_port));
-    frozen_presence(report, (change.old.peer_tls(), change.new.peer_tls()));
-    frozen_presence(report, (change.old.client_tls(), change.new.client_tls()));
+    for port in Port::ALL {
+        frozen_presence(report, change.old.tls(port), change.new.tls(port));
+    }
     if !new.additional_advertise_peer_urls.is_wrong()
         && let Some(what) = advertised_edited(change.old, change.new)
     {
@@ -223,11 +225,10 @@ fn frozen_port(report: &mut Report, field: &str, default: u16, (old, new): (&Fie
     }
 }
 
-fn frozen_presence(report: &mut Report, ((old, before), (new, after)): (TlsUse, TlsUse)) {
-    let field = if new == Some(false) { before } else { after };
-    match (old, new) {
-        (Some(false), Some(true)) => forbid_setting(report, field, "TLS can't be switched on"),
-        (Some(true), Some(false)) => forbid_setting(report, field, "TLS can't be switched off"),
+fn frozen_presence(report: &mut Report, old: TlsUse, new: TlsUse) {
+    match (old.is_on, new.is_on) {
+        (Some(false), Some(true)) => forbid_setting(report, new.field(), "TLS can't be switched on"),
+        (Some(true), Some(false)) => forbid_setting(report, old.field(), "TLS can't be switched off"),
         _ => {}
     }
 }

@@ -4,6 +4,7 @@ use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
+use crate::etcd::Operator;
 use crate::etcd::{Minor, Release};
 use crate::text::quoted;
 
@@ -18,11 +19,11 @@ pub(super) fn image<'a>(view: &View<'a>) -> Option<&'a str> {
 pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
     let minor = |view: &View<'_>| image(view).and_then(Minor::of_image);
     let (Some(old), Some(new)) = (minor(change.old), minor(change.new)) else { return };
-    let is_allowed = change.new.config().is_some_and(|config| config.allow_downgrade.get() == Some(&true));
+    let is_allowed = change.new.config().is_some_and(|config| config.allow_downgrade.is_true());
     if old.may_become(new) || is_allowed && old.can_go_back_to(new) && !change.is_run_by_druid() {
         return;
     }
-    let why = if old.can_go_back_to(new) && change.settings.controller_user.is_some() {
+    let why = if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
         format!("etcd needs a downgrade first. Set spec.etcd.allowDowngrade, or write an image of etcd {old}")
     } else if new < old {
         format!("etcd can't read the data of a later minor. Write an image of etcd {old}")
@@ -35,9 +36,9 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
 
 /// Checks that the agent starts the release in the image's tag.
 pub(super) fn image_unusable(view: &View<'_>, settings: &Settings, report: &mut Report) {
-    let Some(image) = image(view).filter(|_| settings.controller_user.is_some()) else { return };
+    let Some(image) = image(view).filter(|_| settings.operator() == Operator::Warden) else { return };
     let tls = view.config().and_then(|config| config.peer_url_tls.get());
-    let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.get() == Some(&true));
+    let skips = tls.is_some_and(|tls| tls.skip_client_san_verification.is_true());
     if Release::of_image(image).is_some_and(Release::loses_promotions) {
         report.invalid(FIELD, image, "releases of 3.5 before 3.5.20 lose promotions, and members don't start with them; write 3.5.33 or newer");
     } else if skips && Minor::of_image(image).is_some_and(|minor| !minor.can_skip_client_san_verification()) {

@@ -2,34 +2,39 @@
 
 use super::change::Change;
 use super::report::Report;
+use crate::etcd::Operator;
 use crate::etcd::{Field, Spec, Text};
 use crate::text::quoted;
 
-const STORAGE_CLASS: &str = "spec.storageClass";
-
 /// Checks that `spec.memberNamePrefix` doesn't change.
 pub(super) fn member_name_prefix_immutable(change: &Change<'_>, report: &mut Report) {
-    check_immutable(change, report, "spec.memberNamePrefix", |spec| &spec.member_name_prefix);
+    check_immutable(change, report, "spec.memberNamePrefix", |spec| &spec.member_name_prefix, "");
 }
 
 /// Checks that `spec.storageClass` doesn't change, unless volumes may be replaced.
 pub(super) fn storage_class_immutable(change: &Change<'_>, report: &mut Report) {
-    let replaces = change.new.spec().is_some_and(|spec| spec.replace_volumes.get() == Some(&true));
+    let replaces = change.new.spec().is_some_and(|spec| spec.replace_volumes.is_true());
     if !replaces || change.is_run_by_druid() {
-        check_immutable(change, report, STORAGE_CLASS, |spec| &spec.storage_class);
+        let or = match change.settings.operator() {
+            Operator::Warden => ", or set spec.replaceVolumes to move the members to new volumes",
+            Operator::Druid => "",
+        };
+        check_immutable(change, report, "spec.storageClass", |spec| &spec.storage_class, or);
     }
 }
 
 /// Checks that `spec.volumeClaimTemplate` doesn't change.
 pub(super) fn volume_claim_template_immutable(change: &Change<'_>, report: &mut Report) {
-    check_immutable(change, report, "spec.volumeClaimTemplate", |spec| &spec.volume_claim_template);
+    check_immutable(change, report, "spec.volumeClaimTemplate", |spec| &spec.volume_claim_template, "");
 }
 
+/// `or` is a further way out, at the end of the message.
 fn check_immutable(
     change: &Change<'_>,
     report: &mut Report,
     field: &str,
     value_of: impl for<'s, 'a> Fn(&'s Spec<'a>) -> &'s Field<Text<'a>>,
+    or: &str,
 ) {
     let empty = Spec::default();
     let new = change.new.spec().or_else(|| (!change.rejects("required")).then_some(&empty));
@@ -47,8 +52,6 @@ fn check_immutable(
         Some(old) => format!("Write {} again", quoted(old)),
         None => "Remove the field again".to_owned(),
     };
-    let can_move = field == STORAGE_CLASS && change.settings.controller_user.is_some();
-    let or = if can_move { ", or set spec.replaceVolumes to move the members to new volumes" } else { "" };
     report.forbidden(
         field,
         format!(

@@ -3,13 +3,13 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{View, items};
+use crate::etcd::Operator;
 use crate::etcd::checks::Quantity;
 use crate::etcd::shape::QUANTITY;
 use crate::etcd::{
-    Decode as _, Field, IntOrText, LABEL_MAX, StringMap, Wrong, is_dns1035_label, is_label_value,
+    Decode as _, Field, IntOrText, LABEL_MAX, Path, StringMap, Wrong, is_dns1035_label, is_label_value,
     is_qualified_name, is_rfc1123_label,
 };
-use std::fmt::Display;
 
 /// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived
 /// from it.
@@ -21,17 +21,19 @@ const GENERATED: usize = 5;
 const ORDINALS_MIN: i64 = 10;
 /// The API server's limit for all annotations of an object, in bytes.
 const ANNOTATIONS_MAX: usize = 256 * 1024;
+/// The limit for those in a spec, to which the controller adds some of its own.
+const SPEC_ANNOTATIONS_MAX: usize = ANNOTATIONS_MAX - 16 * 1024;
 
 /// Checks that every value has the JSON type of its field.
 pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
     view.etcd.wrong_types(&mut |path, wrong| report_type(path, wrong, report));
 }
 
-pub(super) fn report_type(path: impl Display, wrong: &Wrong, report: &mut Report) {
+pub(super) fn report_type(path: &Path<'_>, wrong: &Wrong, report: &mut Report) {
     let is_quantity = [QUANTITY, IntOrText::EXPECTED].contains(&wrong.expected);
-    let is_cpu = || path.to_string().trim_end_matches(']').ends_with("cpu");
+    let is_cpu = matches!(path, Path::Field(_, "cpu") | Path::Entry(_, "cpu"));
     let expected = match Quantity::read(&wrong.shown).and_then(Quantity::thousandths) {
-        Some(thousandths) if is_quantity && is_cpu() => &format!("\"{thousandths}m\""),
+        Some(thousandths) if is_quantity && is_cpu => &format!("\"{thousandths}m\""),
         _ => wrong.expected,
     };
     report.type_invalid(path, &wrong.shown, format_args!("write {expected}; this is {}", wrong.found));
@@ -90,7 +92,7 @@ pub(super) fn name(view: &View<'_>, report: &mut Report) {
 /// Checks that etcd-druid can put the name into a label of its Role.
 pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Report) {
     const DRUID_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
-    let Some(metadata) = view.etcd.metadata.get().filter(|_| settings.controller_user.is_none()) else {
+    let Some(metadata) = view.etcd.metadata.get().filter(|_| settings.operator() == Operator::Druid) else {
         return;
     };
     let (field, written, appended) = match (metadata.name.text(), metadata.generate_name.text()) {
@@ -152,7 +154,7 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
 pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         check_labels("metadata.labels", &metadata.labels, report);
-        check_annotations("metadata.annotations", &metadata.annotations, report);
+        check_annotations("metadata.annotations", &metadata.annotations, ANNOTATIONS_MAX, report);
         for (index, name) in items(&metadata.finalizers).filter(|(_, name)| !is_qualified_name(name)) {
             report.invalid(
                 format_args!("metadata.finalizers[{index}]"),
@@ -167,22 +169,25 @@ pub(super) fn labels(view: &View<'_>, settings: &Settings, report: &mut Report) 
             .required("spec.labels", "write the labels of the pods, or \"labels: {}\" for none of your own");
     }
     check_labels("spec.labels", &spec.labels, report);
-    check_annotations("spec.annotations", &spec.annotations, report);
+    check_annotations("spec.annotations", &spec.annotations, SPEC_ANNOTATIONS_MAX, report);
     if let Some(constraints) = spec.scheduling_constraints.get() {
         check_labels("spec.schedulingConstraints.nodeSelector", &constraints.node_selector, report);
     }
     if let Some(service) = spec.etcd.get().and_then(|etcd| etcd.client_service.get()) {
         check_labels("spec.etcd.clientService.labels", &service.labels, report);
-        check_annotations("spec.etcd.clientService.annotations", &service.annotations, report);
+        check_annotations(
+            "spec.etcd.clientService.annotations",
+            &service.annotations,
+            SPEC_ANNOTATIONS_MAX,
+            report,
+        );
     }
 }
 
-fn check_annotations(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
+fn check_annotations(field: &str, map: &Field<StringMap<'_>>, most: usize, report: &mut Report) {
     check_keys(field, map, false, report);
     let entries = map.get().into_iter().flat_map(|map| &map.0);
     let bytes: usize = entries.map(|(key, value)| key.len() + value.text().map_or(0, str::len)).sum();
-    // The controller adds some of its own to those of a spec.
-    let most = if field.starts_with("spec") { ANNOTATIONS_MAX - 16 * 1024 } else { ANNOTATIONS_MAX };
     if bytes > most {
         report
             .forbidden(field, format_args!("has {bytes} bytes, and there is room for {most}; shorten them"))

@@ -28,20 +28,18 @@ impl Port {
 /// Checks that all ports differ, including defaults. Reports a collision at the later field that the manifest sets.
 pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
     let etcd = view.config();
-    let ports = [
+    let of_etcd = [
         Port::read("spec.etcd.serverPort", PEER_PORT, etcd.map(|etcd| &etcd.server_port)),
         Port::read("spec.etcd.clientPort", CLIENT_PORT, etcd.map(|etcd| &etcd.client_port)),
         Port::read("spec.etcd.wrapperPort", READINESS_PORT, etcd.map(|etcd| &etcd.wrapper_port)),
-        view.backup().and_then(|backup| Port::read("spec.backup.port", BACKUP_PORT, Some(&backup.port))),
     ];
-    let ports: Vec<Port> = ports.into_iter().flatten().collect();
-    for port in ports
-        .iter()
-        .filter(|port| port.number == i64::from(METRICS_PORT) && port.field.starts_with("spec.etcd"))
-    {
+    for port in of_etcd.iter().flatten().filter(|port| port.number == i64::from(METRICS_PORT)) {
         let detail = "etcd's metrics have this port; one pod can't listen on a port twice, write another";
         report.duplicate_number(port.field, &port.number.to_string(), detail);
     }
+    let of_backup =
+        view.backup().and_then(|backup| Port::read("spec.backup.port", BACKUP_PORT, Some(&backup.port)));
+    let ports: Vec<Port> = of_etcd.into_iter().flatten().chain(of_backup).collect();
     for (at, port) in ports.iter().enumerate().filter(|(_, port)| port.set) {
         let collides = |(index, other): &(usize, &Port)| {
             other.number == port.number && (*index < at || (*index > at && !other.set))

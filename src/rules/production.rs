@@ -4,8 +4,10 @@
 use super::report::Report;
 use super::security::ISSUED;
 use super::settings::Settings;
-use super::view::{CLIENT_TLS, PEER_TLS, View};
-use crate::etcd::{Field, StoreType};
+use super::view::{CLIENT_TLS, View};
+use crate::etcd::Field;
+use crate::etcd::Operator;
+use crate::etcd::desired::{Port, TlsSource};
 
 const STORE: &str = "spec.backup.store";
 
@@ -14,30 +16,28 @@ pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Rep
     let Some(spec) = view.spec().filter(|spec| !spec.etcd.is_wrong() && !spec.security.is_wrong()) else {
         return;
     };
-    let has_controller = settings.controller_user.is_some();
-    for (who, own, (has_tls, field)) in
-        [("peers", PEER_TLS, view.peer_tls()), ("clients", CLIENT_TLS, view.client_tls())]
-    {
-        let has_own = field == own && has_tls != Some(false);
-        let violation = match has_tls {
-            _ if !has_controller && has_own => continue,
-            _ if !has_controller => {
+    for port in Port::ALL {
+        let (who, own, tls) = (port.name(), port.field(TlsSource::Own), view.tls(port));
+        let violation = match tls.source {
+            _ if tls.is_on.is_none() => continue,
+            Some(TlsSource::Own) if settings.operator() == Operator::Druid => continue,
+            _ if settings.operator() == Operator::Druid => {
                 report.required(own, format_args!("TLS is required for {who} here; name their certificates"))
             }
-            Some(false) if spec.security.get().is_some_and(|all| all.tls.is_wrong()) => continue,
-            Some(false) => report.required(
+            None if spec.security.get().is_some_and(|all| all.tls.is_wrong()) => continue,
+            None => report.required(
                 ISSUED,
                 format_args!("TLS is required for {who} here; write \"tls: {{}}\", or set {own}"),
             ),
-            Some(true) if field != own && field != ISSUED => report.forbidden(
-                field,
+            Some(TlsSource::Automatic) => report.forbidden(
+                tls.field(),
                 format_args!("TLS that authenticates {who} is required here; set {ISSUED} instead"),
             ),
-            Some(true) if own == CLIENT_TLS && view.has_both_schemes() => report.forbidden(
+            Some(_) if port == Port::Clients && view.has_both_schemes() => report.forbidden(
                 "spec.security.plainClients",
                 "TLS is required for clients here; remove the field",
             ),
-            None | Some(true) => continue,
+            Some(_) => continue,
         };
         // A stored Etcd without TLS may take the steps that lead to it.
         violation.same_at(own, String::new());
@@ -49,7 +49,7 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
     let Some(spec) = view.spec().filter(|spec| !spec.etcd.is_wrong() && !spec.security.is_wrong()) else {
         return;
     };
-    if settings.controller_user.is_none() {
+    if settings.operator() == Operator::Druid {
         if view.config().is_none_or(|config| config.client_url_tls.is_absent()) {
             report.required(
                 CLIENT_TLS,
@@ -72,14 +72,14 @@ pub(super) fn require_backup(view: &View<'_>, settings: &Settings, report: &mut 
         return;
     }
     let field = format_args!("{STORE}.provider");
-    let is_unsupported = |name: &str| StoreType::of(name).is_some_and(|kind| !kind.is_supported());
+    let is_unsupported = view.store_type().is_some_and(|kind| !kind.is_supported());
     let violation = match view.backup().map(|backup| &backup.store) {
         None | Some(Field::Absent) => {
             report.required(STORE, "backups are required here; write the store's provider, container and prefix")
         }
         Some(Field::Set(store)) => match &store.provider {
             Field::Absent => report.required(field, "backups are required here; write a provider, such as \"aws\""),
-            Field::Set(name) if settings.controller_user.is_some() && is_unsupported(name) => report.not_supported(
+            Field::Set(name) if settings.operator() == Operator::Warden && is_unsupported => report.not_supported(
                 field,
                 name,
                 "backups are required here, and the controller takes none with this provider; write aws, azure, gcp or Local",

@@ -1,6 +1,7 @@
 //! The reports of rules: violations and warnings.
 
 use super::levels::{InForce, Level};
+use crate::etcd::Operator;
 use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, is_plain, quoted, shortened};
 use std::collections::HashMap;
 use std::fmt::{self, Display, Write};
@@ -420,8 +421,7 @@ impl Warning {
 #[derive(Debug, Default)]
 pub struct WarningCollector {
     pub(super) id: &'static str,
-    /// Whether etcd-warden's controller runs the clusters.
-    pub(super) has_controller: bool,
+    pub(super) operator: Operator,
     /// The warnings so far.
     pub(super) warnings: Vec<Warning>,
 }

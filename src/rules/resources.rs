@@ -10,7 +10,6 @@ use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
 use crate::etcd::checks::Quantity;
-use crate::etcd::effects::quantity;
 use crate::etcd::raw::at;
 use crate::etcd::{Path, is_qualified_name};
 
@@ -35,7 +34,13 @@ pub(super) fn visit_sizes(resources: &Node<'_, '_>, mut visit: impl FnMut(Size<'
         for (name, Node { path, value }) in resources.field(kind).entries() {
             if value.is_string() || value.is_i64() {
                 let text = value.as_str().map_or_else(|| value.to_string().into(), Cow::Borrowed);
-                visit(Size { field: path, is_limit: kind == "limits", name, text, amount: quantity(value) });
+                visit(Size {
+                    field: path,
+                    is_limit: kind == "limits",
+                    name,
+                    text,
+                    amount: Quantity::of_json(value),
+                });
             }
         }
     }
@@ -93,7 +98,7 @@ fn amount_fault(size: &Size<'_>, resources: &Value) -> Option<String> {
         );
     };
     let (name, written) = (size.name, at(resources, "limits").get(size.name).unwrap_or(&Value::Null));
-    let limit = quantity(written);
+    let limit = Quantity::of_json(written);
     if USUAL.contains(&name) {
         let is_tiny = size.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN;
         return match limit {

@@ -7,18 +7,35 @@ use serde_json::Value;
 use super::references::{is_key, secrets};
 use super::report::Report;
 use super::settings::Settings;
-use super::view::{CLIENT_TLS, PEER_TLS, View, is_on, items};
+use super::view::{View, items};
+use crate::etcd::Operator;
 use crate::etcd::checks::Duration;
+use crate::etcd::desired::{Desired, Port, TlsSource};
 use crate::etcd::fields::Walk as _;
-use crate::etcd::{Field, IssuedTls, IssuerRef, Security, Text, is_rfc1123_subdomain, users};
+use crate::etcd::json::own::Own as _;
+use crate::etcd::settings::TOKEN_LIFETIME;
+use crate::etcd::{
+    CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Security, Text, is_rfc1123_subdomain, users,
+};
 
 pub(super) const SECURITY: &str = "spec.security";
+pub(super) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
 
-/// Whether a port has TLS, and the field that decides it. It isn't known if that has the wrong type.
-pub(super) type TlsUse = (Option<bool>, &'static str);
+/// What a manifest says about the TLS of a port.
+#[derive(Clone, Copy)]
+pub(super) struct TlsUse {
+    port: Port,
+    /// Whether it has TLS. That isn't known if the field for the user's own Secrets has the wrong type.
+    pub(super) is_on: Option<bool>,
+    /// Where its certificates come from, if it is known to have any.
+    pub(super) source: Option<TlsSource>,
+}
 
-fn is_true(switch: &Field<bool>) -> bool {
-    switch.get() == Some(&true)
+impl TlsUse {
+    /// Returns the field that decides it.
+    pub(super) fn field(self) -> &'static str {
+        self.port.field(self.source.unwrap_or(TlsSource::Own))
+    }
 }
 
 impl<'a> View<'a> {
@@ -26,35 +43,40 @@ impl<'a> View<'a> {
         self.spec()?.security.get()
     }
 
-    pub(super) fn peer_tls(&self) -> TlsUse {
-        let own = self.config().map_or(Some(false), |config| is_on(&config.peer_url_tls));
-        self.tls(
-            (own, PEER_TLS),
-            self.security().is_some_and(|all| is_true(&all.peer_auto_tls)),
-            "spec.security.peerAutoTLS",
-        )
+    pub(super) fn tls(&self, port: Port) -> TlsUse {
+        self.tls_with(port, self.security())
     }
 
-    pub(super) fn client_tls(&self) -> TlsUse {
-        let own = self.config().map_or(Some(false), |config| is_on(&config.client_url_tls));
-        self.tls(
-            (own, CLIENT_TLS),
-            self.security().is_some_and(|all| is_true(&all.client_auto_tls)),
-            "spec.security.clientAutoTLS",
-        )
+    /// Returns the same for etcd-druid, which ignores `spec.security`.
+    pub(super) fn own_tls(&self, port: Port) -> TlsUse {
+        self.tls_with(port, None)
     }
 
-    fn tls(&self, own: TlsUse, is_automatic: bool, automatic: &'static str) -> TlsUse {
-        match own.0 {
-            Some(false) if is_automatic => (Some(true), automatic),
-            Some(false) if self.security().is_some_and(|all| all.tls.is_set()) => (Some(true), ISSUED),
-            _ => own,
+    fn tls_with(&self, port: Port, security: Option<&Security<'_>>) -> TlsUse {
+        let own = self.config().map_or(&Field::Absent, |config| match port {
+            Port::Peers => &config.peer_url_tls,
+            Port::Clients => &config.client_url_tls,
+        });
+        if own.is_wrong() {
+            return TlsUse { port, is_on: None, source: None };
         }
+        let source = TlsSource::choose(|source| match source {
+            TlsSource::Own => own.is_set(),
+            TlsSource::Automatic => security.is_some_and(|all| is_automatic(all, port)),
+            TlsSource::Issued => security.is_some_and(|all| all.tls.is_set()),
+        });
+        TlsUse { port, is_on: Some(source.is_some()), source }
+    }
+
+    /// Whether the certificates of a port are issued, as `spec.security.tls` says.
+    pub(super) fn is_issued(&self, port: Port) -> bool {
+        self.tls(port).source == Some(TlsSource::Issued)
     }
 
     /// Whether clients may use either scheme.
     pub(super) fn has_both_schemes(&self) -> bool {
-        self.client_tls().0 == Some(true) && self.security().is_some_and(|all| is_true(&all.plain_clients))
+        self.tls(Port::Clients).source.is_some()
+            && self.security().is_some_and(|all| all.plain_clients.is_true())
     }
 
     /// Returns the list of declared users.
@@ -69,24 +91,25 @@ impl<'a> View<'a> {
 
     /// Whether it is meant for etcd-warden's CRD, in which `labels`, `etcd` and `backup` are optional.
     pub(super) fn may_be_short(&self, settings: &Settings) -> bool {
-        settings.controller_user.is_some() || self.security().is_some()
+        settings.operator() == Operator::Warden || self.security().is_some()
     }
 }
 
-pub(super) const ISSUED: &str = "spec.security.tls";
+fn is_automatic(security: &Security<'_>, port: Port) -> bool {
+    match port {
+        Port::Peers => security.peer_auto_tls.is_true(),
+        Port::Clients => security.client_auto_tls.is_true(),
+    }
+}
 
 /// Checks that certificates can be issued, and that a source cluster can accept them and the password.
 pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(all) = view.security() else { return };
-    for (switch, name, (has_tls, field)) in [
-        (&all.peer_auto_tls, "peerAutoTLS", view.peer_tls()),
-        (&all.client_auto_tls, "clientAutoTLS", view.client_tls()),
-    ] {
-        if is_true(switch) && has_tls == Some(true) && !field.starts_with(SECURITY) {
-            report.forbidden(
-                format_args!("{SECURITY}.{name}"),
-                format_args!("{field} names certificates for the same port; remove one of the two"),
-            );
+    for port in Port::ALL {
+        if is_automatic(all, port) && view.tls(port).source == Some(TlsSource::Own) {
+            let own = port.field(TlsSource::Own);
+            let detail = format_args!("{own} names certificates for the same port; remove one of the two");
+            report.forbidden(port.field(TlsSource::Automatic), detail);
         }
     }
     if let Some(tls) = all.tls.get() {
@@ -110,7 +133,7 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     if let Some(life) =
         authentication.token_lifetime.text().filter(|life| users::token_seconds(life).is_none())
     {
-        report.invalid(users::TOKEN_LIFETIME, life, "write a duration from 1m to 365d, such as 1h");
+        report.invalid(TOKEN_LIFETIME, life, "write a duration from 1m to 365d, such as 1h");
     }
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
         report.required(
@@ -129,20 +152,10 @@ pub(super) fn declared_users(view: &View<'_>, _: &Settings, report: &mut Report)
 
 /// Whether the controller writes other things to a Secret, or pods mount it.
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
-    let purpose =
-        secret.strip_prefix(view.name()).and_then(|rest| rest.strip_prefix('-')).unwrap_or_default();
-    matches!(purpose, "binding" | "root" | "token-key")
-        || matches!(
-            purpose.split_once('-'),
-            Some(("peer" | "server" | "agent" | "app" | "gateway", "tls" | "cert"))
-        )
-        || users::read(&view.users()).iter().any(|user| {
-            purpose == format!("binding-{}", user.name) || purpose == format!("app-{}-cert", user.name)
-        })
+    let spec: OwnedSpec = view.etcd.spec.own(None).unwrap_or_default();
+    Desired { name: view.name(), spec: &spec }.own_secrets().iter().any(|own| own == secret)
         || secrets(view).iter().any(|(_, reference)| reference.name.text() == Some(secret))
 }
-
-pub(super) const CERT_MANAGER: &str = "cert-manager.io";
 
 fn check_issuer_type(field: &str, issuer: &IssuerRef<'_>, report: &mut Report) {
     let group = issuer.group.text().filter(|group| !group.is_empty()).unwrap_or(CERT_MANAGER);
@@ -179,10 +192,8 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
     if let Some(name) = tls.ca_secret_name.text().filter(|name| has_other_use(view, name)) {
         report.invalid(format_args!("{ISSUED}.caSecretName"), name, "this Secret has another purpose, and must not hold the CAs' keys; write another name, or remove the field");
     }
-    let issuers = [
-        ("issuerRef", &tls.issuer_ref, view.client_tls()),
-        ("peerIssuerRef", &tls.peer_issuer_ref, view.peer_tls()),
-    ];
+    let issuers =
+        [("issuerRef", &tls.issuer_ref, Port::Clients), ("peerIssuerRef", &tls.peer_issuer_ref, Port::Peers)];
     for (field, issuer) in issuers.iter().filter_map(|(field, issuer, _)| Some((field, issuer.get()?))) {
         if issuer.name.is_absent() {
             report.required(
@@ -219,7 +230,7 @@ fn check_issued(view: &View<'_>, tls: &IssuedTls<'_>, report: &mut Report) {
             );
         }
     }
-    let has_own_ca = issuers.iter().any(|(_, issuer, (_, field))| issuer.is_absent() && *field == ISSUED);
+    let has_own_ca = issuers.iter().any(|(_, issuer, port)| issuer.is_absent() && view.is_issued(*port));
     if view.is_joining() && has_own_ca && tls.ca_secret_name.is_absent() {
         report.required(
             "spec.security.tls.caSecretName",

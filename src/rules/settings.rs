@@ -1,5 +1,7 @@
 //! The administrator's settings for the rules.
 
+use crate::etcd::Operator;
+
 /// The administrator's settings for the rules, which are set by flags.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
@@ -10,4 +12,11 @@ pub struct Settings {
     /// The user that the controller acts as. Set only if a controller runs (`leave-finalizer-held`, `joined-delete`,
     /// `replicas-no-shrink`).
     pub controller_user: Option<String>,
+}
+
+impl Settings {
+    /// Returns the program that runs the clusters. Without etcd-warden's controller, that is etcd-druid.
+    pub(crate) const fn operator(&self) -> Operator {
+        if self.controller_user.is_some() { Operator::Warden } else { Operator::Druid }
+    }
 }

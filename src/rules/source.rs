@@ -17,7 +17,7 @@ const ENDPOINTS_MAX: usize = 10;
 pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Report) {
     let Some(bootstrap) = view.bootstrap() else { return };
     let detail = "list all members of the existing cluster, 1 to 10: etcd refuses to join if one is missing";
-    count(report, format!("{BOOTSTRAP}.members"), &bootstrap.members, MEMBERS_MAX, detail, "");
+    count(report, format_args!("{BOOTSTRAP}.members"), &bootstrap.members, MEMBERS_MAX, detail, "");
 }
 
 /// Checks that each source member has 1 to 5 peer URLs.
@@ -28,7 +28,7 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
         let owner = member.name.text().unwrap_or_default();
         count(
             report,
-            format!("{BOOTSTRAP}.members[{index}].peerUrls"),
+            format_args!("{BOOTSTRAP}.members[{index}].peerUrls"),
             &member.peer_urls,
             URLS_MAX,
             detail,
@@ -44,7 +44,7 @@ pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: 
                   join through them";
     count(
         report,
-        format!("{BOOTSTRAP}.clientEndpoints"),
+        format_args!("{BOOTSTRAP}.clientEndpoints"),
         &bootstrap.client_endpoints,
         ENDPOINTS_MAX,
         detail,

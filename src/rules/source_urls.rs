@@ -6,6 +6,7 @@ use super::report::Report;
 use super::security::TlsUse;
 use super::settings::Settings;
 use super::view::{UrlAt, View};
+use crate::etcd::desired::Port;
 use crate::etcd::{Address, Place};
 use std::fmt::Display;
 
@@ -21,13 +22,13 @@ pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, re
 
 /// Checks that peer URLs use `https` exactly when peers use TLS.
 pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
-    scheme(&view.peer_urls, view.peer_tls(), report);
+    scheme(&view.peer_urls, view.tls(Port::Peers), report);
 }
 
 /// Checks that client endpoints use `https` exactly when clients use TLS.
 pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     if !view.has_both_schemes() {
-        scheme(&view.client_endpoints, view.client_tls(), report);
+        scheme(&view.client_endpoints, view.tls(Port::Clients), report);
     }
 }
 
@@ -81,9 +82,9 @@ pub(super) fn syntax(urls: &[UrlAt<'_, impl Display>], report: &mut Report) {
     }
 }
 
-/// Reports every URL whose scheme doesn't match the TLS settings at `field`.
-pub(super) fn scheme(urls: &[UrlAt<'_, impl Display>], (tls, field): TlsUse, report: &mut Report) {
-    let Some(tls) = tls else { return };
+/// Reports every URL whose scheme doesn't match the TLS of its port.
+pub(super) fn scheme(urls: &[UrlAt<'_, impl Display>], used: TlsUse, report: &mut Report) {
+    let (Some(tls), field) = (used.is_on, used.field()) else { return };
     for url in urls.iter().filter(|url| url.read.as_ref().is_ok_and(|address| address.https != tls)) {
         let detail = if tls {
             format!("{field} is set, so etcd connects with TLS; write \"https://\"")

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use super::change::Change;
 use super::report::Report;
 use super::view::items;
+use crate::etcd::Operator;
 use crate::etcd::effects::leaving_sources;
 use crate::etcd::{BOOTSTRAPPED, Field, Snapshot, Status};
 
@@ -34,7 +35,7 @@ fn is_pruned<'a>(change: &Change<'a>) -> bool {
     let record =
         |status: Option<&'a Status<'a>>| status.map(|status| &status.bootstrap_with_existing_cluster);
     let old = record(change.old.status()).and_then(Field::get);
-    let Some(old) = old.filter(|_| change.settings.controller_user.is_none()) else { return false };
+    let Some(old) = old.filter(|_| change.settings.operator() == Operator::Druid) else { return false };
     let members = |record: &'a Snapshot<'a>| items(&record.members).map(|(_, member)| member);
     let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
     let left = leaving_sources(members(old).filter_map(|member| member.name.text()), listed);

@@ -1,18 +1,20 @@
 //! The rules about etcd's further settings, health checks, autoscaling and maintenance.
 
+use std::borrow::Cow;
+use std::fmt;
+
 use serde_json::Value;
 
 use super::image::image;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::StoreType;
 use crate::etcd::checks::{ABOVE_QUOTA_MAX, Duration, QUOTA_MAX, Quantity, Schedule};
 use crate::etcd::ciphers::{OF_HTTP2, SUITES};
-use crate::etcd::effects::quantity;
+use crate::etcd::desired::Port;
 use crate::etcd::raw::at;
 use crate::etcd::settings::CIPHERS;
-use crate::etcd::{Field, IntOrText, Minor, settings, split_time_zone};
+use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Minor, settings};
 
 pub(super) const SETTINGS: &str = "spec.etcd.settings";
 pub(super) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
@@ -29,7 +31,9 @@ pub(super) fn cipher_suites(view: &View<'_>) -> Option<String> {
 }
 
 fn check_http2(view: &View<'_>, report: &mut Report) {
-    let Some(suites) = cipher_suites(view).filter(|_| view.client_tls().0 == Some(true)) else { return };
+    let Some(suites) = cipher_suites(view).filter(|_| view.tls(Port::Clients).source.is_some()) else {
+        return;
+    };
     if suites.split(',').all(|suite| SUITES.contains(&suite) && !OF_HTTP2.contains(&suite)) {
         let detail = format!(
             "etcd serves no client without a suite that HTTP/2 requires; add {}",
@@ -79,10 +83,43 @@ pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) 
 /// A size, as it is written and as a quantity.
 type Size = (String, Quantity);
 
-fn size(field: Option<&Field<IntOrText<'_>>>, default: Option<&str>) -> Option<Size> {
-    let text = field.and_then(Field::get).map(|size| size.as_text().into_owned());
-    let text = text.or_else(|| default.map(str::to_owned))?;
-    Quantity::read(&text).map(|quantity| (text, quantity))
+fn size(text: Cow<'_, str>) -> Option<Size> {
+    Quantity::read(&text).map(|quantity| (text.into_owned(), quantity))
+}
+
+/// A field with a size that has a default.
+#[derive(Clone, Copy)]
+pub(super) struct SizeField<'a> {
+    field: &'a Field<IntOrText<'a>>,
+    default: &'static str,
+}
+
+impl<'a> SizeField<'a> {
+    fn text(self) -> Cow<'a, str> {
+        self.field.get().map_or(Cow::Borrowed(self.default), IntOrText::as_text)
+    }
+
+    /// Returns the size, or `None` if the value is invalid.
+    pub(super) fn amount(self) -> Option<Quantity> {
+        Quantity::read(&self.text()).filter(|amount| amount.is_positive() && !self.field.is_wrong())
+    }
+}
+
+impl fmt::Display for SizeField<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}{}", self.text(), if self.field.is_set() { "" } else { " by default" })
+    }
+}
+
+pub(super) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
+    SizeField { field: view.config().map_or(&Field::Absent, |config| &config.quota), default: DEFAULT_QUOTA }
+}
+
+pub(super) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
+    SizeField {
+        field: view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity),
+        default: DEFAULT_CAPACITY,
+    }
 }
 
 /// Reads a bound, and reports it if it is no size.
@@ -93,7 +130,7 @@ fn bound(
     report: &mut Report,
 ) -> Option<Size> {
     let text = field?.get()?.as_text();
-    let read = size(field, None).filter(|(_, size)| size.is_positive() && *size < Quantity::TOO_MANY);
+    let read = size(text.clone()).filter(|(_, size)| size.is_positive() && *size < Quantity::TOO_MANY);
     if read.is_none() {
         report.invalid(path, &text, format_args!("write a quantity above 0, such as {example}"));
     }
@@ -107,7 +144,7 @@ pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
         return;
     };
     let storage = spec.autoscaling.get().and_then(|all| all.storage.get());
-    let quota = size(view.config().map(|config| &config.quota), Some("8Gi"));
+    let quota = size(quota(view).text());
     if storage.is_some_and(|storage| storage.max_quota.is_absent()) {
         report.required(MAX_QUOTA, "write the highest quota, such as 8Gi");
     }
@@ -122,9 +159,9 @@ pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
             format_args!("is below spec.etcd.quota ({}); write more, or lower that", quota.0),
         );
     }
-    let capacity = size(Some(&spec.storage_capacity), Some("16Gi"));
+    let capacity = size(capacity(view).text());
     if let Some((capacity, quota)) = capacity.zip(quota).filter(|(capacity, quota)| capacity.1 <= quota.1)
-        && (storage.is_some() || spec.replace_volumes.get() == Some(&true))
+        && (storage.is_some() || spec.replace_volumes.is_true())
     {
         let why = format_args!(
             "has no room for spec.etcd.quota ({}); write at least twice that, or lower the quota",
@@ -159,7 +196,7 @@ fn compute_bounds(view: &View<'_>, report: &mut Report) {
         }
         let least = bound(&below, least, example, report);
         let Some((text, most)) = bound(&above, most, example, report) else { continue };
-        let of_spec = |kind: &str| quantity(at(at(resources, kind), name));
+        let of_spec = |kind: &str| Quantity::of_json(at(at(resources, kind), name));
         let why = match least {
             _ if name == "memory" && most < Quantity::mebibytes(1) => {
                 "is less than 1Mi; write a unit such as Mi or Gi".to_owned()
@@ -185,13 +222,11 @@ fn compute_bounds(view: &View<'_>, report: &mut Report) {
 pub(super) fn maintenance(view: &View<'_>, _: &Settings, report: &mut Report) {
     const SCHEDULE: &str = "spec.maintenanceWindow.schedule";
     const CRON: &str = "write a cron expression with five fields whose time comes, such as \"0 2 * * 6\"";
-    let allows = view.config().is_some_and(|config| config.allow_downgrade.get() == Some(&true));
+    let allows = view.config().is_some_and(|config| config.allow_downgrade.is_true());
     let store = view.backup().map(|backup| &backup.store).filter(|store| !store.is_absent());
     // Another rule reports an unknown provider.
-    let is_unused = store.and_then(|store| store.get()).is_some_and(|store| {
-        store.provider.is_absent()
-            || store.provider.text().and_then(StoreType::of).is_some_and(|kind| !kind.is_supported())
-    });
+    let is_unused = view.store().is_some_and(|store| store.provider.is_absent())
+        || view.store_type().is_some_and(|kind| !kind.is_supported());
     if allows && is_unused {
         report.forbidden("spec.etcd.allowDowngrade", "a full snapshot must precede a downgrade; set spec.backup.store.provider to aws, azure, gcp or Local");
     } else if allows && store.is_none() {
@@ -204,7 +239,7 @@ pub(super) fn maintenance(view: &View<'_>, _: &Settings, report: &mut Report) {
     if window.schedule.is_absent() {
         report.required(SCHEDULE, CRON);
     }
-    if let Some((zone, text)) = window.schedule.text().map(split_time_zone) {
+    if let Some((zone, text)) = window.zone_and_schedule() {
         match Schedule::parse(text) {
             Ok(schedule) if schedule.is_ever_due() => {}
             Ok(_) => _ = report.invalid(SCHEDULE, text, CRON),

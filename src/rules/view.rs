@@ -1,9 +1,10 @@
 //! An Etcd prepared for the rules: the parsed object, and values that are derived from it once.
 
 use super::hash::HashMap;
+use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{
     Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
-    MemberNames, SourceMember, Spec, Status, Text, Tls, is_rfc1123_label,
+    MemberNames, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
 };
 use std::fmt;
 
@@ -12,9 +13,9 @@ pub const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
 /// Field path of the further peer URLs of the Etcd's own members.
 pub const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
 /// Field path of the TLS settings for peers.
-pub const PEER_TLS: &str = "spec.etcd.peerUrlTls";
+pub const PEER_TLS: &str = Port::Peers.field(TlsSource::Own);
 /// Field path of the TLS settings for clients.
-pub const CLIENT_TLS: &str = "spec.etcd.clientUrlTls";
+pub const CLIENT_TLS: &str = Port::Clients.field(TlsSource::Own);
 
 /// An Etcd prepared for the rules.
 #[derive(Debug)]
@@ -135,6 +136,16 @@ impl<'a> View<'a> {
         self.spec().and_then(|spec| spec.backup.get())
     }
 
+    /// Returns `spec.backup.store`.
+    pub(super) fn store(&self) -> Option<&'a Store<'a>> {
+        self.backup()?.store.get()
+    }
+
+    /// Returns the type of that store, if its provider is known.
+    pub(super) fn store_type(&self) -> Option<StoreType> {
+        self.store()?.kind()
+    }
+
     /// Returns `spec.etcd.bootstrapWithExistingCluster`.
     pub fn bootstrap(&self) -> Option<&'a Bootstrap<'a>> {
         self.config().and_then(|etcd| etcd.bootstrap_with_existing_cluster.get())
@@ -241,9 +252,4 @@ fn urls<'a>(
 /// Returns the entries of a list that have the right type, with their indices.
 pub(super) fn items<T>(list: &Field<Vec<Field<T>>>) -> impl Iterator<Item = (usize, &T)> {
     list.get().into_iter().flatten().enumerate().filter_map(|(index, item)| Some((index, item.get()?)))
-}
-
-/// Whether TLS is on. Returns `None` if the setting has the wrong type.
-pub(super) fn is_on(tls: &Field<Tls<'_>>) -> Option<bool> {
-    (!tls.is_wrong()).then(|| tls.is_set())
 }

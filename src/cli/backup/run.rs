@@ -21,6 +21,7 @@ use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done};
 use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
+use crate::etcd::desired::DEFAULT_WAL_RETENTION;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust, User};
 use crate::member::security::without_line_end;
@@ -95,7 +96,7 @@ pub(super) struct Args {
     #[arg(long, value_name = "NUMBER", help_heading = KEPT, default_value = "7", value_parser = fulls)]
     keep: Fulls,
     /// For how long every second stays recoverable
-    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = "48h", value_parser = duration)]
+    #[arg(long, value_name = "DURATION", help_heading = KEPT, default_value = DEFAULT_WAL_RETENTION, value_parser = duration)]
     keep_log: Duration,
     /// Never deletes anything
     #[arg(long, help_heading = KEPT)]

@@ -9,12 +9,13 @@ use tokio::time::sleep;
 
 use super::client::{Namespaced, version};
 use crate::controller::change::record::record_object;
-use crate::controller::etcd::{Etcd, without_nulls};
+use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::REVISION;
 use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::{VersionedRef, Write};
 use crate::controller::render::verification_name;
+use crate::etcd::json::own::without_nulls;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;

@@ -10,7 +10,8 @@ use crate::controller::change::takeover::{Preview, object_names, preview};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::{Inputs, Inventory, LiveObject};
-use crate::controller::render::{COMPONENT, MEMBERS, PART_OF};
+use crate::controller::render::PART_OF;
+use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.

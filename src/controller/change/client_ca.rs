@@ -9,12 +9,10 @@ use crate::controller::observe::Derived;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
-use crate::controller::render::protection::{
-    Certificates, Issuer, Overlap, Port, SecretNames, Side, overlapping_cas,
-};
-use crate::controller::render::users::Binding;
+use crate::controller::render::protection::{Overlap, Side, overlapping_cas};
 use crate::etcd::OwnedIssuerRef;
 use crate::etcd::annotations::{CLIENT_CA_OVERLAP, overlap_seconds};
+use crate::etcd::desired::{Certificates, Issuer, Port, SecretNames};
 use crate::member::Config;
 use crate::text::sha256;
 
@@ -34,7 +32,7 @@ pub(super) fn advance(
     let works = |pairs: &SecretNames, cas: &SecretNames| {
         secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
     };
-    let issuer = match Port::Clients.issuer(etcd) {
+    let issuer = match etcd.desired().issuer(Port::Clients) {
         Some((Issuer::CertManager(issuer), _)) => Some(issuer),
         _ => None,
     };
@@ -55,7 +53,8 @@ pub(super) fn advance(
     // cert-manager overwrites Secrets, so the members' Certificates keep their issuer for now. That of applications shows the new CA.
     let mut target = wanted.clone();
     if let Some(issuer) = issuer {
-        target.ca = Issuer::CertManager(issuer).secret(etcd, &Binding::all(etcd).next()?.part());
+        target.ca =
+            Issuer::CertManager(issuer).secret(&etcd.name, &etcd.desired().bindings().next()?.holder());
         if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
             return Some(Changeover {
                 stage: ChangeoverStage::Trust,

@@ -4,11 +4,11 @@
 use serde_json::{Value, json};
 
 use crate::controller::diff::contains;
-use crate::controller::etcd::without_nulls;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Need, Plan, Progress};
 use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered, annotation};
+use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
 
 /// Returns the template that the StatefulSet has yet to get, and why no pod could be created from it. The present one then stays.

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use crate::controller::observe::Derived;
 use crate::controller::plan::Progress;
-use crate::controller::render::{current_revision, settings_of_pod, usable_settings};
+use crate::controller::render::{current_revision, settings_of_pod};
 use crate::etcd::settings::{HEARTBEATS, times};
 
 pub(super) fn shape(observed: &mut Derived) {
@@ -21,7 +21,7 @@ pub(super) fn next(observed: &Derived) -> Progress {
 fn intermediate(observed: &Derived) -> Option<[u64; 2]> {
     let set = &observed.stateful_set().filter(|_| !observed.pods.is_empty())?.object;
     let of = |pod: &Value| times(&settings_of_pod(pod));
-    let (template, wanted) = (of(set.pointer("/spec/template")?), times(&usable_settings(&observed.etcd)));
+    let (template, wanted) = (of(set.pointer("/spec/template")?), times(&observed.etcd.desired().settings()));
     // Without the revision it isn't known which pods are outdated.
     let next = if current_revision(set).is_some() {
         step(template, wanted, observed.pods.iter().filter_map(|pod| pod.outdated.as_ref()).map(of))

@@ -9,11 +9,10 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
-use crate::controller::render::protection::{
-    Certificates, Credentials, Level, Port, Protection, SECURITY_HASH, Side,
-};
+use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH, Side};
 use crate::controller::render::{config, current_revision};
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::desired::{Certificates, Port};
 use crate::member::{Authentication, ClusterId, Config, Scheme};
 
 /// How the condition `Supported` names a reference that an earlier release has ignored. Those releases stored it nowhere else.
@@ -175,7 +174,7 @@ impl Security {
     fn next_side(&mut self, switch: &Switch<'_>) -> Side {
         let (port, etcd) = (switch.port, &switch.observed.etcd);
         let (wanted, mut side) = (self.wanted.side(port).clone(), self.next.side(port).clone());
-        let is_issued = port.issuer(etcd).is_some();
+        let is_issued = etcd.desired().issuer(port).is_some();
         let valid = if is_issued && switch.secrets.is_none() {
             Err("the Secrets can't be read".to_owned())
         } else {
@@ -214,7 +213,7 @@ impl Security {
             .take_if(|_| is_complete || has_wanted && etcd.spec.replicas == 0 || side.level == Level::Plain);
         match side.secrets().zip(switch.secrets) {
             _ if side.level == Level::Plain => (side.certificates, side.revision) = (None, String::new()),
-            _ if has_wanted && !port.has_own_bundle(etcd) => side.revision.clear(),
+            _ if has_wanted && !etcd.desired().has_own_bundle(port) => side.revision.clear(),
             Some((names, (secrets, _))) if has_wanted && usable.is_ok() => {
                 side.revision = secrets.revision_of_authorities(names).unwrap_or(side.revision);
             }

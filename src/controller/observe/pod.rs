@@ -13,7 +13,7 @@ use super::node::{Placement, condition};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
 use crate::controller::observe::replacement;
-use crate::controller::render::CONTAINER;
+use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::{
     ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,

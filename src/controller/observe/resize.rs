@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use crate::controller::diff::contains;
 use crate::controller::observe::{Derived, Pod};
 use crate::controller::problem::ProblemCode;
-use crate::controller::render::{POD_HASH, RESIZABLE, annotation};
+use crate::controller::render::{POD_HASH, annotation};
 use crate::etcd::checks::Quantity;
+use crate::etcd::desired::RESIZABLE;
 
 /// How long a pod's node may take: it may have no room, or the pod uses more memory than it is to have. The pod is replaced
 /// then, perhaps on another node.

@@ -8,13 +8,12 @@ use zeroize::Zeroizing;
 
 use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
-use crate::controller::render::protection::{
-    Issuer, Port, Protection, SecretNames, Side, binding_host, binding_secret, ca_secret, overlapping_cas,
-    token_secret,
-};
-use crate::controller::render::users::{Binding, GATEWAY, wanted_users};
+use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
+use crate::controller::render::users::binding_of_source;
+use crate::controller::render::users::wanted_users;
 use crate::controller::secret::Secret;
 use crate::etcd::MemberUrl;
+use crate::etcd::desired::{Holder, Issuer, OwnSecret, Port, SecretNames};
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::member::users::Users;
 use crate::member::{Config, PasswordRef};
@@ -33,29 +32,33 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
             names.extend([&side.ca, &side.server].into_iter().chain(&side.client).cloned());
         }
         if let Some(credentials) = &protection.authentication {
-            names.extend([credentials.root.secret.clone(), token_secret(etcd)]);
-            names.extend(
-                Binding::all(etcd)
-                    .flat_map(|binding| binding.of_source(etcd).into_iter().chain([binding.secret(etcd)])),
-            );
+            names.extend([credentials.root.secret.clone(), OwnSecret::TokenKey.name(&etcd.name)]);
+            names.extend(etcd.desired().bindings().flat_map(|binding| {
+                binding_of_source(etcd, binding).into_iter().chain([binding.secret(&etcd.name)])
+            }));
         }
     }
-    names.extend(Port::ALL.iter().any(|port| port.has_own_ca(etcd)).then(|| ca_secret(etcd)));
     names.extend(
-        (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some()).then(|| binding_secret(etcd)),
+        Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)).then(|| etcd.desired().ca_secret()),
+    );
+    names.extend(
+        (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some())
+            .then(|| OwnSecret::Binding.name(&etcd.name)),
     );
     let may_overlap = present
         .is_some_and(|present| present.clients.certificates != wanted.clients.certificates)
-        || matches!(Port::Clients.issuer(etcd), Some((Issuer::CertManager(_), _)));
+        || matches!(etcd.desired().issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     names.extend(may_overlap.then(|| overlapping_cas(etcd).secret));
-    let gateway = Port::Clients.issuer(etcd).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
-    names.extend(gateway.map(|(issuer, _)| issuer.secret(etcd, GATEWAY)));
-    for (port, purpose) in Binding::all(etcd)
-        .map(|binding| (Port::Clients, binding.part()))
-        .chain([(Port::Peers, "peer".to_owned())])
+    let gateway = etcd.desired().issuer(Port::Clients).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
+    names.extend(gateway.map(|(issuer, _)| issuer.secret(&etcd.name, Holder::Gateway.as_ref())));
+    for (port, purpose) in etcd
+        .desired()
+        .bindings()
+        .map(|binding| (Port::Clients, binding.holder()))
+        .chain([(Port::Peers, Holder::Peer.as_ref().to_owned())])
     {
-        if let Some((issuer @ Issuer::CertManager(_), _)) = port.issuer(etcd) {
-            names.insert(issuer.secret(etcd, &purpose));
+        if let Some((issuer @ Issuer::CertManager(_), _)) = etcd.desired().issuer(port) {
+            names.insert(issuer.secret(&etcd.name, &purpose));
         }
     }
     names
@@ -209,7 +212,10 @@ impl<'a> Secrets<'a> {
     }
 
     fn keyed(self, parts: &[&[u8]]) -> Result<String, String> {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, self.value(&token_secret(&self.inputs.etcd), TOKEN_KEY)?);
+        let key = hmac::Key::new(
+            hmac::HMAC_SHA256,
+            self.value(&OwnSecret::TokenKey.name(&self.inputs.etcd.name), TOKEN_KEY)?,
+        );
         let mut context = hmac::Context::with_key(&key);
         for part in parts {
             context.update(part);

@@ -1,7 +1,8 @@
 //! How far the members are with TLS and authentication, and what their pods get next.
 
-use crate::controller::render::protection::{Certificates, Level, Port, Protection, Side};
+use crate::controller::render::protection::{Level, Protection, Side};
 use crate::etcd::annotations::CLIENT_CA_OVERLAP;
+use crate::etcd::desired::{Certificates, Port};
 use crate::member::Authentication;
 use crate::member::users::Logins;
 

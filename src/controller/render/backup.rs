@@ -8,19 +8,16 @@ use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
 use crate::controller::render::names::{apart, template};
-use crate::controller::render::pod::{container_security, environment, resources};
-use crate::controller::render::protection::Certificates;
+use crate::controller::render::pod::{container_security, environment};
 use crate::controller::render::tls::Mounted;
 use crate::controller::render::volumes::DATA;
 use crate::controller::render::{Render, platform, with};
-use crate::etcd::checks::Duration;
-use crate::etcd::{OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
+use crate::etcd::desired::{BACKUP_CONTAINER, Certificates, Container};
+use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
 use crate::moment::Moment;
 
-/// Name of the container, the same as etcd-druid's.
-const CONTAINER: &str = "backup-restore";
 /// Where the credentials are mounted.
 pub(super) const CREDENTIALS: &str = "/var/etcd/backup-credentials";
 /// Where a directory of the node is mounted, if that is the store.
@@ -178,19 +175,19 @@ pub(super) fn container(render: Render<'_>) -> Option<Value> {
     let mounts = [data, requests].into_iter().chain(tls.iter().map(|secret| secret.mount(render)));
     let mounts = mounts.chain(platform::mounts(render, &spec.backup.volume_mounts));
     Some(json!({
-        "name": CONTAINER,
+        "name": BACKUP_CONTAINER,
         "image": render.installation.settings.agent_image,
         "imagePullPolicy": "IfNotPresent",
         "args": arguments(render, store, scheme),
         "env": environment(&spec.backup.env),
-        "resources": resources(spec.backup.resources.as_ref()),
+        "resources": render.etcd.desired().resources(Container::Backup),
         "securityContext": container_security(spec.run_as_root),
         "volumeMounts": mounts.chain(store_mounts(render, store, scheme, &store.prefix)).collect::<Vec<_>>(),
     }))
 }
 
 fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String> {
-    let backup = &render.etcd.spec.backup;
+    let (desired, backup) = (render.etcd.desired(), &render.etcd.spec.backup);
     let endpoints = &render.config.endpoints;
     let endpoint = format!("{}://127.0.0.1:{}", endpoints.client_scheme.name(), endpoints.client_port);
     let mut arguments: Vec<String> = ["backup", "run"].map(str::to_owned).to_vec();
@@ -221,17 +218,14 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     if let Some(schedule) = &backup.full_snapshot_schedule {
         flag("full-schedule", schedule);
     }
-    let keep = match backup.garbage_collection_policy.as_str() {
-        "LimitBased" => backup.max_backups_limit_based_gc.to_string(),
-        _ => "exponential".to_owned(),
-    };
-    flag("keep", &keep);
-    flag("keep-log", backup.delta_snapshot_retention_period.as_deref().unwrap_or("48h"));
-    let never =
-        backup.garbage_collection_period.as_deref().and_then(Duration::read).is_some_and(Duration::is_zero);
+    flag(
+        "keep",
+        &desired.snapshot_limit().map_or_else(|| "exponential".to_owned(), |limit| limit.to_string()),
+    );
+    flag("keep-log", desired.wal_retention(Operator::Warden));
     let is_automatic = render.target.protection.clients.certificates == Some(Certificates::Automatic);
     arguments.extend(is_automatic.then(|| "--insecure-skip-tls-verify".to_owned()));
-    arguments.extend(never.then(|| "--keep-all".to_owned()));
+    arguments.extend(desired.keeps_all_backups().then(|| "--keep-all".to_owned()));
     arguments.extend([
         "--report".to_owned(),
         format!("--requests={REQUESTS}/{REQUEST}"),

@@ -9,9 +9,8 @@ use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
 use crate::controller::render::{Kind, Part, Render, RenderError, with};
 use crate::etcd::checks::Quantity;
-use crate::etcd::{
-    CLIENT_PORT, IntOrText, OwnedAdvertisedUrls, OwnedBootstrap, OwnedSpec, PEER_PORT, READINESS_PORT,
-};
+use crate::etcd::desired::Desired;
+use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
 use crate::member::format::encode_pretty;
 use crate::member::users::Users;
 use crate::member::{Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts};
@@ -52,8 +51,8 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
             member_name_prefix: spec.member_name_prefix.clone(),
         },
         replicas: target.pods,
-        endpoints: endpoints(spec, target),
-        etcd: settings(spec, target)?,
+        endpoints: endpoints(etcd.desired(), target),
+        etcd: settings(etcd.desired(), target)?,
         source: spec
             .source()
             .filter(|_| !target.is_joined)
@@ -65,15 +64,15 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
 }
 
 /// Returns the endpoints that the spec asks for. Members that are registered keep the hosts and ports of their peer URLs.
-fn endpoints(spec: &OwnedSpec, target: &Target) -> Endpoints {
-    let (etcd, protection) = (&spec.etcd, &target.protection);
+fn endpoints(desired: Desired<'_>, target: &Target) -> Endpoints {
+    let (etcd, protection) = (&desired.spec.etcd, &target.protection);
     let scheme = |side: &Side| Scheme::with_tls(side.level > Level::Plain);
     let mut endpoints = Endpoints {
         peer_scheme: scheme(&protection.peers),
-        peer_port: etcd.server_port.unwrap_or(PEER_PORT),
+        peer_port: desired.peer_port(),
         client_scheme: scheme(&protection.clients),
-        client_port: etcd.client_port.unwrap_or(CLIENT_PORT),
-        readiness_port: etcd.wrapper_port.unwrap_or(READINESS_PORT),
+        client_port: desired.client_port(),
+        readiness_port: desired.readiness_port(),
         additional_peer_urls: additional(&etcd.additional_advertise_peer_urls),
         skip_client_san_verification: protection
             .peers
@@ -101,16 +100,15 @@ fn additional(entries: &[OwnedAdvertisedUrls]) -> BTreeMap<String, Vec<String>> 
     entries.iter().rev().map(|entry| (entry.member_name.clone(), entry.urls.clone())).collect()
 }
 
-fn settings(spec: &OwnedSpec, target: &Target) -> Result<EtcdSettings, RenderError> {
-    let (etcd, shared) = (&spec.etcd, &spec.shared_config);
-    let or = |value: &Option<String>, default: &str| value.as_deref().unwrap_or(default).to_owned();
+fn settings(desired: Desired<'_>, target: &Target) -> Result<EtcdSettings, RenderError> {
+    let etcd = &desired.spec.etcd;
     Ok(EtcdSettings {
         quota_bytes: bytes("spec.etcd.quota", &target.quota)?,
         snapshot_count: etcd.snapshot_count,
         metrics: etcd.metrics.clone(),
         enable_grpc_gateway: etcd.enable_grpc_gateway,
-        auto_compaction_mode: or(&shared.auto_compaction_mode, "periodic"),
-        auto_compaction_retention: or(&shared.auto_compaction_retention, "30m"),
+        auto_compaction_mode: desired.compaction_mode().to_owned(),
+        auto_compaction_retention: desired.compaction_retention().to_owned(),
         freelist_type: etcd.backend_bbolt_freelist_type.clone(),
     })
 }

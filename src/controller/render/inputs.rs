@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::controller::render::backup::is_of_store;
-use crate::controller::render::names::CONTAINER;
+use crate::etcd::desired::{CONTAINER, COPY_AGENT};
 use crate::etcd::raw::{at, items_of};
 
 /// Annotations of the StatefulSet with the images as they were rendered. A webhook may rewrite those in the template.
@@ -35,9 +35,6 @@ pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
 pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
     items_of(at(pod, "spec.initContainers")).iter().find(|container| container["name"] == COPY_AGENT)?["image"].as_str()
 }
-
-/// Name of the init container.
-pub(crate) const COPY_AGENT: &str = "copy-agent";
 
 /// Flag of the agent with the client endpoints of this Etcd and of the cluster that it joins.
 pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";

@@ -32,48 +32,38 @@ use serde_json::{Map, Value, json};
 
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
-use crate::etcd::{GROUP, KIND, VERSION};
+use crate::etcd::desired::{COMPONENT, MEMBERS, NAME};
+use crate::etcd::{GROUP, KIND, Operator, VERSION};
 use crate::member::{ClusterRecord, Config};
 
+pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, restore_request};
 pub use compat::{RenderInputs, render};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
-pub(crate) use inputs::COPY_AGENT;
 pub(super) use inputs::{
     AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, can_restore, current_revision, image,
     source_endpoints, storage, storage_class,
 };
 pub(super) use members_service::members_service;
-pub(crate) use names::CONTAINER;
 pub use names::{claim_name, template as claim_template};
 pub(crate) use platform::Platform;
-pub(super) use pod::{default_resources, is_spread};
+pub(super) use pod::is_spread;
 pub(in crate::controller) use protection::wanted_root_password;
-pub(crate) use protection::{client_secrets, root_password, token_secret};
-pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RESIZABLE, hash};
+pub(crate) use protection::{client_secrets, root_password};
+pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, hash};
 pub(crate) use target::Target;
 pub use target::{Frozen, Others};
-pub(super) use tuning::{settings_of_pod, usable_settings};
+pub(super) use tuning::settings_of_pod;
 pub(super) use verification::verification;
 pub(crate) use verification::verification_name;
 pub(crate) use volumes::PROGRAM_DIRECTORY;
 
 /// Value of the label [`MANAGED_BY`] on every object that this program manages.
-pub const MANAGER: &str = "etcd-warden";
+pub const MANAGER: &str = Operator::Warden.name();
 /// Its value on etcd-druid's objects.
-pub(crate) const DRUID: &str = "etcd-druid";
-/// Label with the name of the program that manages an object.
-pub const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
-/// Label with the name of the Etcd that an object belongs to.
-pub const PART_OF: &str = "app.kubernetes.io/part-of";
-/// Label that distinguishes the objects of an Etcd.
-pub(super) const COMPONENT: &str = "app.kubernetes.io/component";
-/// Label with the object's own name.
-const NAME: &str = "app.kubernetes.io/name";
-/// Value of the label `COMPONENT` on the members' pods.
-pub(super) const MEMBERS: &str = "etcd-statefulset";
+pub(crate) const DRUID: &str = Operator::Druid.name();
 /// Annotation with the UID of the Etcd that an object belongs to. An Etcd that is deleted and created again has
 /// another UID.
 pub const BELONGS_TO: &str = "etcd-warden.dev/etcd-uid";

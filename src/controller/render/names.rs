@@ -1,10 +1,7 @@
-//! The names of a pod's container, volumes and claims.
+//! The names of a pod's volumes and claims.
 
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Render;
-
-/// Name of the container that runs etcd.
-pub(crate) const CONTAINER: &str = "etcd";
 
 /// Returns the name of the volume claim template.
 pub fn template(etcd: &Etcd) -> &str {

@@ -1,15 +1,15 @@
 //! What a platform asks of pods: a `ServiceAccount`, pull Secrets, nodes, further variables and volumes. The administrator limits
 //! them, and what is beyond the limits is left out.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::names::apart;
 use super::{Render, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::Allowances;
-use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
+use crate::etcd::desired;
 use crate::etcd::raw::at;
 use crate::text::sha256;
 
@@ -29,10 +29,6 @@ pub(crate) struct Platform {
     pub(crate) reconnect_time: std::time::Duration,
 }
 
-fn named_account(etcd: &Etcd) -> Option<&str> {
-    etcd.spec.service_account_name.as_deref().filter(|name| !name.is_empty())
-}
-
 fn name(entry: &Value) -> &str {
     at(entry, "name").as_str().unwrap_or_default()
 }
@@ -40,17 +36,16 @@ fn name(entry: &Value) -> &str {
 impl Platform {
     /// Returns the `ServiceAccount` that the spec names, if that is allowed.
     pub(in crate::controller) fn own_account<'a>(&self, etcd: &'a Etcd) -> Option<&'a str> {
-        named_account(etcd).filter(|_| self.refuse_account(etcd).is_none())
+        etcd.desired().account().filter(|_| self.refuse_account(etcd).is_none())
     }
 
     fn refuse_account(&self, etcd: &Etcd) -> Option<String> {
-        self.allowances.refuse_account(&etcd.namespace, &etcd.name, named_account(etcd)?)
+        self.allowances.refuse_account(&etcd.namespace, &etcd.name, etcd.desired().account()?)
     }
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
     pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
-        let volumes = etcd.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none());
-        let volumes = volumes.filter_map(|volume| self.allowances.refuse_volume(volume));
+        let volumes = etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
         self.refuse_account(etcd).into_iter().chain(volumes).collect()
     }
 }
@@ -65,9 +60,8 @@ pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
     let (spec, installation) = (&render.etcd.spec, render.installation);
     let mut nodes = spec.scheduling_constraints.node_selector.clone();
     nodes.extend(installation.architecture.clone().map(|name| ("kubernetes.io/arch".to_owned(), name)));
-    let own = spec.image_pull_secrets.iter().map(|secret| &secret.name);
-    let secrets: BTreeSet<&String> =
-        own.chain(&installation.platform.pull_secrets).filter(|name| !name.is_empty()).collect();
+    let mut secrets = render.etcd.desired().pull_secrets();
+    secrets.extend(installation.platform.pull_secrets.iter().filter(|name| !name.is_empty()));
     let fields = [
         ("nodeSelector", json!(nodes)),
         ("tolerations", json!(spec.scheduling_constraints.tolerations)),
@@ -77,21 +71,9 @@ pub(super) fn placed(render: Render<'_>, pod: Value) -> Value {
     fields.into_iter().fold(pod, |pod, (field, value)| with(pod, field, Some(value).filter(is_set)))
 }
 
-/// Returns the further variables of a container. Of two with one name the last counts, as in Kubernetes.
-pub(super) fn variables<'a>(wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
-    let mut all: Vec<Value> = Vec::new();
-    for variable in wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()) {
-        all.retain(|earlier| name(earlier) != name(variable));
-        all.push(as_stored(variable));
-    }
-    all
-}
-
-fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = &Value> {
-    render.etcd.spec.volumes.iter().filter(|volume| {
-        render.installation.platform.allowances.refuse_volume(volume).is_none()
-            && malformed_volume(volume).is_none()
-    })
+fn allowed_volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
+    let allowances = &render.installation.platform.allowances;
+    render.etcd.desired().volumes().filter(|volume| allowances.refuse_volume(volume).is_none())
 }
 
 /// Returns the further volumes of a pod.
@@ -99,34 +81,21 @@ pub(super) fn volumes(render: Render<'_>) -> impl Iterator<Item = Value> {
     allowed_volumes(render).map(move |volume| renamed(render, volume))
 }
 
-/// Returns the further mounts of a container. Of two at one path the last counts.
+/// Returns the further mounts of a container.
 pub(super) fn mounts<'a>(render: Render<'_>, wanted: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
-    let has_volume = |mount: &&Value| allowed_volumes(render).any(|volume| name(volume) == name(mount));
-    let mut all: Vec<Value> = Vec::new();
-    for mount in wanted.into_iter().filter(has_volume).filter(|mount| reserved_mount(mount).is_none()) {
-        all.retain(|earlier| at(earlier, "mountPath") != at(mount, "mountPath"));
-        all.push(renamed(render, mount));
-    }
-    all
+    let volumes: Vec<Value> = allowed_volumes(render).collect();
+    let has_volume = |mount: &&Value| volumes.iter().any(|volume| name(volume) == name(mount));
+    desired::mounts(wanted.into_iter().filter(has_volume))
+        .into_iter()
+        .map(|mount| renamed(render, mount))
+        .collect()
 }
 
 /// Gives a volume, or its mount, a name that none of the controller's own has.
-fn renamed(render: Render<'_>, entry: &Value) -> Value {
+fn renamed(render: Render<'_>, entry: Value) -> Value {
     /// Longer ones wouldn't be labels with the prefix and a suffix.
     const LONGEST: usize = 50;
-    let own = Some(name(entry)).filter(|own| own.len() <= LONGEST);
-    let own = own.map_or_else(|| format!("{:.16}", sha256(name(entry).as_bytes())), str::to_owned);
-    with(as_stored(entry), "name", Some(apart(render, &format!("extra-{own}")).into()))
-}
-
-/// Removes the values that the API server doesn't store.
-fn as_stored(value: &Value) -> Value {
-    match value {
-        Value::Array(items) => items.iter().map(as_stored).collect(),
-        Value::Object(fields) => {
-            let set = fields.iter().filter(|(_, value)| **value != false && **value != "");
-            set.map(|(key, value)| (key.clone(), as_stored(value))).collect::<Map<_, _>>().into()
-        }
-        other => other.clone(),
-    }
+    let own = Some(name(&entry)).filter(|own| own.len() <= LONGEST);
+    let own = own.map_or_else(|| format!("{:.16}", sha256(name(&entry).as_bytes())), str::to_owned);
+    with(entry, "name", Some(apart(render, &format!("extra-{own}")).into()))
 }

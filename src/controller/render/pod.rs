@@ -1,15 +1,12 @@
 //! Renders a member's pod: it runs etcd's image, with the agent as the first process.
 
 use k8s_openapi::api::core::v1::ResourceRequirements;
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::{Value, json};
 
-use crate::controller::render::inputs::{COPY_AGENT, SERVICE_ENDPOINTS};
-use crate::controller::render::names::CONTAINER;
+use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
 use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
-use crate::etcd::effects::is_guaranteed;
-use crate::etcd::raw::at;
+use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources, variables};
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -99,10 +96,9 @@ pub(super) fn copy(render: Render<'_>) -> Value {
     })
 }
 
-/// Fixed values let etcd's own change without a restart. A `ResourceQuota` demands a kind of limit of every container, and a pod is
-/// `Guaranteed` only if every container is.
+/// Fixed values let etcd's own change without a restart.
 fn init_resources(render: Render<'_>) -> Value {
-    let of_etcd = json!(render.etcd.spec.etcd.resources);
+    let sizing = render.etcd.desired().init_sizing();
     let sized = |(name, default): (&'static str, &str)| {
         (
             name,
@@ -111,8 +107,8 @@ fn init_resources(render: Render<'_>) -> Value {
     };
     let limits =
         [("cpu", "200m"), ("memory", "256Mi"), ("ephemeral-storage", "256Mi")].map(sized).into_iter();
-    let limits: Value = limits.filter(|(name, _)| at(&of_etcd, "limits").get(name).is_some()).collect();
-    let requests = if is_guaranteed(&of_etcd) {
+    let limits: Value = limits.filter(|(name, _)| sizing.limited.contains(name)).collect();
+    let requests = if sizing.is_guaranteed {
         limits.clone()
     } else {
         [("cpu", "10m"), ("memory", "16Mi")].map(sized).into_iter().collect()
@@ -143,7 +139,7 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
         "command": command.into_iter().chain(render.target.protection.flags()).chain(tuning::flags(render)).collect::<Vec<_>>(),
         "env": environment(backup::of_restore(render, &render.etcd.spec.backup.env).iter().chain(&wanted.env)),
         "ports": ports(render),
-        "resources": resources(render.target.resources.as_ref()),
+        "resources": resources(render),
         "securityContext": container_security(render.etcd.spec.run_as_root),
         // The agent answers both probes, not etcd: an alarm or a long snapshot is no reason to restart the container.
         "readinessProbe": probe("/readyz", [check.period_seconds, check.timeout_seconds, check.failure_threshold]),
@@ -155,15 +151,9 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
     }))
 }
 
-/// Returns the resources of a container: the wanted ones, or etcd-druid's defaults.
-pub(super) fn resources(wanted: Option<&ResourceRequirements>) -> Value {
-    wanted.map_or_else(|| json!(default_resources()), |wanted| json!(wanted))
-}
-
-pub(in crate::controller) fn default_resources() -> ResourceRequirements {
-    let requests = [("cpu", "50m"), ("memory", "128Mi")]
-        .map(|(name, size)| (name.to_owned(), Quantity(size.to_owned())));
-    ResourceRequirements { requests: Some(requests.into()), ..ResourceRequirements::default() }
+/// Returns the resources of etcd's container for now.
+pub(super) fn resources(render: Render<'_>) -> ResourceRequirements {
+    render.target.resources.clone().unwrap_or_else(default_resources)
 }
 
 /// Returns variables that name the pod, and the further ones of the spec.
@@ -171,7 +161,7 @@ pub(super) fn environment<'a>(further: impl IntoIterator<Item = &'a Value>) -> V
     [("POD_NAME", "metadata.name"), ("POD_NAMESPACE", "metadata.namespace"), ("POD_UID", "metadata.uid")]
         .map(|(name, path)| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}))
         .into_iter()
-        .chain(platform::variables(further))
+        .chain(variables(further))
         .collect()
 }
 

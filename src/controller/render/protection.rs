@@ -3,15 +3,11 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::names::CONTAINER;
 use super::stateful_set::hash;
 use crate::controller::etcd::Etcd;
-use crate::etcd::{OwnedIssuedTls, OwnedIssuerRef, OwnedTls};
-use crate::member::security::PASSWORD;
+use crate::etcd::desired::{CA_KEY, CONTAINER, Certificates, OwnSecret, Port, SecretNames};
 use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 
-/// Key of the CA certificate in a Secret, unless the spec names another.
-pub(in crate::controller) const CA_KEY: &str = "ca.crt";
 /// Annotation of the pods with a hash of their protection.
 pub(in crate::controller) const SECURITY_HASH: &str = "checksum/security";
 
@@ -65,25 +61,6 @@ pub(in crate::controller) enum Level {
     Tls,
 }
 
-/// Where the certificates of a port come from.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(in crate::controller) enum Certificates {
-    Automatic,
-    Secrets(SecretNames),
-}
-
-/// The Secrets of a port.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(in crate::controller) struct SecretNames {
-    pub(in crate::controller) ca: String,
-    pub(in crate::controller) ca_key: String,
-    pub(in crate::controller) server: String,
-    pub(in crate::controller) client: Option<String>,
-    pub(in crate::controller) skips_san_verification: bool,
-}
-
 /// What pods need for authentication.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::controller) struct Credentials {
@@ -93,108 +70,10 @@ pub(in crate::controller) struct Credentials {
     pub(in crate::controller) revision: String,
 }
 
-/// One of the two ports.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::controller) enum Port {
-    Peers,
-    Clients,
-}
-
-/// Who issues the certificates of a port.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(in crate::controller) enum Issuer<'a> {
-    Controller,
-    CertManager(&'a OwnedIssuerRef),
-}
-
-impl Port {
-    pub(in crate::controller) const ALL: [Self; 2] = [Self::Peers, Self::Clients];
-
-    pub(in crate::controller) const fn name(self) -> &'static str {
-        match self {
-            Self::Peers => "peers",
-            Self::Clients => "clients",
-        }
-    }
-
-    /// Returns the user's own Secrets for it, and whether etcd's automatic TLS is wanted.
-    fn own(self, etcd: &Etcd) -> (Option<&OwnedTls>, bool) {
-        let (config, security) = (&etcd.spec.etcd, &etcd.spec.security);
-        match self {
-            Self::Peers => (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls),
-            Self::Clients => (config.client_url_tls.as_ref(), security.client_auto_tls),
-        }
-    }
-
-    /// Returns who issues its certificates, if the spec asks for that.
-    pub(in crate::controller) fn issuer(self, etcd: &Etcd) -> Option<(Issuer<'_>, &OwnedIssuedTls)> {
-        let tls = etcd.spec.security.tls.as_ref().filter(|_| self.own(etcd) == (None, false))?;
-        let named = if self == Self::Peers { &tls.peer_issuer_ref } else { &tls.issuer_ref };
-        Some((named.as_ref().map_or(Issuer::Controller, Issuer::CertManager), tls))
-    }
-
-    /// Whether the controller's own CA issues them.
-    pub(in crate::controller) fn has_own_ca(self, etcd: &Etcd) -> bool {
-        matches!(self.issuer(etcd), Some((Issuer::Controller, _)))
-    }
-
-    /// Whether the controller decides which CAs its members trust.
-    pub(in crate::controller) fn has_own_bundle(self, etcd: &Etcd) -> bool {
-        self.has_own_ca(etcd) || self == Self::Peers && self.issuer(etcd).is_some()
-    }
-
-    fn wanted(self, etcd: &Etcd) -> Option<Certificates> {
-        let names = match self.own(etcd) {
-            (Some(own), _) => SecretNames {
-                ca: own.tls_ca_secret_ref.secret.name.clone(),
-                ca_key: own.tls_ca_secret_ref.data_key.as_deref().unwrap_or(CA_KEY).to_owned(),
-                server: own.server_tls_secret_ref.name.clone(),
-                client: own
-                    .client_tls_secret_ref
-                    .as_ref()
-                    .filter(|_| self == Self::Clients)
-                    .map(|secret| secret.name.clone()),
-                skips_san_verification: self == Self::Peers
-                    && etcd
-                        .spec
-                        .etcd
-                        .peer_url_tls
-                        .as_ref()
-                        .is_some_and(|tls| tls.skip_client_san_verification),
-            },
-            (None, true) => return Some(Certificates::Automatic),
-            (None, false) => {
-                let (issuer, _) = self.issuer(etcd)?;
-                let server = match (self, issuer) {
-                    (Self::Peers, Issuer::CertManager(_)) => bundle_secret(etcd),
-                    (Self::Peers, Issuer::Controller) => issuer.secret(etcd, "peer"),
-                    (Self::Clients, _) => issuer.secret(etcd, "server"),
-                };
-                let client = (self == Self::Clients).then(|| issuer.secret(etcd, "agent"));
-                SecretNames {
-                    ca: server.clone(),
-                    ca_key: CA_KEY.to_owned(),
-                    server,
-                    client,
-                    skips_san_verification: false,
-                }
-            }
-        };
-        Some(Certificates::Secrets(names))
-    }
-}
-
-impl Issuer<'_> {
-    /// Returns the name of one of its Secrets. The two issuers never write the same one.
-    pub(in crate::controller) fn secret(self, etcd: &Etcd, purpose: &str) -> String {
-        format!("{}-{purpose}-{}", etcd.name, if self == Self::Controller { "tls" } else { "cert" })
-    }
-}
-
 /// Returns where the password of root is, if a client in a member's pod needs it. The certificate that the controller issues for
 /// agents is root's, and works without a quorum.
 pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
-    let has_certificate = Port::Clients.issuer(etcd).is_some()
+    let has_certificate = etcd.desired().issuer(Port::Clients).is_some()
         && etcd.status.condition("TLSReady").is_some_and(|tls| !tls.is_bad());
     let is_needed = !has_certificate && etcd.status.condition("AuthenticationReady").is_some();
     wanted_root_password(etcd).filter(|_| is_needed)
@@ -202,7 +81,7 @@ pub(crate) fn root_password(etcd: &Etcd) -> Option<PasswordRef> {
 
 /// Returns where root's password is, if the spec wants authentication.
 pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<PasswordRef> {
-    Protection::wanted(etcd).authentication.map(|credentials| credentials.root)
+    etcd.desired().root_password().map(|(secret, key)| PasswordRef::new(secret, key))
 }
 
 /// Returns Secret and key of the CA, the certificate and the private key with which the members' own clients connect.
@@ -218,30 +97,9 @@ pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3
     )
 }
 
-/// Returns the name of the Secret with the CAs.
-pub(in crate::controller) fn ca_secret(etcd: &Etcd) -> String {
-    let named = etcd.spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone());
-    named.unwrap_or_else(|| format!("{}-ca", etcd.name))
-}
-
-/// Returns the name of the Secret in which peers get their certificate of cert-manager, with all CAs that they trust for now.
-pub(in crate::controller) fn bundle_secret(etcd: &Etcd) -> String {
-    format!("{}-peer-bundle", etcd.name)
-}
-
 /// Returns where the former and the new CA of the client port are while they overlap.
 pub(in crate::controller) fn overlapping_cas(etcd: &Etcd) -> PasswordRef {
-    PasswordRef::new(format!("{}-client-bundle", etcd.name), CA_KEY)
-}
-
-/// Returns the name of the Secret with the key that signs tokens.
-pub(crate) fn token_secret(etcd: &Etcd) -> String {
-    format!("{}-token-key", etcd.name)
-}
-
-/// Returns the name of the Secret for applications.
-pub(in crate::controller) fn binding_secret(etcd: &Etcd) -> String {
-    format!("{}-binding", etcd.name)
+    PasswordRef::new(OwnSecret::ClientBundle.name(&etcd.name), CA_KEY)
 }
 
 /// Returns the host that the bindings give to applications.
@@ -307,19 +165,13 @@ impl Protection {
 
     /// Returns what the spec asks for.
     pub(in crate::controller) fn wanted(etcd: &Etcd) -> Self {
-        let security = &etcd.spec.security;
-        let named = etcd.spec.etcd.auth_secret_ref.as_ref().map(|secret| secret.name.clone());
-        let secret =
-            named.or_else(|| security.authentication.as_ref().map(|_| format!("{}-root", etcd.name)));
-        let key = security.authentication.as_ref().map_or(PASSWORD, |wanted| &wanted.password_key);
+        let desired = etcd.desired();
+        let of_clients = if desired.spec.security.plain_clients { Level::Both } else { Level::Tls };
         Self {
-            peers: Side::at(Level::Tls, Port::Peers.wanted(etcd)),
-            clients: Side::at(
-                if security.plain_clients { Level::Both } else { Level::Tls },
-                Port::Clients.wanted(etcd),
-            ),
-            authentication: secret
-                .map(|secret| Credentials { root: PasswordRef::new(secret, key), revision: String::new() }),
+            peers: Side::at(Level::Tls, desired.certificates(Port::Peers)),
+            clients: Side::at(of_clients, desired.certificates(Port::Clients)),
+            authentication: wanted_root_password(etcd)
+                .map(|root| Credentials { root, revision: String::new() }),
             is_dormant: false,
         }
     }

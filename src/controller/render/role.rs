@@ -2,7 +2,6 @@
 
 use serde_json::json;
 
-use crate::controller::render::users::Binding;
 use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
 use crate::member::{ClusterRecord, Config};
 
@@ -21,7 +20,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         }));
     }
     if let Some(credentials) = &render.target.protection.authentication {
-        let bindings = Binding::all(render.etcd).map(|binding| binding.secret(render.etcd));
+        let bindings = render.etcd.desired().bindings().map(|binding| binding.secret(&render.etcd.name));
         let secrets: Vec<String> = std::iter::once(credentials.root.secret.clone()).chain(bindings).collect();
         rules.push(
             json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),

@@ -7,9 +7,8 @@ use serde_json::{Map, Value, json};
 use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::volumes::claim_template;
-use crate::controller::render::{
-    COMPONENT, Kind, MEMBERS, NAME, Part, Render, RenderError, common_labels, object, pod,
-};
+use crate::controller::render::{Kind, Part, Render, RenderError, common_labels, object, pod};
+use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
 use crate::text::sha256;
 
@@ -18,9 +17,6 @@ pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
 
 /// Annotation of the pods with a hash of everything in them that can't be changed while they run.
 pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
-
-/// Resources of a container that can be changed while it runs.
-pub(in crate::controller) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let etcd = render.etcd;
@@ -42,28 +38,16 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
 }
 
 fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
-    let (labels, mut annotations, spec) = (pod_labels(render), pod_annotations(render), pod::spec(render)?);
+    let (labels, mut annotations, spec) =
+        (render.etcd.desired().pod_labels(), pod_annotations(render), pod::spec(render)?);
     let mut lasting = spec.clone();
     let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
-    for container in containers.into_iter().flatten() {
-        let Some(resources) = container.get_mut("resources").and_then(Value::as_object_mut) else { continue };
-        for sizes in resources.values_mut().filter_map(Value::as_object_mut) {
-            sizes.retain(|name, _| !RESIZABLE.contains(&name.as_str()));
-        }
-        resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
+    for resources in containers.into_iter().flatten().filter_map(|container| container.get_mut("resources")) {
+        keep_sizes(resources, false);
     }
     let hash = hash(&json!([labels, annotations, lasting]));
     annotations.insert(POD_HASH.to_owned(), hash.into());
     Ok(json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec}))
-}
-
-/// Returns the user's labels together with those by which the pods are selected.
-fn pod_labels(render: Render<'_>) -> Map<String, Value> {
-    let mut labels = object(json!(render.etcd.spec.labels));
-    labels.extend(common_labels(&render.etcd.name));
-    labels.insert(COMPONENT.to_owned(), MEMBERS.into());
-    labels.insert(NAME.to_owned(), render.etcd.name.as_str().into());
-    labels
 }
 
 fn pod_annotations(render: Render<'_>) -> Map<String, Value> {

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use crate::controller::render::names::apart;
-use crate::controller::render::protection::{CA_KEY, Port, SecretNames, token_secret};
 use crate::controller::render::{Render, with};
+use crate::etcd::desired::{CA_KEY, OwnSecret, Port, SecretNames};
 use crate::member::TlsFiles;
 use crate::member::security::{CHECKED, TOKEN_DIRECTORY};
 
@@ -34,8 +34,12 @@ impl Mounted {
             of_port(names, TlsFiles::CLIENT, ["etcd-ca", "etcd-server-tls", "etcd-client-tls"])
         });
         let token = render.target.protection.authentication.as_ref();
-        tls.chain(token.map(|_| whole("etcd-token-key", TOKEN_DIRECTORY, &token_secret(render.etcd))))
-            .collect()
+        tls.chain(
+            token.map(|_| {
+                whole("etcd-token-key", TOKEN_DIRECTORY, &OwnSecret::TokenKey.name(&render.etcd.name))
+            }),
+        )
+        .collect()
     }
 
     /// Returns the volume for the pod.

@@ -3,22 +3,12 @@
 use serde_json::Value;
 
 use super::Render;
-use super::names::CONTAINER;
-use crate::controller::etcd::Etcd;
 use crate::etcd::OwnedHealthCheck;
+use crate::etcd::desired::CONTAINER;
 use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
+use crate::etcd::users::TOKEN_SECONDS;
 
 const SETTING: &str = "--setting=";
-
-/// Returns the settings without those that admission would have rejected. The condition `Supported` names these.
-pub(in crate::controller) fn usable_settings(etcd: &Etcd) -> Settings {
-    let mut usable = etcd.spec.etcd.settings.clone();
-    for (name, _) in settings::faults(&etcd.spec.etcd.settings, None) {
-        let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
-        usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
-    }
-    usable
-}
 
 /// Returns the settings that a pod, or a template, gives to its agent.
 pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
@@ -33,7 +23,8 @@ pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
 }
 
 pub(super) fn flags(render: Render<'_>) -> Vec<String> {
-    let mut all = usable_settings(render.etcd);
+    let desired = render.etcd.desired();
+    let mut all = desired.settings();
     for (name, time) in [HEARTBEAT, ELECTION].into_iter().zip(render.target.times.into_iter().flatten()) {
         all.insert(name.to_owned(), time.into());
     }
@@ -41,8 +32,9 @@ pub(super) fn flags(render: Render<'_>) -> Vec<String> {
         all.iter().filter_map(|(name, value)| Some(format!("{SETTING}{name}={}", settings::text(value)?)));
     let check = &render.etcd.spec.health_check;
     let is_longer = check.timeout_seconds > OwnedHealthCheck::default().timeout_seconds;
+    let lifetime = desired.token_seconds();
     all.chain(is_longer.then(|| format!("--health-timeout={}", check.timeout_seconds)))
-        .chain(super::users::token_flag(render.etcd))
+        .chain((lifetime != TOKEN_SECONDS).then(|| format!("--token-lifetime={lifetime}")))
         .chain(check.write_check.then(|| "--write-check".to_owned()))
         .collect()
 }

@@ -8,9 +8,10 @@ use super::names::apart;
 use super::pod::{container_security, copy, image, pod_security, resources};
 use super::target::Target;
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
-use super::{BELONGS_TO, COMPONENT, Installation, NAME, Render, owner, platform, with};
+use super::{BELONGS_TO, Installation, Render, owner, platform, with};
 use crate::controller::etcd::Etcd;
 use crate::etcd::checks::Schedule;
+use crate::etcd::desired::{COMPONENT, NAME, variables};
 use crate::text::sha256;
 
 /// Longest name of a `CronJob`.
@@ -105,7 +106,7 @@ fn pod(render: Render<'_>) -> Result<Value, String> {
         "initContainers": [copy(render)],
         "containers": [{
             "name": "verify", "image": image(render).map_err(|error| error.to_string())?, "imagePullPolicy": "IfNotPresent",
-            "command": command, "env": platform::variables(&spec.backup.env), "resources": resources(render.target.resources.as_ref()),
+            "command": command, "env": variables(&spec.backup.env), "resources": resources(render),
             "securityContext": container_security(spec.run_as_root), "volumeMounts": mounts.collect::<Vec<_>>(),
         }],
         "volumes": own.into_iter().chain(secret).chain(platform::volumes(render)).collect::<Vec<_>>(),

@@ -30,9 +30,10 @@ use super::change::record::former_clusters;
 use super::observe::membership::other_voters;
 use super::observe::{Join, Observed};
 use super::plan::{Mechanism, Plan};
-use super::render::protection::{Level, binding_secret};
+use super::render::protection::Level;
 use super::render::selector;
 use super::safeguard::Safeguard;
+use crate::etcd::desired::OwnSecret;
 use crate::etcd::{BOOTSTRAPPED, Binding, CrossVersionRef, OwnedSnapshot, OwnedStatus};
 use crate::member::Authentication;
 pub(super) use recommendations::recommend;
@@ -71,8 +72,9 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
     if let Some(secrets) = &observed.secrets {
-        let binding =
-            secrets.iter().find(|secret| secret.name == binding_secret(etcd) && secret.etcd.is_some());
+        let binding = secrets
+            .iter()
+            .find(|secret| secret.name == OwnSecret::Binding.name(&etcd.name) && secret.etcd.is_some());
         status.binding = binding.map(|secret| Binding { name: secret.name.clone() });
     }
     status.last_errors = last_operation::last_errors(observed, plan);

@@ -9,9 +9,9 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::node::command_to_replace;
 use crate::controller::observe::quota::quantity;
 use crate::controller::observe::{Inputs, Pod};
-use crate::controller::render::users::declared;
-use crate::controller::render::{Target, backup_store, default_resources, wanted_root_password};
+use crate::controller::render::{Target, backup_store, wanted_root_password};
 use crate::etcd::checks::Quantity;
+use crate::etcd::desired::default_resources;
 use crate::etcd::{Minor, OwnedStatus, Recommendation, Release};
 use crate::member::{TlsFiles, Usage, WaitReason, quorum};
 
@@ -151,7 +151,7 @@ fn known_data_fault(of: Evidence<'_>) -> Found {
 }
 
 fn users_not_isolated(of: Evidence<'_>) -> Found {
-    let oldest = oldest_release(of).filter(|_| !declared(of.etcd).is_empty())?;
+    let oldest = oldest_release(of).filter(|_| !of.etcd.desired().users().is_empty())?;
     let fault = "lets a declared user reach keys outside of its prefixes";
     Some(update_etcd(of, oldest, oldest.next_that_isolates_users()?, fault))
 }

@@ -1,5 +1,7 @@
 //! Fields of a spec that the controller doesn't act on, and why: none is silently ignored.
 
+use serde_json::Value;
+
 use crate::controller::change::growth::GrowthPlan;
 use crate::controller::change::operation::unusable_requests;
 use crate::controller::change::tls::DORMANT;
@@ -9,9 +11,8 @@ use crate::controller::observe::security::Security;
 use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::reserved;
-use crate::etcd::raw::at;
 use crate::etcd::settings::faults;
-use crate::etcd::{OwnedAdvertisedUrls, PEER_PORT, effects};
+use crate::etcd::{OwnedAdvertisedUrls, effects};
 use crate::member::Scheme;
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`; `None` if it acts on it.
@@ -33,7 +34,9 @@ pub(in crate::controller) fn is_named(path: &str) -> bool {
 /// count: nobody asked for them.
 pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let spec = serde_json::json!({"spec": etcd.spec});
-    let ignored = effects::ignored_fields(|path| at(&spec, path).clone());
+    let written = |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();
+    let provider = etcd.spec.backup.store.as_ref().and_then(|store| store.provider.as_deref());
+    let ignored = effects::ignored_fields(written, provider);
     let fields = ignored.into_iter().chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
     fields
@@ -91,7 +94,7 @@ fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
     });
     if let Some(frozen) = &target.frozen {
         let registered = &frozen.config.endpoints;
-        if spec.server_port.unwrap_or(PEER_PORT) != registered.peer_port {
+        if etcd.desired().peer_port() != registered.peer_port {
             add("etcd.serverPort", registered.peer_port.to_string());
         }
         for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {

@@ -1,6 +1,5 @@
 //! The schedules that etcd-druid's CRD accepts, which are fewer than those of a `CronJob`.
 
-use super::schedule::split_fields;
 use crate::etcd::names::ordinal;
 
 /// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
@@ -105,6 +104,13 @@ fn one_of(low: u64, high: u64) -> String {
 pub(in crate::etcd) fn schedule_pattern() -> String {
     let fields: Vec<String> = FIELDS.iter().map(CronField::pattern).collect();
     format!("^{}$", fields.join(r"[ \t\n\f\r]+"))
+}
+
+pub(super) fn split_fields(text: &str) -> Result<[&str; 5], String> {
+    let parts: Vec<&str> = text.split_ascii_whitespace().collect();
+    parts
+        .try_into()
+        .map_err(|parts: Vec<_>| format!("a schedule has five fields, this one has {}", parts.len()))
 }
 
 fn within(text: &str, (low, high): (u64, u64)) -> Option<u64> {

@@ -21,10 +21,11 @@ pub(super) use enums::{
 pub(crate) use quantity::{ABOVE_QUOTA_MAX, QUOTA_MAX};
 pub use quantity::{Quantity, quantities};
 pub(super) use quantity::{quota, storage_capacity};
+pub(super) use schedule::own_schedule_pattern;
 /// The same check for a field that only etcd-warden has, which etcd-druid's narrower syntax never limits.
 pub(super) use schedule::schedules as own_schedules;
 pub use schedule::{Schedule, schedules};
-pub(super) use store::{PROVIDERS, container, endpoint_override, provider};
+pub(super) use store::{container, endpoint_override, provider};
 
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};

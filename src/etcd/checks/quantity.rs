@@ -3,6 +3,7 @@
 use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
+use serde_json::Value;
 use std::cmp::Ordering;
 
 /// Decimal and binary suffixes with their factors, as (base, exponent).
@@ -61,6 +62,15 @@ impl Quantity {
         let (base, exponent) = scale(suffix)?;
         let magnitude = magnitude(number, base, exponent)?;
         Some(Self { billionths: if negative { -magnitude } else { magnitude } })
+    }
+
+    /// Parses a quantity that is a string or a number.
+    pub(crate) fn of_json(value: &Value) -> Option<Self> {
+        match value {
+            Value::String(text) => Self::read(text),
+            Value::Number(number) => Self::read(&number.to_string()),
+            _ => None,
+        }
     }
 
     /// Returns the quantity as a whole number, or `None` if it has a fraction.

@@ -1,6 +1,7 @@
 //! Schedules: cron expressions as in a `CronJob`, and those that etcd-druid's CRD accepts.
 
-use super::{Checked, check_druid_schedule, invalid};
+use super::druid_schedule::{check_druid_schedule, split_fields};
+use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::text::quoted;
@@ -59,22 +60,29 @@ impl CronField {
     }
 }
 
+const MACROS: [(&str, &str); 7] = [
+    ("@yearly", "0 0 1 1 *"),
+    ("@annually", "0 0 1 1 *"),
+    ("@monthly", "0 0 1 * *"),
+    ("@weekly", "0 0 * * 0"),
+    ("@daily", "0 0 * * *"),
+    ("@midnight", "0 0 * * *"),
+    ("@hourly", "0 * * * *"),
+];
+
 fn expand_macro(text: &str) -> &str {
-    match text.trim() {
-        "@yearly" | "@annually" => "0 0 1 1 *",
-        "@monthly" => "0 0 1 * *",
-        "@weekly" => "0 0 * * 0",
-        "@daily" | "@midnight" => "0 0 * * *",
-        "@hourly" => "0 * * * *",
-        text => text,
-    }
+    let text = text.trim();
+    MACROS.iter().find(|(name, _)| *name == text).map_or(text, |(_, fields)| fields)
 }
 
-pub(super) fn split_fields(text: &str) -> Result<[&str; 5], String> {
-    let parts: Vec<&str> = text.split_ascii_whitespace().collect();
-    parts
-        .try_into()
-        .map_err(|parts: Vec<_>| format!("a schedule has five fields, this one has {}", parts.len()))
+/// Returns a regular expression for the syntax of a schedule, which the CRD uses. It doesn't limit the numbers.
+pub(in crate::etcd) fn own_schedule_pattern() -> String {
+    let fields = FIELDS.each_ref().map(|field| {
+        let number = format!("(?i:{})", [&[r"\+?[0-9]+"], field.names].concat().join("|"));
+        let item = format!(r"([*?]|{number}(-{number})?)(/\+?[0-9]+)?");
+        format!("{item}(,{item})*")
+    });
+    format!(r"^\s*({}|{})\s*$", MACROS.map(|(name, _)| name).join("|"), fields.join(r"\s+"))
 }
 
 /// A schedule.

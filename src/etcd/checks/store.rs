@@ -4,40 +4,15 @@ use super::enums::unsupported;
 use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
+use crate::etcd::store_type::StoreType;
 use url::Url;
-
-/// The providers that etcd-druid supports. `//` ends the spellings of one provider.
-pub(in crate::etcd) const PROVIDERS: [&str; 24] = [
-    "aws",
-    "S3",
-    "s3",
-    "stackit", //
-    "azure",
-    "ABS",
-    "abs", //
-    "gcp",
-    "GCS",
-    "gcs", //
-    "openstack",
-    "Swift",
-    "swift", //
-    "alicloud",
-    "OSS",
-    "oss", //
-    "dell",
-    "ECS",
-    "ecs", //
-    "openshift",
-    "OCS",
-    "ocs", //
-    "Local",
-    "local",
-];
 
 /// Checks that etcd-druid supports the provider, if there is one.
 pub(in crate::etcd) fn provider(text: &Field<Text<'_>>) -> Checked {
     match text.text() {
-        Some(text) if !PROVIDERS.contains(&text) => Err(unsupported("backup-store", &PROVIDERS)),
+        Some(text) if StoreType::of(text).is_none() => {
+            Err(unsupported("backup-store", &StoreType::providers(|_| true)))
+        }
         _ => Ok(()),
     }
 }

@@ -25,13 +25,6 @@ pub fn fill_in(object: &mut Value) {
 /// The blocks that etcd-druid's CRD requires. In ours they are empty by default.
 pub(super) const BLOCKS: [&str; 3] = ["labels", "etcd", "backup"];
 
-/// Sets the defaults of the field at a path, and of those within it.
-pub(crate) fn with_defaults(mut value: Value, path: &str) -> Value {
-    let schema = spec_schema(path);
-    fill_in_fields(&mut value, schema);
-    schema.get("default").filter(|_| value.is_null()).cloned().unwrap_or(value)
-}
-
 fn fill_in_fields(value: &mut Value, schema: &Value) {
     let (Value::Object(fields), Some(Value::Object(properties))) = (value, schema.get("properties")) else {
         return;

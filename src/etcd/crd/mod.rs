@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 pub use bounds::{BOUNDS, Bound, Keyword};
 pub use defaults::fill_in;
-pub(crate) use defaults::{spec_schema, with_defaults};
+pub(crate) use defaults::spec_schema;
 pub(crate) use json_schema::json_schema;
 
 /// How much of the catalogue the CRD enforces.

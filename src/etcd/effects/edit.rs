@@ -1,47 +1,58 @@
-//! The two specs of an update, and the fields in which they differ.
+//! The two specs of an update, and the cluster that it applies to.
 
-use serde_json::Value;
+use crate::etcd::desired::Desired;
+use crate::etcd::json::own::Own as _;
+use crate::etcd::operator::Operator;
+use crate::etcd::resource::object::{OwnedSpec, Spec};
 
-use crate::etcd::Spec;
-use crate::etcd::json::fields::{Path, Walk as _, is_within};
+/// What is known of the cluster before a change.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Cluster<'a> {
+    /// Whether members are registered, with their peer URLs and volumes.
+    pub(crate) has_members: bool,
+    /// The members that a complete join has recorded, unless all have left.
+    pub(crate) sources: Vec<&'a str>,
+    /// Whether it has voters of others.
+    pub(crate) is_shared: bool,
+    /// What etcd-druid restarts or ignores isn't known.
+    pub(crate) operator: Operator,
+}
 
-/// An edit of a spec. Most change few fields, so values are converted only on demand.
+/// An edit of a spec. A list or a value of one of Kubernetes' own types that it doesn't touch is absent on both sides.
 pub(crate) struct Edit<'a> {
+    name: &'a str,
     /// The old spec and the new one.
-    pub(super) specs: [&'a Spec<'a>; 2],
-    differences: Vec<String>,
+    specs: [OwnedSpec; 2],
 }
 
 impl<'a> Edit<'a> {
-    /// Compares two specs. Returns `None` if they are the same.
-    pub(crate) fn between(old: &'a Spec<'a>, new: &'a Spec<'a>) -> Option<Self> {
-        let mut differences = Vec::new();
-        old.find_differences(new, &Path::Field(&Path::Root, "spec"), &mut differences);
-        (!differences.is_empty()).then_some(Self { specs: [old, new], differences })
+    /// Compares two specs of an Etcd. Returns `None` if they are the same.
+    pub(crate) fn between(name: &'a str, old: &Spec<'a>, new: &Spec<'a>) -> Option<Self> {
+        if old == new {
+            return None;
+        }
+        Some(Self { name, specs: [old.own(Some(new))?, new.own(Some(old))?] })
     }
 
-    /// Whether a field may have another value.
-    pub(super) fn touches(&self, field: &str) -> bool {
-        self.differences.iter().any(|path| is_within(path, field) || is_within(field, path))
+    /// Returns what `read` makes of the old and the new spec.
+    pub(super) fn both<'e, T>(&'e self, read: impl Fn(Desired<'e>) -> T) -> [T; 2] {
+        self.specs.each_ref().map(|spec| read(Desired { name: self.name, spec }))
     }
 
-    /// Returns the old and the new value of a field, with the CRD's defaults.
-    pub(super) fn values(&self, field: &str) -> [Value; 2] {
-        self.specs.map(|spec| spec.at(field))
+    /// Returns the same, if the two differ.
+    pub(super) fn change<'e, T: PartialEq>(&'e self, read: impl Fn(Desired<'e>) -> T) -> Option<[T; 2]> {
+        Some(self.both(read)).filter(|[old, new]| old != new)
     }
 
-    /// Returns what `read` makes of the old and the new value of a field, if the results differ.
-    pub(super) fn change<T: PartialEq>(&self, field: &str, read: impl Fn(&Value) -> T) -> Option<[T; 2]> {
-        self.touches(field).then(|| self.values(field).each_ref().map(read)).filter(|[old, new]| old != new)
+    pub(super) fn changes<'e, T: PartialEq>(&'e self, read: impl Fn(Desired<'e>) -> T) -> bool {
+        self.change(read).is_some()
     }
 
-    /// Returns the new state of a boolean field, if it changes.
-    pub(super) fn switch(&self, field: &str) -> Option<bool> {
-        self.change(field, |value| value == true).map(|[_, new]| new)
+    pub(super) const fn new_spec(&self) -> &OwnedSpec {
+        &self.specs[1]
     }
 
     pub(super) fn replicas(&self) -> [u64; 2] {
-        self.specs
-            .map(|spec| spec.replicas.number().and_then(|number| number.try_into().ok()).unwrap_or_default())
+        self.both(|desired| desired.spec.replicas.into())
     }
 }

@@ -1,8 +1,9 @@
 //! What a change does to the members' volumes.
 
-use serde_json::Value;
-
-use super::{Edit, Effect, Effects, quantity};
+use super::edit::Edit;
+use super::result::Effects;
+use crate::etcd::desired::Desired;
+use crate::etcd::json::declaration::Effect;
 
 const CLASS: &str = "spec.storageClass";
 const CAPACITY: &str = "spec.storageCapacity";
@@ -10,22 +11,21 @@ const REPLACE: &str = "spec.replaceVolumes";
 const AUTOSCALING: &str = "spec.autoscaling.storage";
 
 pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
-    let shrinks = matches!(edit.change(CAPACITY, quantity), Some([Some(old), Some(new)]) if new < old);
-    if edit.specs[1].replace_volumes.get() != Some(&true) {
+    let shrinks = matches!(edit.both(Desired::capacity), [Some(old), Some(new)] if new < old);
+    if !edit.new_spec().replace_volumes {
         if shrinks {
             effects.add_ineffective(CAPACITY, "volumes can't shrink without spec.replaceVolumes");
         }
         return;
     }
-    let class = edit.change(CLASS, |class| class.as_str().unwrap_or_default().to_owned());
     // Admission doesn't see the PVCs, which earlier specs and autoscaling have shaped.
-    let (field, who) = match class {
-        Some([_, new]) if !new.is_empty() => (CLASS, "every member on another storage class"),
+    let (field, who) = match edit.change(Desired::storage_class) {
+        Some([_, Some(_)]) => (CLASS, "every member on another storage class"),
         _ if shrinks => (CAPACITY, "every member"),
-        _ if edit.switch(REPLACE).is_some() => {
+        _ if edit.changes(|desired| desired.spec.replace_volumes) => {
             (REPLACE, "every member with a larger PVC, or one of another class,")
         }
-        _ if edit.change(AUTOSCALING, Value::is_null) == Some([false, true]) => {
+        _ if edit.both(|desired| desired.spec.autoscaling.storage.is_some()) == [true, false] => {
             (AUTOSCALING, "every member whose PVC has grown")
         }
         Some(_) => {

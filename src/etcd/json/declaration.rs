@@ -17,8 +17,14 @@ pub(crate) enum Effect {
     Ineffective,
     /// Autoscaling decides within other bounds.
     Autoscaling,
-    /// Members restart, or get other CPU or memory.
+    /// Members restart for each change of what the field means.
     Restart,
+    /// The same, if the Etcd has backups: only the backup container gets the field.
+    RestartWithBackups,
+    /// Members restart if what the field decides together with others changes: TLS, authentication or the store.
+    RestartWithOthers,
+    /// Members need no restart if only CPU or memory changes.
+    Resize,
     /// Members leave the cluster, or stop.
     MembersLeave,
     /// Members move to new volumes, and their PVCs are deleted.
@@ -41,12 +47,17 @@ impl Effect {
     /// Returns the words after "Changing it can".
     const fn words(self) -> Option<&'static str> {
         Some(match self {
-            Self::Nothing | Self::OfFields | Self::OfParent | Self::Immutable | Self::Ignored(_) => {
+            Self::Nothing
+            | Self::OfFields
+            | Self::OfParent
+            | Self::Immutable
+            | Self::Ignored(_)
+            | Self::Resize => {
                 return None;
             }
             Self::Ineffective => "have no effect on existing members",
             Self::Autoscaling => "let autoscaling resize or restart members",
-            Self::Restart => "restart members",
+            Self::Restart | Self::RestartWithBackups | Self::RestartWithOthers => "restart members",
             Self::MembersLeave => "remove members",
             Self::VolumesDeleted => "delete PVCs",
             Self::BackupsDeleted => "delete backups",
@@ -111,4 +122,11 @@ impl Declared {
         self.names.insert(0, parent);
         Self { path: self.names.join("."), ..self }
     }
+}
+
+/// A field in which two owned structs differ.
+#[derive(Debug)]
+pub struct Changed {
+    pub(crate) path: String,
+    pub(crate) effects: &'static [Effect],
 }

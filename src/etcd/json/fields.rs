@@ -49,14 +49,6 @@ pub(crate) trait Walk {
     fn field(&self, _name: &str) -> Option<&dyn Walk> {
         None
     }
-
-    /// Adds the paths of the innermost fields in which two values differ. A list or a map counts as one field.
-    fn find_differences(&self, other: &Self, path: &Path<'_>, found: &mut Vec<String>)
-    where
-        Self: Sized + PartialEq,
-    {
-        found.extend((self != other).then(|| path.to_string()));
-    }
 }
 
 /// Whether a field path equals `above` or is below it.
@@ -94,7 +86,7 @@ impl Walk for Raw {
     }
 }
 
-impl<T: Walk + PartialEq> Walk for Field<T> {
+impl<T: Walk> Walk for Field<T> {
     fn walk(&self, path: &Path<'_>, visit: &mut Visit<'_>) {
         match self {
             Self::Absent => {}
@@ -110,17 +102,9 @@ impl<T: Walk + PartialEq> Walk for Field<T> {
     fn field(&self, name: &str) -> Option<&dyn Walk> {
         self.get()?.field(name)
     }
-
-    fn find_differences(&self, other: &Self, path: &Path<'_>, found: &mut Vec<String>) {
-        match (self.get(), other.get()) {
-            (Some(one), Some(other)) => one.find_differences(other, path, found),
-            (None, None) => {}
-            _ => found.push(path.to_string()),
-        }
-    }
 }
 
-impl<T: Walk + PartialEq> Walk for Vec<Field<T>> {
+impl<T: Walk> Walk for Vec<Field<T>> {
     fn walk(&self, path: &Path<'_>, visit: &mut Visit<'_>) {
         for (index, item) in self.iter().enumerate() {
             item.walk(&Path::Index(path, index), visit);
@@ -203,10 +187,6 @@ macro_rules! read {
                     _ => None,
                 }
             }
-
-            fn find_differences(&self, other: &Self, path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<String>) {
-                $( self.$field.find_differences(&other.$field, &$crate::etcd::json::fields::Path::Field(path, $key), found); )*
-            }
         }
     };
 }
@@ -215,7 +195,7 @@ pub(crate) use read;
 /// Declares a struct of the resource. One declaration generates:
 ///
 /// - the borrowed struct, which rules read: it tolerates values of the wrong type;
-/// - the owned struct, which the controller reads and writes;
+/// - the owned struct, which the controller reads and writes, and the conversion to it;
 /// - the description in the CRD, which `kubectl explain` shows.
 ///
 /// A field is declared as `"jsonName" => rust_name: Type`, where the type may be followed by
@@ -270,6 +250,20 @@ macro_rules! resource {
             }
         }
 
+        impl $(<$lt>)? $crate::etcd::json::own::Own<$owned> for $name $(<$lt>)? {
+            fn own(&self, other: Option<&Self>) -> Option<$owned> {
+                let mut owned = $owned::default();
+                $(
+                    let value: Option<$crate::etcd::json::fields::owned_type!($type $(<$of>)? $(as $other)?)> =
+                        self.$field.own(other.map(|other| &other.$field));
+                    if let Some(value) = value {
+                        owned.$field = value.into();
+                    }
+                )*
+                Some(owned)
+            }
+        }
+
         impl $(<$lt>)? $crate::etcd::json::schema::Schema for $name $(<$lt>)? {
             type Owned = $owned;
 
@@ -279,6 +273,10 @@ macro_rules! resource {
 
             fn fields() -> Vec<$crate::etcd::json::declaration::Declared> {
                 <$owned as $crate::etcd::json::schema::Schema>::fields()
+            }
+
+            fn find_changes(values: [&$owned; 2], path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
+                <$owned as $crate::etcd::json::schema::Schema>::find_changes(values, path, found);
             }
         }
     };
@@ -310,7 +308,7 @@ macro_rules! owned {
                 #[serde(rename = $key)]
                 $vis $field: $crate::etcd::json::fields::optional!(
                     [$($($none)? optional)?]
-                    <$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?) as $crate::etcd::json::schema::Schema>::Owned
+                    $crate::etcd::json::fields::owned_type!($type $(<$of>)? $(as $other)?)
                 ),
             )*
         }
@@ -348,6 +346,17 @@ macro_rules! owned {
                 ]
                 .concat()
             }
+
+            fn find_changes([old, new]: [&Self; 2], path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
+                $(
+                    $crate::etcd::json::schema::compare::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
+                        [(&old.$field).into(), (&new.$field).into()],
+                        &$crate::etcd::json::fields::Path::Field(path, $key),
+                        &[$($($crate::etcd::json::declaration::Effect::$effect $(($why))?),+)?],
+                        found,
+                    );
+                )*
+            }
         }
     };
 }
@@ -369,6 +378,12 @@ macro_rules! described {
     ($type:ident<$of:lifetime>) => { $type<'static> };
 }
 pub(crate) use described;
+
+/// Expands to the type of a field's value in the owned struct.
+macro_rules! owned_type {
+    ($($field:tt)*) => { <$crate::etcd::json::fields::described!($($field)*) as $crate::etcd::json::schema::Schema>::Owned };
+}
+pub(crate) use owned_type;
 
 /// Expands to a type, or to an `Option` of it.
 macro_rules! optional {

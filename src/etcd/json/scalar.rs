@@ -86,6 +86,13 @@ fn whole(value: f64) -> Option<i64> {
     (value.fract() == 0.0 && value >= i64::MIN as f64 && value < i64::MAX as f64).then_some(value as i64)
 }
 
+impl Field<bool> {
+    /// Whether the field is set to `true`.
+    pub(crate) fn is_true(&self) -> bool {
+        self.get() == Some(&true)
+    }
+}
+
 impl<'de> Decode<'de> for bool {
     const EXPECTED: &'static str = "true or false";
 
@@ -115,6 +122,13 @@ impl IntOrText<'_> {
             Self::Text(text) => Cow::Borrowed(text),
         }
     }
+
+    pub(super) fn to_static(&self) -> IntOrText<'static> {
+        match self {
+            Self::Int(number) => IntOrText::Int(*number),
+            Self::Text(text) => IntOrText::Text(Text(text.to_string().into())),
+        }
+    }
 }
 
 impl Default for IntOrText<'_> {
@@ -125,13 +139,9 @@ impl Default for IntOrText<'_> {
 
 impl<'de> Deserialize<'de> for IntOrText<'static> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        match Field::<IntOrText<'de>>::deserialize(deserializer)? {
-            Field::Set(IntOrText::Int(number)) => Ok(Self::Int(number)),
-            Field::Set(IntOrText::Text(text)) => Ok(Self::Text(Text(text.0.into_owned().into()))),
-            Field::Absent | Field::Wrong(_) => {
-                Err(D::Error::custom(format_args!("expected {}", IntOrText::EXPECTED)))
-            }
-        }
+        let read = Field::<IntOrText<'de>>::deserialize(deserializer)?;
+        let size = read.get().map(IntOrText::to_static);
+        size.ok_or_else(|| D::Error::custom(format_args!("expected {}", IntOrText::EXPECTED)))
     }
 }
 

@@ -2,7 +2,8 @@
 //!
 //! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the constraints on values.
 
-use super::declaration::{Check, Declared, Effect};
+use super::declaration::{Changed, Check, Declared, Effect};
+use super::fields::Path;
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume, VolumeMount,
@@ -30,6 +31,9 @@ pub trait Schema {
     fn fields() -> Vec<Declared> {
         Vec::new()
     }
+
+    /// Adds the fields in which two values of a struct differ, each before those within it.
+    fn find_changes(_values: [&Self::Owned; 2], _path: &Path<'_>, _found: &mut Vec<Changed>) {}
 }
 
 impl Schema for Text<'_> {
@@ -167,6 +171,22 @@ pub(crate) fn declare<T: Schema>(
     let own = Declared { path: name.to_owned(), names: vec![name], effects, check, is_block };
     let within = fields.into_iter().map(|field| field.below(name));
     std::iter::once(own).chain(within).collect()
+}
+
+/// Adds a field of type `T` if its two values differ, and those within it that do.
+pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
+    [old, new]: [Option<&T::Owned>; 2],
+    path: &Path<'_>,
+    effects: &'static [Effect],
+    found: &mut Vec<Changed>,
+) {
+    if old == new {
+        return;
+    }
+    found.push(Changed { path: path.to_string(), effects });
+    if let Some((old, new)) = old.zip(new) {
+        T::find_changes([old, new], path, found);
+    }
 }
 
 /// Returns the value of an absent field in an owned struct.

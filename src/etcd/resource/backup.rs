@@ -6,6 +6,7 @@ use crate::etcd::json::fields::resource;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, Text};
 use crate::etcd::json::schema::Named;
+use crate::etcd::store_type::StoreType;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use validator::Validate;
 
@@ -24,7 +25,7 @@ resource! {
         #[effect(Ignored("the backup process has no port"))]
         "tls" => tls: Tls<'a>?,
         /// Where to write backups. Default: no backups.
-        #[effect(Restart, BackupsInterrupted)]
+        #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(nested)]
         "store" => store: Store<'a>?,
         /// When to merge delta snapshots into a full one.
@@ -32,7 +33,7 @@ resource! {
         #[validate(nested)]
         "snapshotCompaction" => snapshot_compaction: SnapshotCompaction?,
         /// When to take full snapshots: a cron expression with five fields, such as "0 */24 * * *".
-        #[effect(Restart)]
+        #[effect(RestartWithBackups)]
         #[validate(custom(function = checks::schedules))]
         "fullSnapshotSchedule" => full_snapshot_schedule: Text<'a>?,
         /// When a job restores the backups and compares them with the cluster's hashes: a cron expression with five fields,
@@ -42,21 +43,21 @@ resource! {
         "verificationSchedule" => verification_schedule: Text<'a>?,
         /// Which snapshots to keep: "LimitBased" keeps the newest ones (maxBackupsLimitBasedGC),
         /// "Exponential" keeps fewer of the older ones.
-        #[effect(Restart, BackupsDeleted)]
+        #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::garbage_collection_policy))]
         "garbageCollectionPolicy" => garbage_collection_policy: Text<'a> = "LimitBased",
         /// Number of full snapshots that the policy LimitBased keeps.
-        #[effect(Restart, BackupsDeleted)]
+        #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::numbers))]
         "maxBackupsLimitBasedGC" => max_backups_limit_based_gc: Int32 = 7,
         /// How often to delete old snapshots, such as "12h". "0s" means never. Must be longer than
         /// deltaSnapshotPeriod.
-        #[effect(Restart, BackupsDeleted)]
+        #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::durations_or_off))]
         "garbageCollectionPeriod" => garbage_collection_period: Text<'a>?,
         /// How often the controller's members upload their WAL, or etcd-druid takes a delta snapshot, such as "5m". "0s" means
         /// never. The controller's default is "20s".
-        #[effect(Restart)]
+        #[effect(RestartWithBackups)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotPeriod" => delta_snapshot_period: Text<'a>?,
         /// Largest amount of changes in memory. When it is reached, they are saved.
@@ -65,7 +66,7 @@ resource! {
         "deltaSnapshotMemoryLimit" => delta_snapshot_memory_limit: IntOrText<'a> = "100Mi",
         /// How long to keep the WAL, or etcd-druid's delta snapshots, such as "24h". "0s" means not longer than necessary. The
         /// controller's default is "48h".
-        #[effect(Restart, BackupsDeleted)]
+        #[effect(RestartWithBackups, BackupsDeleted)]
         #[validate(custom(function = checks::durations_or_off))]
         "deltaSnapshotRetentionPeriod" => delta_snapshot_retention_period: Text<'a>?,
         /// Longest time for one snapshot.
@@ -84,16 +85,16 @@ resource! {
         #[effect(Ignored("the backup process runs in the image of etcd-warden"))]
         "image" => image: Text<'a>?,
         /// CPU and memory of the backup process. By default it requests 50m and 128Mi.
-        #[effect(Restart)]
+        #[effect(RestartWithBackups, Resize)]
         "resources" => resources: Raw? as ResourceRequirements,
         /// Lets the backup process offer profiles of itself.
         #[effect(Ignored("the backup process has no port"))]
         "enableProfiling" => enable_profiling: bool?,
         /// More environment variables of the backup process, as in a pod's spec.
-        #[effect(Restart)]
+        #[effect(RestartWithBackups)]
         "env" => env: Raw as Vec<Named>,
         /// Mounts of spec.volumes in the container of the backup process, as in a pod's spec.
-        #[effect(Restart)]
+        #[effect(RestartWithBackups)]
         "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
     unread {}
@@ -104,26 +105,33 @@ resource! {
     /// `spec.backup.store`.
     pub struct Store<'a>, OwnedStore = "an object" {
         /// Bucket or container: 3 to 63 characters of A-Z a-z 0-9 . _ -
-        #[effect(Restart, BackupsInterrupted)]
+        #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(custom(function = checks::container))]
         "container" => container: Text<'a>?,
         /// Address of the object store if it isn't the usual one of the provider, such as
         /// "https://minio.example:9000".
-        #[effect(Restart, BackupsInterrupted)]
+        #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(custom(function = checks::endpoint_override))]
         "endpointOverride" => endpoint_override: Text<'a>?,
         /// Path of this cluster's backups in the container. Required, can be "".
-        #[effect(Restart, BackupsInterrupted)]
+        #[effect(RestartWithOthers, BackupsInterrupted)]
         "prefix" => prefix: Text<'a>,
         /// Type of the object store: aws, azure, gcp, openstack, alicloud, dell, openshift, stackit or Local.
-        #[effect(Restart, BackupsInterrupted)]
+        #[effect(RestartWithOthers, BackupsInterrupted)]
         #[validate(custom(function = checks::provider))]
         "provider" => provider: Text<'a>?,
         /// Secret with the credentials. By default, backups use the identity of the node or the ServiceAccount.
-        #[effect(Restart)]
+        #[effect(RestartWithOthers)]
         "secretRef" => secret_ref: SecretRef<'a>?,
     }
     unread {}
+}
+
+impl Store<'_> {
+    /// Returns its type, if it names a known provider.
+    pub(crate) fn kind(&self) -> Option<StoreType> {
+        StoreType::of(self.provider.text()?)
+    }
 }
 
 resource! {

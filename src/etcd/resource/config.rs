@@ -5,6 +5,7 @@ use super::source_member::SourceMember;
 use crate::etcd::checks;
 use crate::etcd::json::declaration::{Declared, Effect};
 use crate::etcd::json::fields::resource;
+use crate::etcd::json::own::Own;
 use crate::etcd::json::raw::Raw;
 use crate::etcd::json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 use crate::etcd::json::schema::{LongCount, Named, Port, Schema, declare, with_property};
@@ -21,6 +22,7 @@ pub const CLIENT_PORT: u16 = 2379;
 pub const READINESS_PORT: u16 = 9095;
 /// The port on which the controller's members serve etcd's metrics over plain HTTP.
 pub(crate) const METRICS_PORT: u16 = 2381;
+pub(crate) const DEFAULT_QUOTA: &str = "8Gi";
 
 resource! {
     impl 'a;
@@ -30,7 +32,7 @@ resource! {
         /// NOSPACE).
         #[effect(Restart)]
         #[validate(custom(function = checks::quota))]
-        "quota" => quota: IntOrText<'a> = "8Gi",
+        "quota" => quota: IntOrText<'a> = DEFAULT_QUOTA,
         /// Number of transactions between two snapshots of etcd's log.
         #[effect(Restart)]
         #[validate(custom(function = checks::numbers))]
@@ -62,17 +64,17 @@ resource! {
         #[effect(Restart, ClientAccess, ProtectionLowered)]
         "settings" => settings: Raw as Settings,
         /// Secret with the password of root. It enables authentication, and the controller never writes it.
-        #[effect(Restart, ClientAccess)]
+        #[effect(RestartWithOthers, ClientAccess)]
         "authSecretRef" => auth_secret_ref: SecretRef<'a>?,
         /// Which metrics etcd has: "basic", or "extensive", which adds histograms.
         #[effect(Restart)]
         #[validate(custom(function = checks::metrics))]
         "metrics" => metrics: Text<'a> = "basic",
         /// TLS for clients, with your own certificates. spec.security.tls issues them instead.
-        #[effect(Restart, ClientAccess, ProtectionLowered)]
+        #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         "clientUrlTls" => client_url_tls: Tls<'a>?,
         /// TLS between members, with your own certificates. spec.security.tls issues them instead.
-        #[effect(Restart, PeerTrust, ProtectionLowered)]
+        #[effect(RestartWithOthers, PeerTrust, ProtectionLowered)]
         "peerUrlTls" => peer_url_tls: Tls<'a>? as PeerTls,
         /// More peer URLs of this Etcd's members, for example of load balancers. At most 10 entries, one for
         /// each member.
@@ -104,7 +106,7 @@ resource! {
         #[effect(Restart, ClientAccess)]
         "enableGRPCGateway" => enable_grpc_gateway: bool = false,
         /// CPU and memory of the container with etcd. By default it requests 50m and 128Mi.
-        #[effect(Restart)]
+        #[effect(Restart, Resize)]
         "resources" => resources: Raw? as ResourceRequirements,
         /// More client and peer URLs of this Etcd's members, for etcd-druid 0.39 and later.
         #[effect(Ignored("write peer URLs in spec.etcd.additionalAdvertisePeerURLs"))]
@@ -184,6 +186,13 @@ pub struct PeerTls {
     pub skip_client_san_verification: bool,
 }
 
+impl Own<PeerTls> for Tls<'_> {
+    fn own(&self, other: Option<&Self>) -> Option<PeerTls> {
+        let skip_client_san_verification = self.skip_client_san_verification.is_true();
+        Some(PeerTls { secrets: self.own(other)?, skip_client_san_verification })
+    }
+}
+
 impl Schema for PeerTls {
     type Owned = Self;
 
@@ -236,6 +245,12 @@ pub struct CaSecretRef {
     /// Key of the certificate in the Secret.
     #[serde(rename = "dataKey")]
     pub data_key: Option<String>,
+}
+
+impl Own<CaSecretRef> for SecretRef<'_> {
+    fn own(&self, other: Option<&Self>) -> Option<CaSecretRef> {
+        Some(CaSecretRef { secret: self.own(other)?, data_key: self.data_key.own(None) })
+    }
 }
 
 impl Schema for CaSecretRef {

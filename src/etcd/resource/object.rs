@@ -16,6 +16,8 @@ use k8s_openapi::api::core::v1::{Affinity, Toleration, TopologySpreadConstraint}
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use validator::Validate;
 
+pub(crate) const DEFAULT_CAPACITY: &str = "16Gi";
+
 read! {
     impl 'a;
     /// An `Etcd`. Also what a `Scale` is turned into: its `spec.replicas` and nothing else.
@@ -102,7 +104,7 @@ resource! {
         /// for a defragmentation.
         #[effect(VolumesDeleted, Ineffective)]
         #[validate(custom(function = checks::storage_capacity))]
-        "storageCapacity" => storage_capacity: IntOrText<'a> = "16Gi",
+        "storageCapacity" => storage_capacity: IntOrText<'a> = DEFAULT_CAPACITY,
         /// Lets the controller move members to new volumes when storageClass changes or storageCapacity is lowered. It deletes
         /// the former PVCs.
         #[effect(VolumesDeleted)]
@@ -194,19 +196,6 @@ resource! {
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,
     }
     unread {}
-}
-
-impl Spec<'_> {
-    /// Returns a field such as `spec.etcd.quota` as it is written, or `null`.
-    pub(crate) fn written(&self, path: &str) -> serde_json::Value {
-        let field = path.split('.').skip(1).try_fold(self as &dyn Walk, Walk::field);
-        field.map(Walk::json).unwrap_or_default()
-    }
-
-    /// Returns the same with the CRD's defaults.
-    pub(crate) fn at(&self, path: &str) -> serde_json::Value {
-        crate::etcd::crd::with_defaults(self.written(path), path)
-    }
 }
 
 impl OwnedSpec {

@@ -5,26 +5,30 @@ use crate::etcd::json::fields::{owned, resource};
 use crate::etcd::json::scalar::Text;
 use validator::Validate;
 
+pub(crate) const DEFAULT_ISSUER_KIND: &str = "Issuer";
+pub(crate) const CERT_MANAGER: &str = "cert-manager.io";
+pub(crate) const DEFAULT_PASSWORD_KEY: &str = "password";
+
 resource! {
     impl 'a;
     /// `spec.security`.
     pub struct Security<'a>, OwnedSecurity = "an object" {
         /// TLS for peers and clients, with certificates that the controller issues and renews. {} means the defaults.
         /// peerUrlTls and clientUrlTls take precedence.
-        #[effect(Restart, ClientAccess, ProtectionLowered)]
+        #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         #[validate(nested)]
         "tls" => tls: IssuedTls<'a>?,
         /// Lets clients also connect without TLS, while they move from one scheme to the other.
-        #[effect(Restart, ClientAccess, ProtectionLowered)]
+        #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         "plainClients" => plain_clients: bool,
         /// Lets etcd create its own certificates for peers. They encrypt, and authenticate no one.
-        #[effect(Restart, PeerTrust, ProtectionLowered)]
+        #[effect(RestartWithOthers, PeerTrust, ProtectionLowered)]
         "peerAutoTLS" => peer_auto_tls: bool,
         /// Lets etcd create its own certificates for clients. They encrypt, and authenticate no one.
-        #[effect(Restart, ClientAccess, ProtectionLowered)]
+        #[effect(RestartWithOthers, ClientAccess, ProtectionLowered)]
         "clientAutoTLS" => client_auto_tls: bool,
         /// Enables etcd's authentication. {} generates the password of root, unless spec.etcd.authSecretRef names one.
-        #[effect(Restart, ClientAccess)]
+        #[effect(RestartWithOthers, ClientAccess)]
         "authentication" => authentication: Authentication<'a>?,
     }
     unread {}
@@ -35,14 +39,14 @@ resource! {
     /// `spec.security.tls`.
     pub struct IssuedTls<'a>, OwnedIssuedTls = "an object" {
         /// Secret in which the controller keeps the CAs. An Etcd that joins another one names that one's. Default: <name>-ca.
-        #[effect(Restart, ClientAccess, PeerTrust)]
+        #[effect(RestartWithOthers, ClientAccess, PeerTrust)]
         "caSecretName" => ca_secret_name: Text<'a>?,
         /// Issuer of cert-manager for the certificates of the client port. Default: the controller's own CA.
-        #[effect(Restart, ClientAccess)]
+        #[effect(RestartWithOthers, ClientAccess)]
         "issuerRef" => issuer_ref: IssuerRef<'a>?,
         /// Issuer of cert-manager for the certificates of peers. Each certificate of its CA can act as a member. Default: the
         /// controller's own CA.
-        #[effect(Restart, PeerTrust)]
+        #[effect(RestartWithOthers, PeerTrust)]
         "peerIssuerRef" => peer_issuer_ref: IssuerRef<'a>?,
         /// More host names and IP addresses by which clients reach the members, such as that of a load balancer.
         #[effect(ClientAccess)]
@@ -68,10 +72,10 @@ resource! {
         "name" => name: Text<'a>,
         /// Its kind, such as ClusterIssuer.
         #[effect(OfParent)]
-        "kind" => kind: Text<'a> = "Issuer",
+        "kind" => kind: Text<'a> = DEFAULT_ISSUER_KIND,
         /// Its API group.
         #[effect(OfParent)]
-        "group" => group: Text<'a> = "cert-manager.io",
+        "group" => group: Text<'a> = CERT_MANAGER,
     }
     unread {}
 }
@@ -81,10 +85,10 @@ resource! {
     /// `spec.security.authentication`.
     pub struct Authentication<'a>, OwnedAuthentication = "an object" {
         /// Key of root's password in its Secret.
-        #[effect(Restart, ClientAccess)]
-        "passwordKey" => password_key: Text<'a> = "password",
+        #[effect(RestartWithOthers, ClientAccess)]
+        "passwordKey" => password_key: Text<'a> = DEFAULT_PASSWORD_KEY,
         /// How long a login with a password lasts, from 1m to 365d. Default: 10m.
-        #[effect(Restart)]
+        #[effect(RestartWithOthers)]
         "tokenLifetime" => token_lifetime: Text<'a>?,
         /// Users for applications, up to 32. Each gets the Secret <name>-binding-<user>. Removing an entry deletes its user.
         #[effect(ClientAccess)]

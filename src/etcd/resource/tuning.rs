@@ -85,7 +85,7 @@ owned! {
         "quota" => quota: Text<'a>?,
         /// The size of the volumes in force, if it is larger than the spec's.
         "storageCapacity" => storage_capacity: Text<'a>?,
-        /// Why CPU or memory was last changed.
+        /// Why the quota or the size of the volumes was last raised.
         "storageReason" => storage_reason: Text<'a>?,
         /// The request for CPU in force.
         "cpu" => cpu: Text<'a>?,

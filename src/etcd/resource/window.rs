@@ -13,6 +13,7 @@ use crate::etcd::checks::{Duration, Schedule};
 use crate::etcd::json::declaration::Declared;
 use crate::etcd::json::field::{Decode, Field};
 use crate::etcd::json::fields::{Path, Visit, Walk, resource};
+use crate::etcd::json::own::Own;
 use crate::etcd::json::scalar::Text;
 use crate::etcd::json::schema::Schema;
 
@@ -40,7 +41,7 @@ fn join_time_zone(zone: &str, schedule: &str) -> String {
 }
 
 /// Splits the `schedule` of a public struct into the time zone and the cron expression.
-pub(crate) fn split_time_zone(schedule: &str) -> (Option<&str>, &str) {
+fn split_time_zone(schedule: &str) -> (Option<&str>, &str) {
     let lines = schedule.strip_prefix(CRON_TZ).and_then(|rest| rest.split_once('\n'));
     lines.map_or((None, schedule), |(zone, schedule)| (Some(zone), schedule))
 }
@@ -57,6 +58,18 @@ pub struct MaintenanceWindow<'a> {
 impl MaintenanceWindow<'_> {
     /// Rust name and JSON name of every field.
     pub const FIELDS: &'static [(&'static str, &'static str)] = Window::FIELDS;
+
+    /// Returns `timeZone` and `schedule` as they are written, if there is a schedule.
+    pub(crate) fn zone_and_schedule(&self) -> Option<(Option<&str>, &str)> {
+        self.schedule.text().map(split_time_zone)
+    }
+}
+
+impl Own<OwnedMaintenanceWindow> for MaintenanceWindow<'_> {
+    fn own(&self, _: Option<&Self>) -> Option<OwnedMaintenanceWindow> {
+        let duration = self.duration.own(None).unwrap_or_else(|| OwnedWindow::default().duration);
+        Some(OwnedMaintenanceWindow { schedule: self.schedule.own(None)?, duration })
+    }
 }
 
 impl<'de> Decode<'de> for MaintenanceWindow<'de> {
@@ -82,7 +95,7 @@ impl Walk for MaintenanceWindow<'_> {
     }
 
     fn json(&self) -> Value {
-        let (zone, schedule) = self.schedule.text().map(split_time_zone).unzip();
+        let (zone, schedule) = self.zone_and_schedule().unzip();
         json!({"schedule": schedule, "duration": self.duration.json(), "timeZone": zone})
     }
 }

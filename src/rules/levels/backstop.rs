@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::{Level, Levels};
+use crate::etcd::Operator;
 use crate::etcd::crd::Enforcement;
 use crate::rules::{RULES, Settings};
 
@@ -80,7 +81,7 @@ const IN_RENDERED_OBJECTS: &[&str] = &[
 
 /// Lists who else rejects at least some mistakes of a rule, in the order in which they would.
 pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Item = &'static str> + use<> {
-    let (is_ours, crd) = (settings.controller_user.is_some(), Enforcement::of(id));
+    let (is_ours, crd) = (settings.operator() == Operator::Warden, Enforcement::of(id));
     let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
     [
         ("etcd-warden's CRD", is_ours && in_structural),

@@ -1,6 +1,8 @@
 //! Checks the annotations of pods that the API server validates itself. It rejects the StatefulSet because of them.
 
+use crate::etcd::Operator;
 use crate::etcd::StoreType;
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
 use crate::rules::{Report, Settings, View};
 
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
@@ -55,14 +57,16 @@ fn is_cost(text: &str) -> bool {
 
 /// Returns the names of the containers that the operator gives each pod.
 fn containers(view: &View<'_>, settings: &Settings) -> Vec<&'static str> {
-    let store = view.backup().and_then(|backup| StoreType::of(backup.store.get()?.provider.text()?));
-    let runs_as_root = view.spec().is_some_and(|spec| spec.run_as_root.get() == Some(&true));
-    let more = match settings.controller_user {
-        Some(_) => [Some("copy-agent"), store.filter(|kind| kind.is_supported()).map(|_| "backup-restore")],
-        None => [
-            Some("backup-restore"),
+    let store = view.store_type();
+    let runs_as_root = view.spec().is_some_and(|spec| spec.run_as_root.is_true());
+    let more = match settings.operator() {
+        Operator::Warden => {
+            [Some(COPY_AGENT), store.filter(|kind| kind.is_supported()).map(|_| BACKUP_CONTAINER)]
+        }
+        Operator::Druid => [
+            Some(BACKUP_CONTAINER),
             (store == Some(StoreType::Local) && !runs_as_root).then_some("change-backup-bucket-permissions"),
         ],
     };
-    ["etcd"].into_iter().chain(more.into_iter().flatten()).collect()
+    [CONTAINER].into_iter().chain(more.into_iter().flatten()).collect()
 }

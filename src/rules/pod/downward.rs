@@ -1,7 +1,7 @@
 //! Checks references to the downward API, in variables and in volumes.
 
 use crate::etcd::checks::Quantity;
-use crate::etcd::effects::quantity;
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
 use crate::etcd::is_qualified_name;
 use crate::rules::Report;
 use crate::rules::node::Node;
@@ -44,7 +44,7 @@ pub(super) fn check(source: &Node<'_, '_>, fields: &[&str], report: &mut Report)
         _ => path.check_word(fields, report),
     }
     let reference = source.field("resourceFieldRef");
-    reference.given("containerName").check_word(&["etcd", "backup-restore"], report);
+    reference.given("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER], report);
     let resource = reference.given("resource");
     resource.check_text(
         is_resource,
@@ -55,7 +55,7 @@ pub(super) fn check(source: &Node<'_, '_>, fields: &[&str], report: &mut Report)
     let divisor = reference.given("divisor");
     // Kubernetes writes an absent divisor as 0, and takes 1024 for another one than 1Ki.
     let is_spelling_of = |known: &&str| {
-        Quantity::read(known) == quantity(divisor.value)
+        Quantity::read(known) == Quantity::of_json(divisor.value)
             && known.ends_with('i') == divisor.text().ends_with('i')
     };
     if !divisors.iter().chain(&["0"]).any(is_spelling_of) {

@@ -20,8 +20,8 @@ use super::object::report_type;
 use super::references::{SUBDOMAIN, is_key};
 use super::report::Report;
 use super::settings::Settings;
+use crate::etcd::Operator;
 use crate::etcd::checks::Quantity;
-use crate::etcd::effects::quantity;
 use crate::etcd::is_rfc1123_subdomain;
 use crate::etcd::shape::{Misfit, Shape};
 use crate::text::{nearest, quoted};
@@ -40,7 +40,7 @@ fn check_shape(entry: &Node<'_, '_>, shape: &Shape, settings: &Settings, report:
         Misfit::Type(wrong) => report_type(path, &wrong, report),
         Misfit::Missing | Misfit::Empty => _ = report.required(path, MISSING),
         // etcd-druid may know the fields of a later Kubernetes.
-        Misfit::Unknown(..) if settings.controller_user.is_none() => {}
+        Misfit::Unknown(..) if settings.operator() == Operator::Druid => {}
         Misfit::Unknown(name, known) => {
             let meant = nearest(name, known.iter().map(|(known, _)| *known));
             let has_it = |shape: &Shape| matches!(shape, Shape::Object { fields, .. } if fields.iter().any(|(field, _)| *field == name));
@@ -83,7 +83,7 @@ fn check_relative(path: &Node<'_, '_>, report: &mut Report) {
 /// Checks a size that is written as text or as a number.
 fn check_size(size: &Node<'_, '_>, least: Quantity, report: &mut Report) {
     const DETAIL: &str = "is no size; write a number with a unit, such as \"1Gi\" or \"500M\"";
-    if quantity(size.value).is_none_or(|size| size < least) {
+    if Quantity::of_json(size.value).is_none_or(|size| size < least) {
         size.check_text(|_| false, DETAIL, report);
         size.check_number(1..=i64::MAX, DETAIL, report);
     }

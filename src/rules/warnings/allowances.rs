@@ -6,7 +6,8 @@ use super::super::embedded::volumes;
 use super::super::report::Warning;
 use super::super::settings::Settings;
 use super::super::view::View;
-use super::{STORE, store};
+use super::STORE;
+use crate::etcd::Operator;
 use crate::etcd::StoreType;
 use crate::etcd::allowances::{Allowances, LocalStores};
 use crate::etcd::extras::malformed_volume;
@@ -21,7 +22,7 @@ pub(crate) fn not_allowed(
     allowances: &Allowances,
 ) -> Vec<Warning> {
     let mut warnings =
-        if settings.controller_user.is_some() { refusals(new, allowances) } else { Vec::new() };
+        if settings.operator() == Operator::Warden { refusals(new, allowances) } else { Vec::new() };
     if let Some(old) = old.filter(|_| !warnings.is_empty()) {
         let before: HashSet<String> =
             refusals(old, allowances).into_iter().map(|warning| warning.text).collect();
@@ -40,8 +41,7 @@ fn refusals(view: &View<'_>, allowances: &Allowances) -> Vec<Warning> {
         let why = allowances.refuse_volume(volume.value).filter(|_| malformed_volume(volume.value).is_none());
         warnings.extend(why.map(|why| Warning::new(ID, why).at(volume.path)));
     }
-    let local =
-        store(view).filter(|store| store.provider.text().and_then(StoreType::of) == Some(StoreType::Local));
+    let local = view.store().filter(|store| store.kind() == Some(StoreType::Local));
     let is_decided = !view.namespace.is_empty() || allowances.local_stores == LocalStores::None;
     if is_decided
         && local.is_some_and(|store| {

@@ -6,11 +6,14 @@ use super::super::change::Change;
 use super::super::embedded::{MOUNTS, VARIABLES, nodes};
 use super::super::end::is_protected;
 use super::super::report::WarningCollector;
+use super::super::tuning::quota;
 use super::super::view::View;
 use super::{QUOTA, REPLICAS, STORE};
 use crate::etcd::Effect;
+use crate::etcd::Operator;
 use crate::etcd::effects::{Backups, ignored_fields};
 use crate::etcd::extras::{reserved_name, reserved_path};
+use crate::etcd::fields::Walk;
 
 /// Most names that a warning lists. It has room for 256 characters.
 const LISTED_MAX: usize = 4;
@@ -45,7 +48,7 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
 
 pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
     let hibernates = change.new.replicas() == Some(0) && change.old.replicas() > Some(0);
-    if hibernates && change.settings.controller_user.is_some() {
+    if hibernates && change.settings.operator() == Operator::Warden {
         warnings
             .at(REPLICAS, "all members stop and keep their data: the cluster doesn't answer until it wakes");
     }
@@ -70,10 +73,13 @@ pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
-    let Some(spec) = view.spec() else { return };
+    let written = |names: &[&str]| {
+        let field = names.iter().try_fold(view.etcd as &dyn Walk, |parent, name| parent.field(name));
+        field.map(Walk::json).unwrap_or_default()
+    };
     let mut warn =
         |field: &dyn Display, why| warnings.at(field, format_args!("the controller ignores {field}: {why}"));
-    for (field, why) in ignored_fields(|path| spec.written(path)) {
+    for (field, why) in ignored_fields(written, view.store().and_then(|store| store.provider.text())) {
         warn(&field, why);
     }
     // Rules reject the entries without a name or a path.
@@ -144,7 +150,7 @@ pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector)
 }
 
 pub(super) fn quota_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
-    let quotas = super::object::quota(change.old).zip(super::object::quota(change.new));
+    let quotas = quota(change.old).amount().zip(quota(change.new).amount());
     if change.has_members() && quotas.is_some_and(|(old, new)| new < old) {
         warnings.at(
             QUOTA,

@@ -5,7 +5,7 @@ use super::super::freeze::is_edited;
 use super::super::report::WarningCollector;
 use super::super::source_urls::by_address;
 use super::super::view::{BOOTSTRAP, View};
-use super::{REPLICAS, STORE, store};
+use super::{REPLICAS, STORE};
 use crate::etcd::{Address, Bootstrap};
 use crate::text::quoted;
 
@@ -47,7 +47,7 @@ pub(super) fn nothing_joins_yet(view: &View<'_>, warnings: &mut WarningCollector
 }
 
 pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {
-    if view.is_joining() && store(view).is_some() {
+    if view.is_joining() && view.store().is_some() {
         warnings
             .at(STORE, "spec.backup.store: its backups are not restored into a cluster that joins another");
     }

@@ -21,7 +21,7 @@ use super::change::Change;
 use super::report::{Warning, WarningCollector};
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::Store;
+use crate::etcd::Operator;
 
 /// One kind of warning.
 #[derive(Debug)]
@@ -67,6 +67,17 @@ pub enum WarningCheck {
 macro_rules! warning {
     ($id:literal, $group:expr, $check:expr, $summary:literal $(,)?) => {
         WarningRule { id: $id, group: $group, check: $check, summary: $summary, page: page!($id) }
+    };
+}
+
+/// Limits a check to the clusters of one operator.
+macro_rules! under {
+    ($operator:ident, $check:path) => {
+        |subject, warnings| {
+            if warnings.operator == Operator::$operator {
+                $check(subject, warnings);
+            }
+        }
     };
 }
 
@@ -235,7 +246,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "weekday-7",
         Rest,
-        Object(object::weekday_7),
+        Object(under!(Druid, object::weekday_7)),
         "A schedule has weekday 7, which etcd-backup-restore doesn't accept.",
     ),
     warning!(
@@ -254,7 +265,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "schedule-differs",
         Rest,
-        Object(values::schedule_differs),
+        Object(under!(Warden, values::schedule_differs)),
         "With etcd-warden's controller, a schedule is due on other days than in a CronJob or under etcd-druid.",
     ),
     warning!(
@@ -266,7 +277,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "field-ignored",
         Rest,
-        Object(effects::field_ignored),
+        Object(under!(Warden, effects::field_ignored)),
         "etcd-warden's controller doesn't act on a field."
     ),
     warning!(
@@ -275,7 +286,12 @@ pub const WARNINGS: &[WarningRule] = &[
         Elsewhere,
         "The controller leaves out a volume, a ServiceAccount or a store that its flags don't allow."
     ),
-    warning!("needs-field", Rest, Object(needs::needs_field), "A field has no effect without another one."),
+    warning!(
+        "needs-field",
+        Rest,
+        Object(under!(Warden, needs::needs_field)),
+        "A field has no effect without another one."
+    ),
     warning!("bare-key", Rest, Elsewhere, "A key that would switch something on has no value."),
     warning!(
         "selector-unmatched",
@@ -298,7 +314,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "users-not-isolated",
         Rest,
-        Object(security::users_not_isolated),
+        Object(under!(Warden, security::users_not_isolated)),
         "The image has a release of etcd that doesn't keep declared users apart.",
     ),
     warning!(
@@ -322,25 +338,25 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "druid-security",
         Rest,
-        Object(security::under_druid),
+        Object(under!(Druid, security::under_druid)),
         "Under etcd-druid, an Etcd has `spec.security`."
     ),
     warning!(
         "druid-probe-tls",
         Rest,
-        Object(druid::probe_tls),
+        Object(under!(Druid, druid::probe_tls)),
         "Under etcd-druid, `clientUrlTls` is set without `backup.tls`.",
     ),
     warning!(
         "druid-image",
         Rest,
-        Object(druid::plain_image),
+        Object(under!(Druid, druid::plain_image)),
         "Under etcd-druid, the image is one of plain etcd."
     ),
     warning!(
         "druid-restore",
         Rest,
-        Object(druid::restore),
+        Object(under!(Druid, druid::restore)),
         "Under etcd-druid, an Etcd asks to be restored from a backup."
     ),
     warning!(
@@ -352,7 +368,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "druid-hibernation",
         Rest,
-        Changed(druid::hibernation),
+        Changed(under!(Druid, druid::hibernation)),
         "Under etcd-druid, the size of a hibernated cluster isn't on record.",
     ),
     warning!(
@@ -407,29 +423,14 @@ pub(super) fn is_about_effects(id: &str) -> bool {
     WARNINGS.iter().any(|rule| rule.id == id && matches!(rule.check, Changed(_) | Deleted(_)))
 }
 
-/// Whether a warning is true of the controller that runs the clusters. Without etcd-warden's, that is etcd-druid.
-fn applies(id: &str, settings: &Settings) -> bool {
-    if settings.controller_user.is_some() {
-        !id.starts_with("druid-") && id != "weekday-7"
-    } else {
-        !matches!(id, "field-ignored" | "needs-field")
-    }
-}
-
 fn collect_warnings(
     settings: &Settings,
     mut run_check: impl FnMut(WarningCheck, &mut WarningCollector),
 ) -> Vec<Warning> {
-    let mut collector =
-        WarningCollector { has_controller: settings.controller_user.is_some(), ..Default::default() };
-    for rule in WARNINGS.iter().filter(|rule| applies(rule.id, settings)) {
+    let mut collector = WarningCollector { operator: settings.operator(), ..Default::default() };
+    for rule in WARNINGS {
         collector.begin(rule.id);
         run_check(rule.check, &mut collector);
     }
     collector.warnings
-}
-
-/// Returns the backup store.
-fn store<'a>(view: &View<'a>) -> Option<&'a Store<'a>> {
-    view.backup().and_then(|backup| backup.store.get())
 }

@@ -7,8 +7,8 @@ use super::super::report::WarningCollector;
 use super::super::security::ISSUED;
 use super::super::tuning::{SETTINGS, setting};
 use super::super::view::View;
-use super::store;
 use crate::etcd::StoreType;
+use crate::etcd::desired::Port;
 use crate::etcd::raw::items_of;
 use crate::etcd::settings::{CIPHERS, TLS_MINIMUM};
 use crate::text::quoted;
@@ -40,9 +40,7 @@ fn of_backups(view: &View<'_>, warnings: &mut WarningCollector) {
         warnings
             .at(field, format_args!("{field} has no effect: no backups are taken; write spec.backup.store"));
     }
-    if backup.verification_schedule.is_set()
-        && store(view).and_then(|store| StoreType::of(store.provider.text()?)) == Some(StoreType::Local)
-    {
+    if backup.verification_schedule.is_set() && view.store_type() == Some(StoreType::Local) {
         warnings.at(
             VERIFICATION,
             format_args!(
@@ -54,12 +52,13 @@ fn of_backups(view: &View<'_>, warnings: &mut WarningCollector) {
 
 fn of_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(tls) = view.security().and_then(|all| all.tls.get()) else { return };
-    for (name, is_set, (_, source)) in [
-        ("issuerRef", tls.issuer_ref.is_set(), view.client_tls()),
-        ("extraNames", tls.extra_names.get().is_some_and(|names| !names.is_empty()), view.client_tls()),
-        ("peerIssuerRef", tls.peer_issuer_ref.is_set(), view.peer_tls()),
+    for (name, is_set, port) in [
+        ("issuerRef", tls.issuer_ref.is_set(), Port::Clients),
+        ("extraNames", tls.extra_names.get().is_some_and(|names| !names.is_empty()), Port::Clients),
+        ("peerIssuerRef", tls.peer_issuer_ref.is_set(), Port::Peers),
     ] {
-        if is_set && source != ISSUED {
+        if is_set && !view.is_issued(port) {
+            let source = view.tls(port).field();
             let field = format_args!("{ISSUED}.{name}");
             warnings.at(
                 field,
@@ -71,7 +70,7 @@ fn of_certificates(view: &View<'_>, warnings: &mut WarningCollector) {
 
 fn of_settings(view: &View<'_>, warnings: &mut WarningCollector) {
     const HASH_CHECK: &str = "compact-hash-check-enabled";
-    let has_tls = [view.client_tls().0, view.peer_tls().0] != [Some(false); 2];
+    let has_tls = Port::ALL.iter().any(|port| view.tls(*port).is_on != Some(false));
     for (name, is_met, needed) in [
         (CIPHERS, has_tls, ISSUED),
         (TLS_MINIMUM, has_tls, ISSUED),

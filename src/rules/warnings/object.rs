@@ -3,41 +3,17 @@
 use super::super::backup::{Mode, turns_off};
 use super::super::druid_fields::druid_schedules;
 use super::super::report::WarningCollector;
-use super::super::tuning::{MAX_QUOTA, setting};
+use super::super::tuning::{MAX_QUOTA, capacity, quota, setting};
 use super::super::view::View;
 use super::QUOTA;
 use crate::etcd::checks::{Duration, Quantity, Schedule};
 use crate::etcd::settings::WALS;
-use crate::etcd::{Field, IntOrText, Text};
+use crate::etcd::{Field, Text};
 use crate::text::quoted;
 
-/// Parses a quota or a storage capacity. Returns the default if the field is absent, and `None` if the value is
-/// invalid.
-fn quantity(field: Option<&Field<IntOrText<'_>>>, default: Quantity) -> Option<Quantity> {
-    match field {
-        None | Some(Field::Absent) => Some(default),
-        Some(Field::Wrong(_)) => None,
-        Some(Field::Set(value)) => Quantity::read(&value.as_text()).filter(|quantity| quantity.is_positive()),
-    }
-}
-
-pub(super) fn quota(view: &View<'_>) -> Option<Quantity> {
-    quantity(view.config().map(|config| &config.quota), Quantity::gibibytes(8))
-}
-
-pub(super) fn capacity(view: &View<'_>) -> Option<Quantity> {
-    quantity(view.spec().map(|spec| &spec.storage_capacity), Quantity::gibibytes(16))
-}
-
-fn shown(field: Option<&Field<IntOrText<'_>>>, default: &str) -> String {
-    field
-        .and_then(Field::get)
-        .map_or_else(|| format!("{default} by default"), |value| value.as_text().into_owned())
-}
-
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
-    if quota(view).is_some_and(|quota| quota > Quantity::gibibytes(8)) {
-        let quota = shown(view.config().map(|config| &config.quota), "8Gi");
+    let quota = quota(view);
+    if quota.amount().is_some_and(|quota| quota > Quantity::gibibytes(8)) {
         warnings.at(QUOTA, format_args!("spec.etcd.quota {quota}: etcd's own advice is 8Gi at most"));
     } else if let Some(most) =
         view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get())
@@ -49,8 +25,8 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
-    let capacity_field = view.spec().map(|spec| &spec.storage_capacity);
-    let (Some(quota), Some(capacity)) = (quota(view), capacity(view)) else {
+    let (quota_text, capacity_text) = (quota(view), capacity(view));
+    let (Some(quota), Some(capacity)) = (quota_text.amount(), capacity_text.amount()) else {
         return;
     };
     let files = setting(view, WALS).and_then(|files| files.parse::<u16>().ok()).unwrap_or(5);
@@ -61,8 +37,6 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
     if quota < capacity && room >= wal_mebibytes << 20 {
         return;
     }
-    let quota_text = shown(view.config().map(|config| &config.quota), "8Gi");
-    let capacity_text = shown(capacity_field, "16Gi");
     if quota >= capacity {
         warnings.at(QUOTA, format_args!(
             "spec.etcd.quota ({quota_text}) isn't below spec.storageCapacity ({capacity_text}): the disk is full first; write at most half of it"

@@ -2,15 +2,15 @@
 
 use super::super::image::image;
 use super::super::report::WarningCollector;
-use super::super::security::{CERT_MANAGER, ISSUED, SECURITY};
+use super::super::security::SECURITY;
 use super::super::view::View;
-use crate::etcd::{IssuerRef, Release, users};
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{CERT_MANAGER, DEFAULT_ISSUER_KIND, IssuerRef, Operator, Release, users};
 use crate::text::quoted;
 
 pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
-    for field in
-        [view.peer_tls().1, view.client_tls().1].into_iter().filter(|field| field.ends_with("AutoTLS"))
-    {
+    let all = Port::ALL.map(|port| view.tls(port));
+    for field in all.iter().filter(|tls| tls.source == Some(TlsSource::Automatic)).map(|tls| tls.field()) {
         warnings.at(
             field,
             format_args!("{field} encrypts, but authenticates no one: set spec.security.tls instead"),
@@ -18,8 +18,8 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
     }
     let has_block = view.security().is_some_and(|all| all.authentication.is_set());
     // etcd-druid doesn't act on authSecretRef.
-    if (has_block || warnings.has_controller && view.has_authentication())
-        && view.client_tls().0 == Some(false)
+    if (has_block || warnings.operator == Operator::Warden && view.has_authentication())
+        && view.tls(Port::Clients).is_on == Some(false)
     {
         warnings.at(
             if has_block { "spec.security.authentication" } else { "spec.etcd.authSecretRef" },
@@ -42,17 +42,20 @@ pub(super) fn weak(view: &View<'_>, warnings: &mut WarningCollector) {
         );
     }
     let issuers = all.tls.get().and_then(|tls| tls.issuer_ref.get().zip(tls.peer_issuer_ref.get()));
-    let is_issued = [view.peer_tls().1, view.client_tls().1] == [ISSUED; 2];
+    let is_issued = Port::ALL.into_iter().all(|port| view.is_issued(port));
     if is_issued && issuers.is_some_and(|(clients, peers)| identity(clients) == identity(peers)) {
         warnings.at(
-            "spec.security.tls.peerIssuerRef",
+            Port::Peers.issuer_field(),
             "peers and clients have one issuer, so each client's certificate can act as a member: name another issuer for peers, or remove peerIssuerRef",
         );
     }
 }
 
 pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
-    let all = users::read_valid(&view.users()).unwrap_or_default();
+    let all = users::read(&view.users());
+    if !users::are_valid(&all) {
+        return;
+    }
     for (index, user) in all.iter().enumerate() {
         let mut earlier = all.iter().take(index);
         if let Some((other, prefix)) =
@@ -68,7 +71,7 @@ pub(super) fn users_overlap(view: &View<'_>, warnings: &mut WarningCollector) {
 
 pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollector) {
     let users = view.security().and_then(|all| all.authentication.get()?.users.get());
-    if !warnings.has_controller || users.is_none_or(Vec::is_empty) {
+    if users.is_none_or(Vec::is_empty) {
         return;
     }
     let Some(release) = image(view).and_then(Release::of_image) else { return };
@@ -83,7 +86,7 @@ pub(super) fn users_not_isolated(view: &View<'_>, warnings: &mut WarningCollecto
 fn identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
     [
         issuer.name.text().unwrap_or_default(),
-        issuer.kind.text().unwrap_or("Issuer"),
+        issuer.kind.text().unwrap_or(DEFAULT_ISSUER_KIND),
         issuer.group.text().unwrap_or(CERT_MANAGER),
     ]
 }

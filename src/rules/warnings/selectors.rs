@@ -7,9 +7,8 @@ use serde_json::Value;
 use super::super::report::WarningCollector;
 use super::super::scheduling::{AFFINITY, PREFERRED, REQUIRED, SPREADS};
 use super::super::view::View;
+use crate::etcd::desired::{PART_OF, member_labels};
 use crate::etcd::raw::{at, items_of};
-
-const PART_OF: &str = "app.kubernetes.io/part-of";
 
 pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(spec) = view.spec().filter(|_| !view.name().is_empty()) else { return };
@@ -21,12 +20,7 @@ pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollecto
     let written = spec.labels.get().into_iter().flat_map(|labels| &labels.0);
     let mut labels: BTreeMap<&str, &str> =
         written.filter_map(|(key, value)| Some((&**key, value.text()?))).collect();
-    labels.extend([
-        (PART_OF, view.name()),
-        ("app.kubernetes.io/name", view.name()),
-        ("app.kubernetes.io/component", "etcd-statefulset"),
-        ("app.kubernetes.io/managed-by", if warnings.has_controller { "etcd-warden" } else { "etcd-druid" }),
-    ]);
+    labels.extend(member_labels(view.name(), warnings.operator));
     let selects_members =
         |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
     let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));

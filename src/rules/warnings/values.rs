@@ -6,17 +6,14 @@ use super::super::node::Node;
 use super::super::pod::go_bytes;
 use super::super::report::WarningCollector;
 use super::super::resources::{Size, visit_sizes};
-use super::super::security::SECURITY;
-use super::super::tuning::{SETTINGS, cipher_suites, setting};
+use super::super::tuning::{SETTINGS, capacity, cipher_suites, quota, setting};
 use super::super::view::View;
-use super::object::{capacity, quota};
-use super::{QUOTA, REPLICAS, STORE, store};
+use super::{QUOTA, REPLICAS, STORE};
 use crate::etcd::checks::{Quantity, Schedule};
 use crate::etcd::ciphers::OF_HTTP2;
-use crate::etcd::effects::quantity;
+use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::raw::at;
 use crate::etcd::settings::{CIPHERS, REQUEST_BYTES};
-use crate::etcd::split_time_zone;
 use crate::etcd::{IntOrText, Path};
 use crate::text::quoted;
 
@@ -29,11 +26,11 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
     let is_small =
         |size: Option<Quantity>, mebibytes| size.is_some_and(|size| size < Quantity::mebibytes(mebibytes));
     let is_valid = |size: &Quantity| *size >= Quantity::units(1_000_000);
-    if is_small(quota(view).filter(is_valid), 32) {
+    if is_small(quota(view).amount().filter(is_valid), 32) {
         warnings
             .at(QUOTA, "spec.etcd.quota is less than 32Mi: etcd soon rejects all writes; did you mean Gi?");
     }
-    if is_small(capacity(view).filter(is_valid), 192) {
+    if is_small(capacity(view).amount().filter(is_valid), 192) {
         warnings.at(
             "spec.storageCapacity",
             "spec.storageCapacity is less than 192Mi, which etcd's WAL alone takes; did you mean Gi?",
@@ -105,7 +102,8 @@ fn unlikely_settings(view: &View<'_>, warnings: &mut WarningCollector) {
             "max-request-bytes is above etcd's advice of 10 MiB: one such request delays all others, and can cause an election",
         );
     }
-    let has_ecdsa_keys = view.client_tls().1.starts_with(SECURITY);
+    let has_ecdsa_keys =
+        matches!(view.tls(Port::Clients).source, Some(TlsSource::Automatic | TlsSource::Issued));
     if has_ecdsa_keys && cipher_suites(view).is_some_and(|suites| !suites.contains("ECDSA")) {
         warnings.at(
             format_args!("{SETTINGS}[{CIPHERS}]"),
@@ -119,7 +117,7 @@ fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
         for variable in list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT") {
             let is_small = go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
             if is_small
-                || quantity(at(variable.value, "valueFrom.resourceFieldRef.divisor"))
+                || Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"))
                     > Some(Quantity::units(1))
             {
                 warnings.at(variable.path, "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time; write a unit such as MiB, and no divisor");
@@ -136,7 +134,7 @@ fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
                 ),
             );
         }
-        if quantity(at(volume.value, "emptyDir.sizeLimit"))
+        if Quantity::of_json(at(volume.value, "emptyDir.sizeLimit"))
             .is_some_and(|size| size.is_positive() && size < Quantity::units(4096))
         {
             let field = format_args!("{}.emptyDir.sizeLimit", volume.path);
@@ -155,7 +153,7 @@ fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 fn privileged_ports(view: &View<'_>, warnings: &mut WarningCollector) {
-    let is_root = view.spec().is_some_and(|spec| spec.run_as_root.get() == Some(&true));
+    let is_root = view.spec().is_some_and(|spec| spec.run_as_root.is_true());
     let Some(etcd) = view.config().filter(|_| !is_root) else { return };
     for (name, port) in [
         ("serverPort", &etcd.server_port),
@@ -209,11 +207,8 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 pub(super) fn schedule_differs(view: &View<'_>, warnings: &mut WarningCollector) {
-    if !warnings.has_controller {
-        return;
-    }
-    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.schedule.text());
-    let window = window.map(|text| ("spec.maintenanceWindow.schedule", split_time_zone(text).1));
+    let window = view.spec().and_then(|spec| spec.maintenance_window.get()?.zone_and_schedule());
+    let window = window.map(|(_, text)| ("spec.maintenanceWindow.schedule", text));
     for (field, text) in schedules(view).chain(window) {
         if let Some(sentence) = Schedule::describe_difference(field, text) {
             warnings.at(field, sentence);
@@ -222,7 +217,7 @@ pub(super) fn schedule_differs(view: &View<'_>, warnings: &mut WarningCollector)
 }
 
 pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningCollector) {
-    if store(view).is_some_and(|store| store.provider.is_absent()) {
+    if view.store().is_some_and(|store| store.provider.is_absent()) {
         warnings
             .at(STORE, "spec.backup.store has no provider: no backups are taken; write one, such as \"aws\"");
     }

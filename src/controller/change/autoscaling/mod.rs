@@ -8,8 +8,9 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
 
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Plan, Progress};
-use crate::controller::render::{Target, default_resources};
+use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
+use crate::etcd::desired::default_resources;
 use crate::etcd::{Autoscaled, IntOrText, Text};
 use crate::member::Usage;
 

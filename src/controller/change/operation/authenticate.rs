@@ -7,9 +7,9 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
-use crate::controller::render::protection::binding_secret;
-use crate::controller::render::users::{declared, wanted_users};
+use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
+use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{Stage, State};
 use crate::member::security::PASSWORD;
 use crate::member::users::{Logins, Users};
@@ -117,12 +117,12 @@ impl Kind for SyncAuthentication {
             (Some(_), Some(Err(why))) => return failed(why),
             (Some(_), None) => return Next::Waits("there is no cluster yet".to_owned()),
             (Some(_), Some(Ok(revision)))
-                if observed.target.users.is_some() || !declared(&observed.etcd).is_empty() =>
+                if observed.target.users.is_some() || !observed.etcd.desired().users().is_empty() =>
             {
                 (revision.as_str(), Action::SyncUsers { revision: revision.clone() })
             }
             (Some(wanted), Some(Ok(revision))) => {
-                let application = PasswordRef::new(binding_secret(&observed.etcd), PASSWORD);
+                let application = PasswordRef::new(OwnSecret::Binding.name(&observed.etcd.name), PASSWORD);
                 (revision.as_str(), Action::EnableAuthentication { root: wanted.root.clone(), application })
             }
         };

@@ -9,8 +9,8 @@ use super::kind::{Entry, Fault, Kind, NOT_READY, Next};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
-use crate::controller::render::protection::{CA_KEY, Port, binding_secret, ca_secret};
 use crate::etcd::Operation;
+use crate::etcd::desired::{CA_KEY, OwnSecret, Port};
 use crate::etcd::operation::Stage;
 use crate::pki::cluster::Authority;
 
@@ -63,7 +63,7 @@ impl Kind for RotateCa {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        if !Port::ALL.iter().any(|port| port.has_own_ca(etcd)) {
+        if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
                 "{} has no CA of the controller: docs/clients.md says how to replace another one",
                 etcd.name
@@ -145,9 +145,9 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
     let (etcd, security) = (&observed.etcd, &observed.security);
     let Some(secrets) = Secrets::of(observed) else { return false };
     let is_used = |port: Port| {
-        let ca = authority(secrets.find(&ca_secret(etcd))?, port).filter(is_done)?;
+        let ca = authority(secrets.find(&etcd.desired().ca_secret())?, port).filter(is_done)?;
         let names = security.next.side(port).secrets().filter(|_| !security.is_switching(port))?;
-        let binding = (port == Port::Clients).then(|| binding_secret(etcd));
+        let binding = (port == Port::Clients).then(|| OwnSecret::Binding.name(&etcd.name));
         let mut all =
             [&names.server].into_iter().chain(&names.client).chain(&binding).map(|name| secrets.find(name));
         Some(all.all(|secret| {
@@ -158,5 +158,8 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
     };
     security.is_rolled_out
         && !security.changes_client_ca()
-        && Port::ALL.into_iter().filter(|port| port.has_own_ca(etcd)).all(|port| is_used(port) == Some(true))
+        && Port::ALL
+            .into_iter()
+            .filter(|port| etcd.desired().has_own_ca(*port))
+            .all(|port| is_used(port) == Some(true))
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use super::{Planner, data};
 use crate::controller::change::operation::Rotation;
 use crate::controller::observe::secrets::{authority, authority_keys};
-use crate::controller::render::protection::{Port, ca_secret};
 use crate::etcd::checks;
+use crate::etcd::desired::Port;
 use crate::pki::cluster::Authority;
 
 /// Type of that Secret.
@@ -24,7 +24,7 @@ pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
 impl Planner<'_> {
     /// Returns the CAs of peers and of clients, as they are after this plan.
     pub(super) fn authorities(&mut self) -> [Option<Authority>; 2] {
-        let name = ca_secret(&self.observed.etcd);
+        let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
         let all = Port::ALL.map(|port| {
@@ -53,7 +53,7 @@ impl Planner<'_> {
         stored: Option<Authority>,
     ) -> Option<Result<Authority, rcgen::Error>> {
         let (etcd, now) = (&self.observed.etcd, self.observed.now);
-        let (_, tls) = port.issuer(etcd).filter(|_| port.has_own_ca(etcd))?;
+        let (_, tls) = etcd.desired().issuer(port).filter(|_| etcd.desired().has_own_ca(port))?;
         let (title, life) = (format!("etcd {} CA", port.name()), lifetime(&tls.ca_lifetime, 30));
         let Some(stored) = stored else {
             // If the Secret was lost, members and clients still have certificates of the CA that it had.

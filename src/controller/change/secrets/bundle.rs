@@ -5,8 +5,8 @@ use jiff::SignedDuration;
 
 use super::{Planner, data};
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
-use crate::controller::render::protection::{CA_KEY, bundle_secret};
 use crate::controller::secret::Secret;
+use crate::etcd::desired::{CA_KEY, OwnSecret};
 use crate::pki::check::Pair;
 
 /// A certificate that expires this soon is replaced in any case.
@@ -15,7 +15,7 @@ const MARGIN: SignedDuration = SignedDuration::from_mins(10);
 impl Planner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.
     pub(super) fn bundle(&mut self, issued: &str) {
-        let (observed, name) = (self.observed, bundle_secret(&self.observed.etcd));
+        let (observed, name) = (self.observed, OwnSecret::PeerBundle.name(&self.observed.etcd.name));
         let Some(issued) = self.secrets.find(issued) else { return };
         let copy = self.secrets.find(&name);
         // Members that still mount the issued Secret may be split already.

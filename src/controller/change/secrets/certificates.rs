@@ -12,12 +12,11 @@ use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
-use crate::controller::render::protection::{CA_KEY, Issuer, Port};
-use crate::controller::render::users::{Binding, GATEWAY};
 use crate::controller::render::{BELONGS_TO, annotation, common_labels, members_service, owner, with};
 use crate::controller::secret::Data;
+use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
-use crate::member::security::ROOT;
+use crate::member::security::{APPLICATION, ROOT};
 use crate::pki::check::Pair;
 use crate::pki::cluster::{Authority, Subject};
 
@@ -34,7 +33,7 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
         let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
         let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
         return vec![(
-            "peer".to_owned(),
+            Holder::Peer.as_ref().to_owned(),
             subject("etcd-warden-peer", own.chain(further).map(canonical).collect()),
         )];
     }
@@ -52,16 +51,19 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
     let hosts = hosts.chain(["localhost", "127.0.0.1"].map(str::to_owned)).chain(tls.extra_names.clone());
     let mut all = vec![
         // Without a common name it is no user. etcd's gRPC proxy and JSON gateway need that to pass on their clients' tokens.
-        ("server".to_owned(), subject("", hosts.map(canonical).collect())),
-        ("agent".to_owned(), subject(ROOT, BTreeSet::new())),
+        (Holder::Server.as_ref().to_owned(), subject("", hosts.map(canonical).collect())),
+        (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
     ];
-    all.extend(Binding::all(etcd).map(|binding| (binding.part(), subject(binding.user, BTreeSet::new()))));
+    all.extend(
+        etcd.desired()
+            .bindings()
+            .map(|binding| (binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new()))),
+    );
     // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
     all.extend(
-        etcd.spec
-            .etcd
-            .enable_grpc_gateway
-            .then(|| (GATEWAY.to_owned(), subject("", ["gateway.invalid".to_owned()].into()))),
+        etcd.spec.etcd.enable_grpc_gateway.then(|| {
+            (Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into()))
+        }),
     );
     all
 }
@@ -73,11 +75,11 @@ fn canonical(host: String) -> String {
 
 /// Names the Certificates of cert-manager that an Etcd needs.
 pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
-    let named = Port::ALL.into_iter().filter_map(|port| Some((port, port.issuer(etcd)?)));
+    let named = Port::ALL.into_iter().filter_map(|port| Some((port, etcd.desired().issuer(port)?)));
     let named = named.filter(|(_, (issuer, _))| *issuer != Issuer::Controller);
     named
         .flat_map(|(port, (issuer, tls))| {
-            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(etcd, &part))
+            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(&etcd.name, &part))
         })
         .collect()
 }
@@ -90,11 +92,11 @@ impl Planner<'_> {
         authority: Option<&Authority>,
     ) -> BTreeMap<String, Data> {
         let (etcd, mut by_part) = (&self.observed.etcd, BTreeMap::new());
-        let Some((issuer, tls)) = port.issuer(etcd) else { return by_part };
+        let Some((issuer, tls)) = etcd.desired().issuer(port) else { return by_part };
         let bindings: BTreeMap<_, _> =
-            Binding::all(etcd).map(|binding| (binding.part(), binding.secret(etcd))).collect();
+            etcd.desired().bindings().map(|binding| (binding.holder(), binding.secret(&etcd.name))).collect();
         for (part, subject) in subjects(etcd, self.observed.target.pods, port, tls) {
-            let (name, binding) = (issuer.secret(etcd, &part), bindings.get(&part));
+            let (name, binding) = (issuer.secret(&etcd.name, &part), bindings.get(&part));
             let values = match issuer {
                 Issuer::CertManager(reference) => self.request(&name, &subject, reference, tls),
                 Issuer::Controller => authority

@@ -18,11 +18,12 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY, Secrets};
 use crate::controller::observe::security::ChangeoverStage;
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::protection::{CA_KEY, Port, binding_host, overlapping_cas, token_secret};
-use crate::controller::render::users::{Binding, GATEWAY};
+use crate::controller::render::protection::{binding_host, overlapping_cas};
+use crate::controller::render::users::binding_of_source;
 use crate::controller::secret::{Data, Secret};
-use crate::etcd::CLIENT_PORT;
+use crate::etcd::desired::{Binding, CA_KEY, Holder, OwnSecret, Port};
 use crate::member::Scheme;
+use crate::member::security::APPLICATION;
 use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY};
 use crate::pki::check::Pair;
 use crate::text::hexadecimal;
@@ -58,8 +59,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         planner.put(&place.secret, OPAQUE, data([(&place.key, &changeover.trusted)]));
     }
     planner.credentials();
-    for binding in Binding::all(&observed.etcd) {
-        planner.binding(&binding, &issued);
+    for binding in observed.etcd.desired().bindings() {
+        planner.binding(binding, &issued);
     }
     let working =
         (!planner.writes.is_empty()).then(|| Progress::Working("Secrets are being written".to_owned()));
@@ -116,7 +117,7 @@ impl Planner<'_> {
     /// Generates the key that signs tokens, and the password of root unless the spec names one.
     fn credentials(&mut self) {
         let (etcd, security) = (&self.observed.etcd, &self.observed.security);
-        let name = token_secret(etcd);
+        let name = OwnSecret::TokenKey.name(&etcd.name);
         let is_needed = security.wanted.authentication.is_some() || security.next.authentication.is_some();
         if let Some(key) = random::<32>().filter(|_| is_needed && self.value(&name, TOKEN_KEY).is_none()) {
             self.put(&name, OPAQUE, data([(TOKEN_KEY, &key)]));
@@ -139,7 +140,7 @@ impl Planner<'_> {
             .next
             .clients
             .secrets()
-            .filter(|_| !Port::Clients.has_own_ca(&self.observed.etcd));
+            .filter(|_| !self.observed.etcd.desired().has_own_ca(Port::Clients));
         let Some(trusted) = names.and_then(|names| self.value(&names.ca, &names.ca_key)) else {
             return false;
         };
@@ -154,15 +155,15 @@ impl Planner<'_> {
     }
 
     /// Plans the Secret for an application, given the issued certificates.
-    fn binding(&mut self, binding: &Binding<'_>, issued: &BTreeMap<String, Data>) {
+    fn binding(&mut self, binding: Binding<'_>, issued: &BTreeMap<String, Data>) {
         let (etcd, security) = (&self.observed.etcd, &self.observed.security);
-        let name = binding.secret(etcd);
+        let name = binding.secret(&etcd.name);
         let has_user = security.wanted.authentication.is_some() || security.next.authentication.is_some();
         let before = self.secrets.find(&name).filter(|secret| secret.etcd.is_some());
         if !has_user && etcd.spec.security.tls.is_none() && before.is_none() {
             return;
         }
-        let (host, port) = (binding_host(etcd), etcd.spec.etcd.client_port.unwrap_or(CLIENT_PORT));
+        let (host, port) = (binding_host(etcd), etcd.desired().client_port());
         let url = format!("{}://{host}:{port}", Scheme::with_tls(security.clients_use_tls()).name());
         let mut values = data([
             ("type", "etcd"),
@@ -176,7 +177,7 @@ impl Planner<'_> {
         let changeover = security.changeover.as_ref();
         let is_trusted = changeover
             .map_or_else(|| present.is_none() || present == wanted, |it| it.stage != ChangeoverStage::Trust);
-        match (issued.get(&binding.part()), present) {
+        match (issued.get(&binding.holder()), present) {
             // While other Secrets wait for their turn, applications need what works with the present ones.
             (Some(application), _) if is_trusted && !self.is_premature(application, before) => {
                 values.extend(application.clone());
@@ -184,7 +185,7 @@ impl Planner<'_> {
                 for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
                     values.extend(
                         issued
-                            .get(GATEWAY)
+                            .get(Holder::Gateway.as_ref())
                             .and_then(|gateway| Some((key.to_owned(), gateway.get(from)?.clone()))),
                     );
                 }
@@ -208,14 +209,14 @@ impl Planner<'_> {
         let of_source = || {
             let source = self
                 .secrets
-                .find(&binding.of_source(etcd)?)
+                .find(&binding_of_source(etcd, binding)?)
                 .filter(|source| source.etcd.is_some() && security.is_shared)?;
             self.value(&source.name, PASSWORD)
         };
         if let Some(password) =
             self.value(&name, PASSWORD).or_else(of_source).or_else(random::<16>).filter(|_| has_user)
         {
-            values.extend(data([("username", binding.user), (PASSWORD, &password)]));
+            values.extend(data([("username", binding.user.unwrap_or(APPLICATION)), (PASSWORD, &password)]));
         }
         self.put(&name, "servicebinding.io/etcd", values);
     }

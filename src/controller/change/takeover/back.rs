@@ -7,9 +7,8 @@ use super::{Stage, Takeover, interim_role, relabel, stage};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::LiveObject;
 use crate::controller::plan::{MergePatch, Write};
-use crate::controller::render::{
-    BELONGS_TO, COMPONENT, DRUID, MANAGED_BY, MANAGER, MEMBERS, members_service,
-};
+use crate::controller::render::{BELONGS_TO, DRUID, MANAGED_BY, MANAGER, members_service};
+use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::at;
 use crate::member::ClusterRecord;
 

@@ -8,11 +8,10 @@ use crate::controller::change::returning::of_member;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Pod;
 use crate::controller::plan::{Cost, MergePatch, Plan, Priority, Progress, Proposal, Write};
-use crate::controller::render::{
-    COMPONENT, Hold, MANAGED_BY, MANAGER, MEMBERS, Rendered, Target, render_for,
-};
+use crate::controller::render::{Hold, MANAGED_BY, MANAGER, Rendered, Target, render_for};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::TAKEOVER;
+use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::{at, items_of};
 use crate::member::{ClusterId, ClusterRecord};
 

@@ -10,8 +10,8 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::plan::{Mechanism, Plan, Progress};
-use crate::controller::render::protection::{Level, Port};
-use crate::controller::render::users::declared;
+use crate::controller::render::protection::Level;
+use crate::etcd::desired::Port;
 use crate::etcd::operation::Source;
 use crate::member::Authentication;
 
@@ -138,7 +138,7 @@ fn by_logins(observed: &Observed) -> Finding {
     });
     let is_outdated = match (&etcd.status.authentication_revision, &security.passwords) {
         (Some(applied), Some(Ok(wanted))) => applied != wanted,
-        _ => !declared(etcd).is_empty(),
+        _ => !etcd.desired().users().is_empty(),
     };
     match (rejected, security.is_shared) {
         (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),

@@ -15,7 +15,11 @@ const fn warnings(effect: Effect) -> &'static [&'static str] {
     match effect {
         Effect::Nothing | Effect::OfFields | Effect::OfParent | Effect::Immutable | Effect::Ignored(_) => &[],
         Effect::Ineffective => &["change-ignored"],
-        Effect::Restart | Effect::Autoscaling => &["restart"],
+        Effect::Restart
+        | Effect::RestartWithBackups
+        | Effect::RestartWithOthers
+        | Effect::Resize
+        | Effect::Autoscaling => &["restart"],
         Effect::MembersLeave => &["scale-in", "leave-source"],
         Effect::VolumesDeleted => &["volumes-replaced"],
         Effect::BackupsDeleted => &["backups-deleted"],

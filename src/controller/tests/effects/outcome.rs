@@ -5,8 +5,9 @@ use std::collections::BTreeSet;
 use super::super::*;
 use super::cluster::Cluster;
 use crate::controller::render::POD_HASH;
-use crate::controller::render::protection::{Certificates, Level, Port, Protection, SecretNames, Side};
+use crate::controller::render::protection::{Level, Protection, Side};
 use crate::etcd::checks::Duration;
+use crate::etcd::desired::{Certificates, Port, SecretNames};
 use crate::member::format::decode;
 use crate::pki::check::Pair;
 

@@ -5,6 +5,7 @@ use super::fragments::{
     ADVERTISED, BOOTSTRAP, has, has_tls, matches, not_joining, same_urls, takes_members_out, urls_within,
 };
 use super::{Validation, literal};
+use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, CLIENT_PORT, PEER_PORT};
 
 pub(super) fn validations() -> Vec<Validation> {
@@ -130,8 +131,7 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
         };
         format!("{} == {}", port_of("self"), port_of("oldSelf"))
     };
-    let presence =
-        |name: &str| format!("{} == {}", has_tls("self.spec", name), has_tls("oldSelf.spec", name));
+    let presence = |port| format!("{} == {}", has_tls("self.spec", port), has_tls("oldSelf.spec", port));
     let same = |path: &str| {
         let (new, old) = (has("self", path), has("oldSelf", path));
         format!("{new} == {old} && (!{new} || self.{path} == oldSelf.{path})")
@@ -139,8 +139,8 @@ fn bootstrap_settings_frozen() -> Vec<Validation> {
     [
         (".spec.etcd.serverPort", "the port can't change", port("serverPort", PEER_PORT)),
         (".spec.etcd.clientPort", "the port can't change", port("clientPort", CLIENT_PORT)),
-        (".spec.etcd.peerUrlTls", "TLS can't be switched on or off", presence("peerUrlTls")),
-        (".spec.etcd.clientUrlTls", "TLS can't be switched on or off", presence("clientUrlTls")),
+        (".spec.etcd.peerUrlTls", "TLS can't be switched on or off", presence(Port::Peers)),
+        (".spec.etcd.clientUrlTls", "TLS can't be switched on or off", presence(Port::Clients)),
         (".spec.etcd.additionalAdvertisePeerURLs", "the URLs can't change", same_advertised()),
         (
             ".spec.etcd.additionalAdvertisedURLs.peerURLs",

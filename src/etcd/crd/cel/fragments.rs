@@ -5,6 +5,7 @@
 //! iterate over.
 
 use super::literal;
+use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE};
 
 /// The path of the existing cluster.
@@ -90,10 +91,14 @@ pub(super) fn unchanged(path: &str) -> String {
     )
 }
 
-/// Returns the condition that a spec asks for TLS at the port of `peerUrlTls` or `clientUrlTls`.
-pub(super) fn has_tls(spec: &str, own: &str) -> String {
-    let automatic = own.replace("UrlTls", "AutoTLS");
-    format!(
-        "({spec}.?etcd.?{own}.hasValue() || {spec}.?security.?tls.hasValue() || {spec}.?security.?{automatic}.orValue(false))"
-    )
+/// Returns the path of a field that gives a port TLS, from the spec on.
+pub(super) fn tls_field(port: Port, source: TlsSource) -> &'static str {
+    port.field(source).trim_start_matches("spec.")
+}
+
+/// Returns the condition that a spec asks for TLS at a port.
+pub(super) fn has_tls(spec: &str, port: Port) -> String {
+    let [own, issued, automatic] = [TlsSource::Own, TlsSource::Issued, TlsSource::Automatic]
+        .map(|source| format!("{spec}.?{}", tls_field(port, source).replace('.', ".?")));
+    format!("({own}.hasValue() || {issued}.hasValue() || {automatic}.orValue(false))")
 }

@@ -1,7 +1,10 @@
 //! CEL rules about URLs: those of the existing cluster, and the further peer URLs of the Etcd's own members.
 
-use super::fragments::{ADVERTISED, has, has_tls, is_plain, matches, quoted, unchanged, with_plain};
+use super::fragments::{
+    ADVERTISED, has, has_tls, is_plain, matches, quoted, tls_field, unchanged, with_plain,
+};
 use super::{Reason, Validation, literal};
+use crate::etcd::desired::{Port, TlsSource};
 
 const MEMBERS: &str = "spec.etcd.bootstrapWithExistingCluster.members";
 
@@ -115,21 +118,21 @@ fn schemes() -> [Validation; 3] {
     [
         scheme(
             "bootstrap-peer-url-scheme",
-            "peerUrlTls",
+            Port::Peers,
             "etcd.bootstrapWithExistingCluster.members",
             ".etcd.bootstrapWithExistingCluster.members",
             |list, test| format!("{list}.all(m, !has(m.peerUrls) || m.peerUrls.all(u, {test}))"),
         ),
         scheme(
             "bootstrap-client-endpoint-scheme",
-            "clientUrlTls",
+            Port::Clients,
             "etcd.bootstrapWithExistingCluster.clientEndpoints",
             ".etcd.bootstrapWithExistingCluster.clientEndpoints",
             |list, test| format!("{list}.all(u, {test})"),
         ),
         scheme(
             "advertise-peer-urls",
-            "peerUrlTls",
+            Port::Peers,
             "etcd.additionalAdvertisePeerURLs",
             ".etcd.additionalAdvertisePeerURLs",
             |list, test| format!("{list}.all(m, !has(m.urls) || m.urls.all(u, {test}))"),
@@ -141,25 +144,26 @@ fn schemes() -> [Validation; 3] {
 /// list.
 fn scheme(
     rule: &'static str,
-    tls: &str,
+    port: Port,
     list: &str,
     field: &'static str,
     every: fn(&str, &str) -> String,
 ) -> Validation {
-    let (has_tls, before) = (has_tls("self", tls), has_tls("oldSelf.value()", tls));
+    let (has_tls, before) = (has_tls("self", port), has_tls("oldSelf.value()", port));
+    let own = tls_field(port, TlsSource::Own);
     // Another rule reports URLs that can't be parsed.
     let fits =
         format!("!{} || {} == {has_tls}", matches("u", "^(?i)https?://"), matches("u", "^(?i)https://"));
     let stored = format!("({before} == {has_tls} && {})", unchanged(list));
-    let either = if tls == "clientUrlTls" {
+    let either = if port == Port::Clients {
         format!("({has_tls} && self.?security.?plainClients.orValue(false)) || ")
     } else {
         String::new()
     };
     let remedy = |is: &str, with: &str, scheme: &str, then: &str| {
         literal(&format!(
-            "spec.etcd.{tls} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
-             spec.etcd.{tls}"
+            "spec.{own} {is} set, so etcd connects {with} TLS: write \"{scheme}://\" in every URL, or {then} \
+             spec.{own}"
         ))
     };
     Validation::new(
@@ -172,7 +176,7 @@ fn scheme(
         ),
         format!(
             "({} ? {} : {has_tls} ? {} : {})",
-            has("self", &format!("etcd.{tls}")),
+            has("self", own),
             remedy("is", "with", "https", "remove"),
             literal("spec.security asks for TLS: write \"https://\" in every URL"),
             remedy("is not", "without", "http", "set")

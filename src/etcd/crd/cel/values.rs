@@ -2,21 +2,54 @@
 
 use super::fragments::{has, matches, quoted};
 use super::{Reason, Validation, literal};
-use crate::etcd::checks::{PROVIDERS, schedule_pattern};
-use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT};
+use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
+use crate::etcd::json::declaration::Check;
+use crate::etcd::resource::backup::BACKUP_PORT;
+use crate::etcd::resource::config::{CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT};
+use crate::etcd::resource::declared::declared;
+use crate::etcd::store_type::StoreType;
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
-    all.extend(ports());
-    all.extend(QUANTITIES.iter().map(|path| quantity(path)));
-    all.extend(sizes());
-    all.extend(NUMBERS.iter().map(|path| number(path)));
-    all.extend(DURATIONS.iter().map(|path| duration(path, false)));
-    all.extend(DURATIONS_OR_OFF.iter().map(|path| duration(path, true)));
-    all.extend(SCHEDULES.iter().map(|path| schedule(path)));
-    all.extend([auto_compaction_required(), auto_compaction(), auto_compaction_range(), backup_periods()]);
+    all.extend(["spec.etcd.serverPort", "spec.etcd.clientPort", "spec.etcd.wrapperPort"].map(free_port));
+    for field in declared() {
+        all.extend(field.check.map(|check| of_field(check, &field.path)).unwrap_or_default());
+    }
+    all.extend([different_ports(), auto_compaction_required(), auto_compaction(), auto_compaction_range()]);
+    all.push(backup_periods());
     all.extend(backup_store());
     all
+}
+
+/// Returns the rules that do what the declared check of a field does.
+fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
+    match check {
+        Check::ports => vec![port(path)],
+        Check::numbers => vec![number(path)],
+        Check::quantities => vec![quantity(path)],
+        Check::storage_capacity => vec![quantity(path), too_small(path)],
+        Check::quota => vec![quantity(path), too_small(path), too_large(path)],
+        Check::durations => vec![duration(path, false)],
+        Check::durations_or_off => vec![duration(path, true)],
+        Check::durations_with_days => vec![duration_with_days(path)],
+        Check::schedules => vec![schedule(path)],
+        Check::own_schedules => vec![own_schedule(path)],
+        Check::provider => vec![provider(path)],
+        Check::container => vec![container(path)],
+        Check::endpoint_override => vec![endpoint(path)],
+        // The schema lists the values of these.
+        Check::auto_compaction_mode
+        | Check::compression_policy
+        | Check::freelist_type
+        | Check::garbage_collection_policy
+        | Check::metrics
+        | Check::traffic_distribution => Vec::new(),
+    }
+}
+
+/// Returns a rule about a text. Its message shows the text, followed by `fault`.
+fn about_text(rule: &'static str, path: &'static str, expression: String, fault: &str) -> Validation {
+    Validation::new(rule, path, expression, format!("{} + {}", quoted("self"), literal(fault)))
 }
 
 /// Checks that each reference to a Secret has a name. Where it can, the schema checks which references are required.
@@ -56,29 +89,14 @@ fn tls_secret_refs() -> Vec<Validation> {
     all
 }
 
-fn ports() -> Vec<Validation> {
-    let range = |path| {
-        Validation::new(
-            "ports",
-            path,
-            "self >= 1 && self <= 65535",
-            literal("a port is 1 to 65535; write one, or remove the field for the default"),
-        )
-    };
-    let free = |path| {
-        let message = format!("etcd's metrics have port {METRICS_PORT}; write another");
-        Validation::new("ports", path, format!("self != {METRICS_PORT}"), literal(&message))
-    };
-    vec![
-        free("spec.etcd.serverPort"),
-        free("spec.etcd.clientPort"),
-        free("spec.etcd.wrapperPort"),
-        range("spec.etcd.serverPort"),
-        range("spec.etcd.clientPort"),
-        range("spec.etcd.wrapperPort"),
-        range("spec.backup.port"),
-        different_ports(),
-    ]
+fn port(path: &'static str) -> Validation {
+    let message = literal("a port is 1 to 65535; write one, or remove the field for the default");
+    Validation::new("ports", path, "self >= 1 && self <= 65535", message)
+}
+
+fn free_port(path: &'static str) -> Validation {
+    let message = format!("etcd's metrics have port {METRICS_PORT}; write another");
+    Validation::new("ports", path, format!("self != {METRICS_PORT}"), literal(&message))
 }
 
 /// Checks that all ports differ, including defaults. Another rule reports invalid ports.
@@ -110,9 +128,6 @@ fn different_ports() -> Validation {
     .seeing_the_old()
 }
 
-const QUANTITIES: [&str; 3] =
-    ["spec.storageCapacity", "spec.etcd.quota", "spec.backup.deltaSnapshotMemoryLimit"];
-
 fn quantity(path: &'static str) -> Validation {
     Validation::new(
         "quantities",
@@ -126,28 +141,22 @@ fn quantity(path: &'static str) -> Validation {
     )
 }
 
-/// Checks the bounds of the database and its volume, if they are numbers. For texts, which have no maximum length, that
+/// Checks a bound of the database or its volume, if the size is a number. For texts, which have no maximum length, that
 /// would exceed the API server's cost limit. Another rule reports what isn't above 0.
-fn sizes() -> Vec<Validation> {
-    let outside = |path, is_outside: &str, message| {
-        Validation::new("quantities", path, format!("type(self) != int || !({is_outside})"), literal(message))
-    };
-    let small = |path| {
-        let message =
-            "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi";
-        outside(path, "int(self) > 0 && int(self) < 1000000", message)
-    };
-    let message = "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
-    let large = outside("spec.etcd.quota", &format!("int(self) > {}", 16_u64 << 40), message);
-    vec![small("spec.storageCapacity"), small("spec.etcd.quota"), large]
+fn size(path: &'static str, is_outside: &str, message: &str) -> Validation {
+    Validation::new("quantities", path, format!("type(self) != int || !({is_outside})"), literal(message))
 }
 
-const NUMBERS: [&str; 4] = [
-    "spec.etcd.snapshotCount",
-    "spec.backup.maxBackupsLimitBasedGC",
-    "spec.backup.snapshotCompaction.eventsThreshold",
-    "spec.backup.snapshotCompaction.triggerFullSnapshotThreshold",
-];
+fn too_small(path: &'static str) -> Validation {
+    let message =
+        "is less than a megabyte, too little for etcd: write more, with a unit, such as 8Gi or 512Mi";
+    size(path, "int(self) > 0 && int(self) < 1000000", message)
+}
+
+fn too_large(path: &'static str) -> Validation {
+    let message = "is above 16Ti, and etcd maps its whole quota into memory: write a size such as 8Gi";
+    size(path, &format!("int(self) > {}", 16_u64 << 40), message)
+}
 
 fn number(path: &'static str) -> Validation {
     Validation::new(
@@ -158,18 +167,6 @@ fn number(path: &'static str) -> Validation {
     )
 }
 
-const DURATIONS: [&str; 5] = [
-    "spec.etcd.etcdDefragTimeout",
-    "spec.etcd.heartbeatDuration",
-    "spec.backup.etcdSnapshotTimeout",
-    "spec.backup.leaderElection.reelectionPeriod",
-    "spec.backup.leaderElection.etcdConnectionTimeout",
-];
-const DURATIONS_OR_OFF: [&str; 3] = [
-    "spec.backup.garbageCollectionPeriod",
-    "spec.backup.deltaSnapshotPeriod",
-    "spec.backup.deltaSnapshotRetentionPeriod",
-];
 /// Matches durations of more than a century.
 const TOO_LONG: &str = r"(^|[a-zµ])0*[1-9]([0-9]{6,}(\.[0-9]+)?h|[0-9]{8,}(\.[0-9]+)?m([^s]|$)|[0-9]{9,}(\.[0-9]+)?s|[0-9]{12,}(\.[0-9]+)?ms|[0-9]{15,}(\.[0-9]+)?[uµ]s|[0-9]{18,}(\.[0-9]+)?ns)";
 const DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
@@ -180,37 +177,31 @@ fn duration(path: &'static str, zero: bool) -> Validation {
     // A text without any digit from 1 to 9 is a duration of 0.
     let expression = if zero { shape } else { format!("{shape} && self.matches('[1-9]')") };
     let above = if zero { "" } else { " above 0" };
-    Validation::new(
-        "durations",
-        path,
-        expression,
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(&format!(
-                " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \
-                 \"1h30m\" (a day is \"24h\")"
-            ))
-        ),
-    )
+    let fault = format!(
+        " is no duration{above}: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \"1h30m\" \
+         (a day is \"24h\")"
+    );
+    about_text("durations", path, expression, &fault)
 }
 
-const SCHEDULES: [&str; 2] = ["spec.etcd.defragmentationSchedule", "spec.backup.fullSnapshotSchedule"];
+fn duration_with_days(path: &'static str) -> Validation {
+    let shape = matches("self", r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d))+$");
+    let too_long = matches("self", &format!("{TOO_LONG}|(^|[a-zµ])0*[1-9][0-9]{{5,}}(\\.[0-9]+)?d"));
+    let fault =
+        " is no duration above 0: write numbers with the units s, m, h or d, such as \"90d\" or \"1h30m\"";
+    about_text("durations", path, format!("{shape} && !{too_long} && self.matches('[1-9]')"), fault)
+}
 
 fn schedule(path: &'static str) -> Validation {
-    Validation::new(
-        "schedules",
-        path,
-        format!("self.matches({})", literal(&schedule_pattern())),
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(
-                " is no schedule: write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
-                 a-b, a/step or */step, such as \"0 */24 * * *\""
-            )
-        ),
-    )
+    let fault = " is no schedule: write minute, hour, day of month, month and day of week (1-7), each as *, a number, \
+                 a-b, a/step or */step, such as \"0 */24 * * *\"";
+    about_text("schedules", path, matches("self", &schedule_pattern()), fault)
+}
+
+fn own_schedule(path: &'static str) -> Validation {
+    let fault =
+        " is no schedule: write minute, hour, day of month, month and day of week, such as \"0 3 * * 1-5\"";
+    about_text("schedules", path, matches("self", &own_schedule_pattern()), fault)
 }
 
 /// The condition that the mode is `revision`.
@@ -295,13 +286,13 @@ fn backup_periods() -> Validation {
     .seeing_the_old()
 }
 
-fn backup_store() -> Vec<Validation> {
-    let providers: Vec<String> = PROVIDERS.iter().map(|provider| literal(provider)).collect();
-    vec![
+fn backup_store() -> [Validation; 2] {
+    let local = providers(|kind| kind == StoreType::Local);
+    [
         Validation::new(
             "backup-store",
             "spec.backup.store",
-            "!has(self.provider) || self.provider in ['Local', 'local'] || has(self.container)",
+            format!("!has(self.provider) || self.provider in {local} || has(self.container)"),
             literal("write the bucket of the backups"),
         )
         .at(".container")
@@ -309,44 +300,31 @@ fn backup_store() -> Vec<Validation> {
         Validation::new(
             "backup-store",
             "spec.backup.store.prefix",
-            format!("!self.matches({})", literal(r"(^|/)\.\.(/|$)")),
+            format!("!{}", matches("self", r"(^|/)\.\.(/|$)")),
             literal("a path in a store has no \"..\": remove it"),
         ),
-        Validation::new(
-            "backup-store",
-            "spec.backup.store.provider",
-            format!("self in [{}]", providers.join(", ")),
-            format!(
-                "{} + {}",
-                quoted("self"),
-                literal(&format!(" is no provider: write one of {}", PROVIDERS.join(", ")))
-            ),
-        ),
-        Validation::new(
-            "backup-store",
-            "spec.backup.store.container",
-            format!("self.matches({})", literal("^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$")),
-            format!(
-                "{} + {}",
-                quoted("self"),
-                literal(
-                    " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending \
-                     with a letter or a digit"
-                )
-            ),
-        ),
-        Validation::new(
-            "backup-store",
-            "spec.backup.store.endpointOverride",
-            format!("self.matches({})", literal(r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$")),
-            format!(
-                "{} + {}",
-                quoted("self"),
-                literal(
-                    " is no address of a store: write an http or https URL with a host, such as \
-                     \"https://minio.example:9000\""
-                )
-            ),
-        ),
     ]
+}
+
+/// Returns the list of the providers whose type is one of these.
+fn providers(is_listed: fn(StoreType) -> bool) -> String {
+    let literals: Vec<String> = StoreType::providers(is_listed).into_iter().map(literal).collect();
+    format!("[{}]", literals.join(", "))
+}
+
+fn provider(path: &'static str) -> Validation {
+    let fault = format!(" is no provider: write one of {}", StoreType::providers(|_| true).join(", "));
+    about_text("backup-store", path, format!("self in {}", providers(|_| true)), &fault)
+}
+
+fn container(path: &'static str) -> Validation {
+    let fault = " is no container's name: write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a \
+                 letter or a digit";
+    about_text("backup-store", path, matches("self", "^[A-Za-z0-9][A-Za-z0-9._-]{1,61}[A-Za-z0-9]$"), fault)
+}
+
+fn endpoint(path: &'static str) -> Validation {
+    let url = matches("self", r"^(?i:https?)://[^/?#\s[:cntrl:]]+[^\s[:cntrl:]]*$");
+    let fault = " is no address of a store: write an http or https URL with a host, such as \"https://minio.example:9000\"";
+    about_text("backup-store", path, url, fault)
 }

@@ -1,0 +1,162 @@
+//! What the members' pods get of a spec, and which specs give the same pods.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use k8s_openapi::api::core::v1::ResourceRequirements;
+use k8s_openapi::apimachinery::pkg::api::resource;
+use serde_json::{Map, Value};
+
+use super::meaning::Desired;
+use super::names::member_labels;
+use crate::etcd::checks::Quantity;
+use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
+use crate::etcd::json::scalar::IntOrText;
+use crate::etcd::operator::Operator;
+use crate::etcd::resource::object::{OwnedPullSecret, OwnedSpec};
+
+/// Resources of a container that can be changed while it runs.
+pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
+
+/// A container whose resources the spec names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Container {
+    Etcd,
+    Backup,
+}
+
+/// What the init container takes over from etcd's. A `ResourceQuota` demands a kind of limit of every container, and a pod is
+/// `Guaranteed` only if every container is.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct InitSizing<'a> {
+    /// The resources that have a limit.
+    pub(crate) limited: Vec<&'a str>,
+    /// Whether as much CPU and memory is requested as the limits allow.
+    pub(crate) is_guaranteed: bool,
+}
+
+impl<'a> Desired<'a> {
+    /// Returns the user's labels together with those by which the pods are selected.
+    pub(crate) fn pod_labels(self) -> BTreeMap<String, String> {
+        let own =
+            member_labels(self.name, Operator::Warden).map(|(key, value)| (key.to_owned(), value.to_owned()));
+        self.spec.labels.clone().into_iter().chain(own).collect()
+    }
+
+    /// Returns the `ServiceAccount` that the spec names.
+    pub(crate) fn account(self) -> Option<&'a str> {
+        self.spec.service_account_name.as_deref().filter(|name| !name.is_empty())
+    }
+
+    pub(crate) fn pull_secrets(self) -> BTreeSet<&'a String> {
+        self.spec
+            .image_pull_secrets
+            .iter()
+            .map(|secret| &secret.name)
+            .filter(|name| !name.is_empty())
+            .collect()
+    }
+
+    /// Returns the further volumes that the API server accepts.
+    pub(crate) fn volumes(self) -> impl Iterator<Item = Value> {
+        self.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none()).map(as_stored)
+    }
+
+    pub(crate) fn resources(self, container: Container) -> ResourceRequirements {
+        let written = match container {
+            Container::Etcd => &self.spec.etcd.resources,
+            Container::Backup => &self.spec.backup.resources,
+        };
+        written.clone().unwrap_or_else(default_resources)
+    }
+
+    pub(crate) fn init_sizing(self) -> InitSizing<'a> {
+        let resources = self.spec.etcd.resources.as_ref();
+        let limits = resources.and_then(|all| all.limits.as_ref());
+        let requests = resources.and_then(|all| all.requests.as_ref());
+        let size = |sizes: Option<&BTreeMap<String, resource::Quantity>>, name: &str| {
+            Quantity::read(&sizes?.get(name)?.0)
+        };
+        let is_at_limit = |name| {
+            size(limits, name)
+                .is_some_and(|limit| size(requests, name).is_none_or(|request| request == limit))
+        };
+        InitSizing {
+            limited: limits.into_iter().flatten().map(|(name, _)| name.as_str()).collect(),
+            is_guaranteed: RESIZABLE.into_iter().all(is_at_limit),
+        }
+    }
+
+    /// Returns the spec with each field replaced by what it means. Two values of a field give the same pods if they are equal then.
+    pub(crate) fn normalized(self) -> OwnedSpec {
+        let mut spec = self.spec.clone();
+        spec.labels = self.pod_labels();
+        spec.service_account_name = self.account().map(str::to_owned);
+        let pull_secrets = self.pull_secrets().into_iter().cloned();
+        spec.image_pull_secrets = pull_secrets.map(|name| OwnedPullSecret { name }).collect();
+        spec.volumes = self.volumes().collect();
+        spec.shared_config.auto_compaction_mode = Some(self.compaction_mode().to_owned());
+        spec.shared_config.auto_compaction_retention = Some(self.compaction_retention().to_owned());
+
+        let etcd = &mut spec.etcd;
+        let bytes = self.quota().and_then(Quantity::rounded_up).and_then(|bytes| bytes.try_into().ok());
+        etcd.quota = bytes.map(IntOrText::Int).unwrap_or_default();
+        etcd.client_port = Some(self.client_port());
+        etcd.wrapper_port = Some(self.readiness_port());
+        etcd.settings = self.settings();
+        etcd.env = variables(&etcd.env);
+        etcd.volume_mounts = mounts(&etcd.volume_mounts);
+
+        let backup = &mut spec.backup;
+        backup.delta_snapshot_retention_period = Some(self.wal_retention(Operator::Warden).to_owned());
+        backup.garbage_collection_period = self.keeps_all_backups().then(|| "0s".to_owned());
+        backup.env = variables(&backup.env);
+        backup.volume_mounts = mounts(&backup.volume_mounts);
+        spec
+    }
+}
+
+/// Returns the resources of a container for which the spec names none. They are etcd-druid's.
+pub(crate) fn default_resources() -> ResourceRequirements {
+    let requests = [("cpu", "50m"), ("memory", "128Mi")]
+        .map(|(name, size)| (name.to_owned(), resource::Quantity(size.to_owned())));
+    ResourceRequirements { requests: Some(requests.into()), ..ResourceRequirements::default() }
+}
+
+/// Reduces the `resources` of a container to the sizes that are [`RESIZABLE`], or to all others.
+pub(crate) fn keep_sizes(resources: &mut Value, resizable: bool) {
+    let Some(resources) = resources.as_object_mut() else { return };
+    for sizes in resources.values_mut().filter_map(Value::as_object_mut) {
+        sizes.retain(|name, _| RESIZABLE.contains(&name.as_str()) == resizable);
+    }
+    resources.retain(|_, sizes| sizes.as_object().is_none_or(|sizes| !sizes.is_empty()));
+}
+
+/// Returns the further variables that a container gets. Of two with one name the last counts, as in Kubernetes.
+pub(crate) fn variables<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
+    last_of_each("name", wanted.into_iter().filter(|variable| reserved_variable(variable).is_none()))
+}
+
+/// Returns the further mounts that a container gets. Of two at one path the last counts.
+pub(crate) fn mounts<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Value> {
+    last_of_each("mountPath", wanted.into_iter().filter(|mount| reserved_mount(mount).is_none()))
+}
+
+fn last_of_each<'v>(key: &str, entries: impl Iterator<Item = &'v Value>) -> Vec<Value> {
+    let (entries, mut later) = (Vec::from_iter(entries), BTreeSet::new());
+    let last = entries.into_iter().rev().filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
+    let mut all: Vec<Value> = last.map(as_stored).collect();
+    all.reverse();
+    all
+}
+
+/// Removes the values that the API server doesn't store.
+fn as_stored(value: &Value) -> Value {
+    match value {
+        Value::Array(items) => items.iter().map(as_stored).collect(),
+        Value::Object(fields) => {
+            let set = fields.iter().filter(|(_, value)| **value != false && **value != "");
+            set.map(|(key, value)| (key.clone(), as_stored(value))).collect::<Map<_, _>>().into()
+        }
+        other => other.clone(),
+    }
+}

@@ -1,0 +1,119 @@
+//! The names of the Secrets that the controller writes.
+
+use strum::{AsRefStr, EnumIter, IntoEnumIterator as _};
+
+use super::meaning::Desired;
+use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
+use crate::etcd::users::{OwnedUser, USERS_MAX, faults};
+
+/// A Secret of an Etcd, apart from those with a certificate and the one with the CAs.
+#[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
+#[strum(serialize_all = "kebab-case")]
+pub(crate) enum OwnSecret {
+    /// The generated password of root.
+    Root,
+    /// The key that signs tokens.
+    TokenKey,
+    /// What applications connect with.
+    Binding,
+    /// The peers' certificate of cert-manager, with all CAs that they trust for now.
+    PeerBundle,
+    /// The former and the new CA of the client port, while they overlap.
+    ClientBundle,
+}
+
+impl OwnSecret {
+    pub(crate) fn name(self, etcd: &str) -> String {
+        format!("{etcd}-{}", self.as_ref())
+    }
+}
+
+/// Who has an issued certificate. Its name is a part of that of the Secret.
+#[derive(Clone, Copy, Debug, AsRefStr, EnumIter)]
+#[strum(serialize_all = "kebab-case")]
+pub(crate) enum Holder {
+    Peer,
+    Server,
+    Agent,
+    App,
+    /// A client of the JSON gateway.
+    Gateway,
+}
+
+/// Who issues the certificates of a port.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Issuer<'a> {
+    Controller,
+    CertManager(&'a OwnedIssuerRef),
+}
+
+impl Issuer<'_> {
+    /// Returns the name of the Secret with a holder's certificate. The two issuers never write the same one.
+    pub(crate) fn secret(self, etcd: &str, holder: impl AsRef<str>) -> String {
+        format!("{etcd}-{}-{}", holder.as_ref(), if self == Self::Controller { "tls" } else { "cert" })
+    }
+}
+
+/// A Secret for an application.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Binding<'a> {
+    /// The declared user. `None` for the one with all keys.
+    pub(crate) user: Option<&'a str>,
+}
+
+impl<'a> Binding<'a> {
+    pub(crate) fn of(user: &'a OwnedUser) -> Self {
+        Self { user: Some(&user.name) }
+    }
+
+    pub(crate) fn secret(self, etcd: &str) -> String {
+        self.with_user(&OwnSecret::Binding.name(etcd))
+    }
+
+    /// Names the holder of its certificate.
+    pub(crate) fn holder(self) -> String {
+        self.with_user(Holder::App.as_ref())
+    }
+
+    fn with_user(self, stem: &str) -> String {
+        self.user.map_or_else(|| stem.to_owned(), |user| format!("{stem}-{user}"))
+    }
+}
+
+impl<'a> Desired<'a> {
+    /// Returns the name of the Secret with the CAs.
+    pub(crate) fn ca_secret(self) -> String {
+        let named = self.spec.security.tls.as_ref().and_then(|tls| tls.ca_secret_name.clone());
+        named.unwrap_or_else(|| format!("{}-ca", self.name))
+    }
+
+    /// Returns the Secret and the key with the password of root, if authentication is wanted.
+    pub(crate) fn root_password(self) -> Option<(String, &'a str)> {
+        let authentication = self.spec.security.authentication.as_ref();
+        let named = self.spec.etcd.auth_secret_ref.as_ref().map(|secret| secret.name.clone());
+        let secret = named.or_else(|| authentication.map(|_| OwnSecret::Root.name(self.name)))?;
+        Some((secret, authentication.map_or(DEFAULT_PASSWORD_KEY, |wanted| &wanted.password_key)))
+    }
+
+    /// Lists the binding for all keys, and those of the declared users whose entries are valid.
+    pub(crate) fn bindings(self) -> impl Iterator<Item = Binding<'a>> {
+        let faults = faults(self.users());
+        let users = self.users().iter().enumerate().take(USERS_MAX);
+        let valid = users.filter(move |(index, _)| faults.iter().all(|fault| fault.entry != *index));
+        std::iter::once(Binding { user: None }).chain(valid.map(|(_, user)| Binding::of(user)))
+    }
+
+    /// Lists all Secrets that the controller writes for this or a later spec with these users, except the one with the CAs.
+    pub(crate) fn own_secrets(self) -> Vec<String> {
+        let any = OwnedIssuerRef::default();
+        let cert_manager = Issuer::CertManager(&any);
+        let mut all: Vec<String> = OwnSecret::iter().map(|secret| secret.name(self.name)).collect();
+        for holder in Holder::iter() {
+            all.extend([Issuer::Controller, cert_manager].map(|issuer| issuer.secret(self.name, holder)));
+        }
+        for binding in self.bindings() {
+            all.extend([binding.secret(self.name), cert_manager.secret(self.name, binding.holder())]);
+        }
+        all
+    }
+}

@@ -1,0 +1,173 @@
+//! Which field gives a port its certificates, and in which Secrets they are.
+
+use serde::{Deserialize, Serialize};
+
+use super::meaning::Desired;
+use super::secrets::{Holder, Issuer, OwnSecret};
+use crate::etcd::resource::config::OwnedTls;
+use crate::etcd::resource::security::OwnedIssuedTls;
+
+/// Key of the CA certificate in a Secret, unless the spec names another.
+pub(crate) const CA_KEY: &str = "ca.crt";
+
+/// One of the two ports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Port {
+    Peers,
+    Clients,
+}
+
+/// The kinds of fields that give a port TLS.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum TlsSource {
+    /// The user's own Secrets.
+    Own,
+    /// Each member signs its own certificate.
+    Automatic,
+    /// The controller or cert-manager issues the certificates.
+    Issued,
+}
+
+impl TlsSource {
+    /// Returns the one that takes precedence among those that a spec has.
+    pub(crate) fn choose(is_set: impl Fn(Self) -> bool) -> Option<Self> {
+        [Self::Own, Self::Automatic, Self::Issued].into_iter().find(|source| is_set(*source))
+    }
+}
+
+impl Port {
+    pub(crate) const ALL: [Self; 2] = [Self::Peers, Self::Clients];
+
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Peers => "peers",
+            Self::Clients => "clients",
+        }
+    }
+
+    /// Returns the path of one of the fields that give it TLS.
+    pub(crate) const fn field(self, source: TlsSource) -> &'static str {
+        match (source, self) {
+            (TlsSource::Own, Self::Peers) => "spec.etcd.peerUrlTls",
+            (TlsSource::Own, Self::Clients) => "spec.etcd.clientUrlTls",
+            (TlsSource::Automatic, Self::Peers) => "spec.security.peerAutoTLS",
+            (TlsSource::Automatic, Self::Clients) => "spec.security.clientAutoTLS",
+            (TlsSource::Issued, _) => "spec.security.tls",
+        }
+    }
+
+    /// Returns the path of the field with its issuer of cert-manager.
+    pub(crate) const fn issuer_field(self) -> &'static str {
+        match self {
+            Self::Peers => "spec.security.tls.peerIssuerRef",
+            Self::Clients => "spec.security.tls.issuerRef",
+        }
+    }
+}
+
+/// The TLS of a port.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum PortTls<'a> {
+    Own(&'a OwnedTls),
+    Automatic,
+    Issued(Issuer<'a>, &'a OwnedIssuedTls),
+}
+
+/// Where the certificates of a port come from. The members' ConfigMap stores it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Certificates {
+    Automatic,
+    Secrets(SecretNames),
+}
+
+/// The Secrets of a port.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct SecretNames {
+    pub(crate) ca: String,
+    pub(crate) ca_key: String,
+    pub(crate) server: String,
+    pub(crate) client: Option<String>,
+    pub(crate) skips_san_verification: bool,
+}
+
+impl OwnedTls {
+    /// Returns the Secret and the key with the CA certificate.
+    pub(crate) fn ca(&self) -> (&str, &str) {
+        (&self.tls_ca_secret_ref.secret.name, self.tls_ca_secret_ref.data_key.as_deref().unwrap_or(CA_KEY))
+    }
+}
+
+impl<'a> Desired<'a> {
+    /// Returns the TLS of a port, if it has any.
+    pub(crate) fn tls(self, port: Port) -> Option<PortTls<'a>> {
+        let (config, security) = (&self.spec.etcd, &self.spec.security);
+        let (own, is_automatic) = match port {
+            Port::Peers => (config.peer_url_tls.as_ref().map(|tls| &tls.secrets), security.peer_auto_tls),
+            Port::Clients => (config.client_url_tls.as_ref(), security.client_auto_tls),
+        };
+        let issued = security.tls.as_ref().map(|tls| {
+            let named = if port == Port::Peers { &tls.peer_issuer_ref } else { &tls.issuer_ref };
+            PortTls::Issued(named.as_ref().map_or(Issuer::Controller, Issuer::CertManager), tls)
+        });
+        let from = |source| match source {
+            TlsSource::Own => own.map(PortTls::Own),
+            TlsSource::Automatic => is_automatic.then_some(PortTls::Automatic),
+            TlsSource::Issued => issued,
+        };
+        TlsSource::choose(|source| from(source).is_some()).and_then(from)
+    }
+
+    /// Returns who issues the certificates of a port, if the spec asks for that.
+    pub(crate) fn issuer(self, port: Port) -> Option<(Issuer<'a>, &'a OwnedIssuedTls)> {
+        match self.tls(port)? {
+            PortTls::Issued(issuer, tls) => Some((issuer, tls)),
+            PortTls::Own(_) | PortTls::Automatic => None,
+        }
+    }
+
+    /// Whether the controller's own CA issues them.
+    pub(crate) fn has_own_ca(self, port: Port) -> bool {
+        matches!(self.issuer(port), Some((Issuer::Controller, _)))
+    }
+
+    /// Whether the controller decides which CAs the members trust at a port.
+    pub(crate) fn has_own_bundle(self, port: Port) -> bool {
+        self.has_own_ca(port) || port == Port::Peers && self.issuer(port).is_some()
+    }
+
+    /// Whether members accept a peer's certificate whatever names it has.
+    pub(crate) fn skips_san_verification(self) -> bool {
+        self.spec.etcd.peer_url_tls.as_ref().is_some_and(|tls| tls.skip_client_san_verification)
+    }
+
+    /// Returns the certificates that the pods get for a port, if it has TLS.
+    pub(crate) fn certificates(self, port: Port) -> Option<Certificates> {
+        let names = match self.tls(port)? {
+            PortTls::Automatic => return Some(Certificates::Automatic),
+            PortTls::Own(own) => {
+                let client = own.client_tls_secret_ref.as_ref().filter(|_| port == Port::Clients);
+                let (ca, ca_key) = own.ca();
+                SecretNames {
+                    ca: ca.to_owned(),
+                    ca_key: ca_key.to_owned(),
+                    server: own.server_tls_secret_ref.name.clone(),
+                    client: client.map(|secret| secret.name.clone()),
+                    skips_san_verification: port == Port::Peers && self.skips_san_verification(),
+                }
+            }
+            PortTls::Issued(issuer, _) => {
+                let server = match (port, issuer) {
+                    (Port::Peers, Issuer::CertManager(_)) => OwnSecret::PeerBundle.name(self.name),
+                    (Port::Peers, Issuer::Controller) => issuer.secret(self.name, Holder::Peer),
+                    (Port::Clients, _) => issuer.secret(self.name, Holder::Server),
+                };
+                let client = (port == Port::Clients).then(|| issuer.secret(self.name, Holder::Agent));
+                let (ca, ca_key) = (server.clone(), CA_KEY.to_owned());
+                SecretNames { ca, ca_key, server, client, skips_san_verification: false }
+            }
+        };
+        Some(Certificates::Secrets(names))
+    }
+}
