@@ -1,6 +1,7 @@
 # Values for every field of the spec. Two property tests use them, and each fails for a field without one:
 # src/controller/tests/effects changes a running cluster between all `values` of a field, and
 # tests/cluster/scenarios/accepted runs `values` and `edges` on a real API server and real etcd.
+# People in the controller's model write `values`, too.
 #
 # Each group changes `base` by `with`, and then one field at a time. null removes a field.
 base:

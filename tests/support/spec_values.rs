@@ -1,5 +1,5 @@
 //! Reads `spec-values.yaml`, and checks that it has a value for each field of the CRD.
-#![allow(dead_code, reason = "each of the two property tests uses its part")]
+#![allow(dead_code, reason = "each test uses its part")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -46,6 +46,14 @@ impl Sample {
     pub(crate) fn with_value(&self, value: Value) -> Self {
         Self { value, ..*self }
     }
+
+    /// Sets the field in a spec, and those that its group needs.
+    pub(crate) fn write_into(&self, spec: &mut Value) {
+        for (field, value) in self.with {
+            set(spec, field, value);
+        }
+        set(spec, self.field, &self.value);
+    }
 }
 
 impl Group {
@@ -68,10 +76,7 @@ pub(crate) fn samples(kind: fn(&Group) -> &BTreeMap<String, Vec<Value>>) -> Vec<
 pub(crate) fn spec_with<'s>(samples: impl IntoIterator<Item = &'s Sample>) -> Value {
     let mut spec = FILE.base.clone();
     for sample in samples {
-        for (field, value) in sample.with {
-            set(&mut spec, field, value);
-        }
-        set(&mut spec, sample.field, &sample.value);
+        sample.write_into(&mut spec);
     }
     spec
 }

@@ -6,7 +6,7 @@ mod declarations;
 pub(super) mod issuers;
 mod outcome;
 #[path = "../../../../tests/support/spec_values.rs"]
-mod spec_values;
+pub(super) mod spec_values;
 
 use std::collections::BTreeSet;
 use std::sync::LazyLock;

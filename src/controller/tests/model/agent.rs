@@ -74,6 +74,7 @@ pub(super) async fn run(world: Shared, site: usize, ordinal: u32) {
         world.borrow_mut().run(&pod.claim, &name);
         return std::future::pending().await;
     }
+    world.borrow_mut().check_image(pod.image());
     world.borrow_mut().check_settings(site, ordinal);
     world.borrow_mut().read_authorities(site, ordinal);
     let mut agent = Agent {
@@ -691,8 +692,9 @@ impl Agent {
                     Ok(None) => None,
                     Ok(Some(member)) => {
                         let world = self.world.borrow();
-                        let is_wanted =
-                            world.is_wanted(&member.name) && !world.upkeep.replaced.contains(&member.name);
+                        let was_dismissed = world.upkeep.replaced.contains(&member.name)
+                            || world.editing.as_ref().is_some_and(|it| it.dismissed.contains(&member.name));
+                        let is_wanted = world.is_wanted(&member.name) && !was_dismissed;
                         drop(world);
                         if is_wanted {
                             self.world

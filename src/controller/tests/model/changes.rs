@@ -28,6 +28,8 @@ pub(super) enum Change {
     ScaleIn,
     /// A hibernation, until the last pod is gone.
     Hibernate,
+    /// The same with the annotation that allows a loss of the quorum.
+    ForceHibernation,
     Delete,
     /// The eviction of the second pod, which is tried until it is admitted.
     Drain,
@@ -185,10 +187,17 @@ impl Change {
                     && obstacle != Obstacle::LostNode
                     && obstacle != Obstacle::DeadSource
             }
-            change => {
-                ![RESTORE, RECOVER, REVERT, Self::ScaleIn, Self::Hibernate, Self::Delete, Self::LoseDisk]
-                    .contains(&change)
-            }
+            change => ![
+                RESTORE,
+                RECOVER,
+                REVERT,
+                Self::ScaleIn,
+                Self::Hibernate,
+                Self::ForceHibernation,
+                Self::Delete,
+                Self::LoseDisk,
+            ]
+            .contains(&change),
         }
     }
 
@@ -260,15 +269,19 @@ impl Change {
                 let resources = json!({"requests": {"cpu": format!("{number}m"), "memory": "128Mi"}});
                 etcd.spec.etcd.resources = serde_json::from_value(resources).unwrap();
             }),
-            // Admission rejects these.
-            Self::ScaleIn | Self::Hibernate if replicas == 0 || site.etcd.is_terminating => {}
-            Self::ScaleIn => site.change(|etcd| etcd.spec.replicas = 1),
+            Self::ScaleIn => drop(world.scale(at, 1)),
             Self::Hibernate => {
-                site.change(|etcd| etcd.spec.replicas = 0);
-                site.etcd.annotations.insert(ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
-                world.upkeep.wakes.insert(at, replicas);
+                if world.scale(at, 0) {
+                    world.upkeep.wakes.entry(at).or_insert(replicas);
+                }
             }
-            Self::Delete => site.change(|etcd| etcd.is_terminating = true),
+            Self::ForceHibernation => {
+                world.update(at, |manifest| {
+                    manifest["metadata"]["annotations"][ALLOW_QUORUM_LOSS] = "true".into()
+                });
+                Self::Hibernate.happen(world, at);
+            }
+            Self::Delete => drop(world.delete(at)),
             Self::Drain => drop(world.upkeep.drained.insert((at, 1))),
             Self::Fill => {
                 raise(NOSPACE);

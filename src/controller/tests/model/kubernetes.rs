@@ -141,13 +141,18 @@ impl Kubernetes {
         }
     }
 
+    /// Returns how many pods its StatefulSet keeps.
+    pub(super) fn wanted_pods(&self) -> Option<u32> {
+        let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
+        if set.is_terminating { Some(0) } else { set.object["spec"]["replicas"].as_u64()?.try_into().ok() }
+    }
+
     /// Creates a missing pod of the StatefulSet with its claim, or deletes a pod that isn't wanted. Returns what it
     /// did.
     pub(super) fn scale(&mut self, now: Timestamp) -> Option<String> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
         let is_terminating = set.is_terminating;
-        let replicas =
-            if is_terminating { 0 } else { u32::try_from(set.object["spec"]["replicas"].as_u64()?).ok()? };
+        let replicas = self.wanted_pods()?;
         if let Some(ordinal) = self.pods.keys().copied().find(|ordinal| *ordinal >= replicas) {
             self.delete_pod(ordinal);
             return Some(format!("pod {} is deleted", self.pod(ordinal)));

@@ -4,22 +4,25 @@
 //! | files | what is in them |
 //! |---|---|
 //! | `searches`, `guards` | the tests: no run breaks a promise, and one does without each guard |
-//! | `run`, `pairs`, `choices` | runs with faults while a cluster forms, and with two changes afterwards |
+//! | `run`, `pairs`, `edits`, `choices` | runs with faults while a cluster forms, with two changes afterwards, and with random edits |
 //! | `changes`, `obstacles`, `person` | what happens to a cluster, and what a user does |
-//! | `controller`, `writes`, `agent` | the product's decisions, and their effects |
-//! | `truth` | what each statement in a status claims |
+//! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
+//! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
 //! | the others | etcd, Kubernetes and other programs, with the promises about them |
 
 #![allow(clippy::print_stdout, reason = "a search says how much it has tried")]
 
+mod admission;
 mod agent;
 mod changes;
 mod choices;
 mod controller;
 mod druid;
+mod edits;
 mod etcd;
 mod fitting;
 mod guards;
+mod harm;
 mod kubernetes;
 mod namespace;
 mod obstacles;

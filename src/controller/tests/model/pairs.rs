@@ -111,15 +111,7 @@ impl Pair {
         }
         for (minutes, rounds) in [(0, 25), (6, 25), (3, 45)] {
             run.world.borrow_mut().now += Duration::from_mins(minutes);
-            let (mut events, mut since) = (0, run.world.borrow().upkeep.rounds);
-            until(run, |world| {
-                // The ConfigMap follows the members' progress.
-                if world.history[events..].iter().any(|event| !event.contains("applies ConfigMap")) {
-                    since = world.upkeep.rounds;
-                }
-                events = world.history.len();
-                world.upkeep.rounds > since + rounds
-            });
+            until_quiet(run, rounds);
         }
         let world = &mut *run.world.borrow_mut();
         if let Some(fault) = self.fault_in_stall(world).filter(|_| !world.is_over()) {
@@ -247,6 +239,19 @@ impl Pair {
 /// Takes steps until everything is done or a violation is found. Returns `false` if neither happens.
 pub(super) fn settle(run: &mut Run) -> bool {
     until(run, is_at_rest)
+}
+
+/// Takes steps until nothing has happened for so many rounds.
+pub(super) fn until_quiet(run: &mut Run, rounds: usize) {
+    let (mut events, mut since) = (0, run.world.borrow().upkeep.rounds);
+    until(run, |world| {
+        // The ConfigMap follows the members' progress.
+        if world.history[events..].iter().any(|event| !event.contains("applies ConfigMap")) {
+            since = world.upkeep.rounds;
+        }
+        events = world.history.len();
+        world.upkeep.rounds > since + rounds
+    });
 }
 
 fn until(run: &mut Run, mut is_done: impl FnMut(&mut World) -> bool) -> bool {

@@ -162,7 +162,7 @@ pub(super) struct Run {
 impl Run {
     /// Prepares a run without the guards of these names, if any.
     pub(super) fn new(scenario: &Scenario, choices: Choices, without: &'static str) -> Self {
-        OFF.set(Safeguard::iter().find(|guard| <&str>::from(guard) == without));
+        OFF.set(Safeguard::iter().find(|guard| without.split(' ').any(|name| name == <&str>::from(guard))));
         let mut world = World::new(scenario, choices, without);
         let wish = scenario.wish.map(|wish| (wish, STEPS / WISHES * (WISHES - world.choices.choose(WISHES))));
         Self {
@@ -262,20 +262,18 @@ impl Run {
     fn ask(&mut self) {
         let Some((wish, _)) = self.wish.take() else { return };
         let world = &mut *self.world.borrow_mut();
-        if !world.is_admitted(wish) {
-            world.event(format!("admission rejects {wish:?}, and a person waits"));
-            self.wish = Some((wish, self.turn + STEPS / WISHES));
-            return;
-        }
         world.event(format!("a person asks for {wish:?}"));
-        let site = &mut world.sites[world.wished];
-        site.change(|etcd| match wish {
-            Wish::Delete => etcd.is_terminating = true,
-            Wish::Scale(replicas) => etcd.spec.replicas = replicas,
-            Wish::Retire | Wish::StopSource => etcd.spec.etcd.bootstrap_with_existing_cluster = None,
-        });
-        // Only the controller's finalizer delays the deletion.
-        site.is_gone = wish == Wish::Delete && !site.etcd.has_finalizer();
+        let at = world.wished;
+        let is_admitted = match wish {
+            Wish::Delete => world.delete(at),
+            Wish::Scale(replicas) => world.scale(at, replicas),
+            Wish::Retire | Wish::StopSource => world.update(at, |manifest| {
+                manifest["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
+            }),
+        };
+        if !is_admitted {
+            self.wish = Some((wish, self.turn + STEPS / WISHES));
+        }
     }
 
     pub(super) fn step(&mut self) {
@@ -354,9 +352,11 @@ impl Run {
 
     fn work_of_kubernetes(&mut self) {
         let mut world = self.world.borrow_mut();
+        let is_slow = world.editing.as_ref().is_some_and(|editing| editing.has_slow_pods);
+        let may_scale = !is_slow || world.upkeep.rounds.is_multiple_of(6);
         for site in 0..world.sites.len() {
             let now = world.time();
-            if let Some(done) = world.sites[site].scale(now) {
+            if may_scale && let Some(done) = world.sites[site].scale(now) {
                 world.event(done);
             }
             world.keep_up(site);

@@ -9,10 +9,12 @@ use strum::{IntoEnumIterator, VariantNames};
 
 use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
+use super::edits::{Edit, Edits};
 use super::obstacles::Obstacle;
 use super::pairs::{Pair, settle};
 use super::run::{Run, may_hit};
 use super::world::{Scenario, Wish};
+use crate::admission::Enforcement;
 use crate::controller::plan::{Mechanism, Write};
 use crate::controller::status::Phase;
 use crate::controller::tests::by_depth;
@@ -183,6 +185,33 @@ fn two_faults_break_no_promise_of_a_single_member() {
         panic!("{found}");
     }
     println!("{} runs with two faults each", number.into_inner());
+}
+
+/// Does runs with random edits. Returns what they have covered. `SEED=17 RUNS=1` repeats a run.
+fn try_edits(enforcement: Enforcement) -> BTreeSet<String> {
+    let (seeds, all, start) = (seeds(by_depth(18, 90, 10_000)), Mutex::new(BTreeSet::new()), Instant::now());
+    let without = std::env::var("WITHOUT").unwrap_or_default().leak();
+    let once = |seed: &u64| {
+        Edits { seed: *seed, enforcement }.run(without).map(|seen| all.lock().unwrap().extend(seen))
+    };
+    let found = search(&seeds, once);
+    println!("{} runs in {:.0?}", seeds.len(), start.elapsed());
+    println!("{:?}", all.lock().unwrap());
+    if let Some(found) = found {
+        panic!("{found}");
+    }
+    all.into_inner().unwrap()
+}
+
+#[test]
+fn no_admitted_edits_break_a_promise() {
+    try_edits(Enforcement::Deny);
+    let _ = Edit::iter();
+}
+
+#[test]
+fn no_edits_without_admission_break_a_promise() {
+    try_edits(Enforcement::Warn);
 }
 
 #[test]
@@ -372,7 +401,11 @@ fn cover_forming(scenario: &Scenario) -> BTreeSet<String> {
 #[test]
 #[ignore = "needs minutes: tests/run model"]
 fn every_mechanism_write_and_statement_is_in_a_run() {
-    let all = CHANGES.iter().copied().chain(OBSTACLES.map(Change::Lasting)).chain([Change::HandBack]);
+    let all = CHANGES
+        .iter()
+        .copied()
+        .chain(OBSTACLES.map(Change::Lasting))
+        .chain([Change::HandBack, Change::ForceHibernation]);
     let changes = all.map(|change| [change, Change::Nothing]).chain([[Change::Verify; 2]]);
     let mut pairs: Vec<Pair> =
         changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();

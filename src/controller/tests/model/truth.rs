@@ -118,7 +118,8 @@ impl Truth<'_> {
     }
 
     fn has_sources(&self) -> bool {
-        self.members.iter().any(|member| member.name.starts_with("source"))
+        let is_own = |member: &Member| self.site.etcd.ordinal(&member.name).is_some();
+        self.members.iter().any(|member| member.name.starts_with("source") && !is_own(member))
     }
 
     /// Whether a member's volume is gone, or has no data, although it has voted.
@@ -161,8 +162,9 @@ impl Truth<'_> {
             ("BackupVerified", "True") => world.seen.contains("write ApplyJob"),
             (VERIFICATION_SCHEDULED, "True") => site.job.is_some(),
             (BOOTSTRAPPED, "True") => {
-                site.formed().is_none_or(|cluster| cluster == SOURCE)
-                    || !site.etcd.status.former_clusters.is_empty()
+                let source = world.editing.as_ref().and_then(|editing| editing.source);
+                let is_source = |cluster| source.map_or(cluster == SOURCE, |_| world.has_served(cluster));
+                site.formed().is_none_or(is_source) || !site.etcd.status.former_clusters.is_empty()
             }
             (SOURCES_LEFT, "True") => !self.has_sources(),
             ("Left", "True") => !self.has_sources() || self.voters == 0,

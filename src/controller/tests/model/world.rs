@@ -8,8 +8,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::admission::Admission;
 use super::choices::Choices;
 use super::etcd::{Cluster, Entry, Log, Member};
+use super::harm::Editing;
 use super::kubernetes::Kubernetes;
 use super::obstacles::Obstacle;
 use super::succession::Aside;
@@ -85,6 +87,9 @@ pub(super) struct World {
     /// Clusters that have accepted writes.
     served: BTreeSet<ClusterId>,
     pub(super) upkeep: Upkeep,
+    pub(super) admission: Admission,
+    /// `None` unless people edit at random.
+    pub(super) editing: Option<Editing>,
     /// The replicas of the source's StatefulSet, if it has one.
     pub(super) source_replicas: Option<u64>,
     /// What a person has yet to correct.
@@ -148,6 +153,8 @@ impl World {
             damaged: BTreeSet::new(),
             served: BTreeSet::new(),
             upkeep: Upkeep::default(),
+            admission: Admission::default(),
+            editing: None,
             source_replicas: (scenario.wish == Some(Wish::StopSource)).then_some(sources + 1),
             obstacles: Vec::new(),
             untrue: BTreeMap::new(),
@@ -179,6 +186,10 @@ impl World {
 
     pub(super) fn has(&self, obstacle: Obstacle) -> bool {
         self.obstacles.contains(&obstacle)
+    }
+
+    pub(super) fn has_served(&self, cluster: ClusterId) -> bool {
+        self.served.contains(&cluster)
     }
 
     /// Whether a guard is disabled.
@@ -276,9 +287,15 @@ impl World {
         // A restore that doesn't know of the source forgets its endpoints, too.
         let is_forgotten =
             self.lacks("other_voters") && !self.sites[site].etcd.status.former_clusters.is_empty();
+        let etcd = &self.sites[site].etcd;
+        let has_source =
+            etcd.spec.source().is_some() || etcd.status.bootstrap_with_existing_cluster.is_some();
+        let of_etcd = self.editing.as_ref().and_then(|editing| editing.source);
+        let of_etcd = of_etcd.into_iter().flat_map(|source| self.sites[source].pods.values());
+        let source = self.source.iter().chain(of_etcd.map(|pod| &pod.claim));
         let source =
-            self.source.iter().filter(|member| !is_forgotten && self.running.contains_key(*member)).cloned();
-        behind_service.into_iter().chain(source).collect()
+            source.filter(|member| has_source && !is_forgotten && self.running.contains_key(*member));
+        behind_service.into_iter().chain(source.cloned()).collect()
     }
 
     /// Writes to each cluster that accepts writes. There may only be one.
@@ -303,6 +320,9 @@ impl World {
         });
         if self.served.len() > 1 {
             self.violation(format!("there are {} clusters", self.served.len()));
+        }
+        if let Some(cluster) = self.served.first().filter(|_| self.editing.is_some()) {
+            self.check_harm(*cluster);
         }
     }
 
@@ -364,18 +384,6 @@ impl World {
         for (name, volume) in self.volumes.clone() {
             let runs = if self.running.contains_key(&name) { "runs" } else { "doesn't run" };
             self.event(format!("{name} {runs}: {:?}", volume.log));
-        }
-    }
-
-    /// Whether admission accepts what a user requests now.
-    pub(super) fn is_admitted(&self, wish: Wish) -> bool {
-        let etcd = &self.sites[self.wished].etcd;
-        let is_joined = etcd.spec.source().is_none() || etcd.status.bootstrap_with_existing_cluster.is_some();
-        match wish {
-            Wish::Delete => true,
-            Wish::Scale(replicas) if replicas > etcd.spec.replicas => is_joined,
-            Wish::Scale(_) => is_joined && etcd.status.condition("ScaleOperationComplete").is_some(),
-            Wish::Retire | Wish::StopSource => is_joined,
         }
     }
 

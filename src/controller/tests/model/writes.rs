@@ -5,6 +5,7 @@ use std::rc::Rc;
 use serde_json::json;
 
 use super::kubernetes::task;
+use super::namespace::check_limit;
 use super::obstacles::DENIED;
 use super::pod::Pod;
 use super::world::World;
@@ -173,6 +174,15 @@ impl World {
             Write::Delete { .. } | Write::RemoveFinalizer => {
                 (!site.etcd.is_terminating).then_some("the Etcd isn't being deleted")
             }
+            Write::Apply { kind: Kind::StatefulSet, uid: Some(_), object, .. }
+                if site.etcd.is_terminating =>
+            {
+                let template = &object["spec"]["template"];
+                let is_new = site.stateful_set().is_some_and(|set| set["spec"]["template"] != *template);
+                let is_tried = !site.etcd.status.members.is_empty() && !site.changes_hands();
+                (is_new && is_tried && check_limit(template).is_err())
+                    .then_some("no pod can be created from it")
+            }
             Write::DeleteClaim { claim, .. } => {
                 let log = self
                     .volumes
@@ -200,7 +210,7 @@ impl World {
             _ => None,
         };
         if let Some(fault) = fault {
-            self.violation(format!("{write:?}, although {fault}"));
+            self.violation(format!("{:.200}, although {fault}", format!("{write:?}")));
         }
     }
 }

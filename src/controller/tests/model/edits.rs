@@ -1,0 +1,335 @@
+//! Runs in which people edit the Etcds of a cluster at random: at any moment, and several times before the controller reacts.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+use std::time::Duration;
+
+use fastrand::Rng;
+use serde_json::{Value, json};
+use strum::IntoEnumIterator;
+
+use super::changes::Change;
+use super::choices::Choices;
+use super::harm::Editing;
+use super::kubernetes::Kubernetes;
+use super::obstacles::Obstacle;
+use super::pairs::{settle, until_quiet};
+use super::pod::{ETCD, TYPO};
+use super::run::Run;
+use super::searches::{BOOTSTRAP, JOIN_ONE, JOIN_THREE, TWO_ETCDS, one};
+use super::world::{Scenario, World};
+use crate::admission::Enforcement;
+use crate::controller::tests::effects::spec_values::{Sample, samples};
+use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, SCALE_OPERATION_COMPLETE};
+
+static VALUES: LazyLock<Vec<Vec<Sample>>> = LazyLock::new(|| samples(|group| &group.values));
+
+/// What a person does to an Etcd.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
+pub(super) enum Edit {
+    ScaleIn,
+    ScaleOut,
+    Hibernate,
+    /// Removes the source from the spec, or puts it back.
+    SwitchSource,
+    DropSourceMember,
+    /// Sets or removes the annotation that allows a loss of the quorum.
+    AllowQuorumLoss,
+    Protect,
+    Delete,
+    Image,
+    ImageWithTypo,
+    ForbiddenImage,
+    /// Requests more than the `LimitRange` allows.
+    OverLimit,
+    /// Gives any field one of the values of the property tests.
+    Field,
+}
+
+/// The clusters. With a number, an Etcd of so many members joins the first one.
+const SCENARIOS: [(Scenario, Option<u32>); 9] = [
+    (JOIN_THREE, None),
+    (one(3, 1, None), None),
+    (TWO_ETCDS, None),
+    (Scenario { sources: 0, etcds: &[(0, "source", 2)], wish: None }, Some(2)),
+    (BOOTSTRAP, None),
+    (one(3, 2, None), None),
+    (JOIN_ONE, None),
+    (Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, Some(2)),
+    (one(0, 1, None), None),
+];
+
+/// A run with random edits.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Edits {
+    pub(super) seed: u64,
+    pub(super) enforcement: Enforcement,
+}
+
+impl Edits {
+    /// Does the run without some guards. Returns what it has covered. The error has the violations, and everything that happened before.
+    pub(super) fn run(self, without: &'static str) -> Result<BTreeSet<String>, String> {
+        let mut random = Rng::with_seed(self.seed);
+        let (scenario, joiner) = SCENARIOS[usize::try_from(self.seed).unwrap() % SCENARIOS.len()];
+        let mut run = begin(&scenario, self, without);
+        if let Some(replicas) = joiner {
+            assert!(settle(&mut run), "no source is formed");
+            run.world.borrow_mut().add_joiner(replicas);
+        }
+        if random.bool() {
+            run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
+        }
+        if random.u8(..4) == 0 {
+            (0..random.usize(..500)).for_each(|_| run.step());
+        } else {
+            assert!(settle(&mut run), "no cluster is formed");
+            if scenario.sources == 3 && random.u8(..4) == 0 {
+                Obstacle::DeadSource.begin(&mut run.world.borrow_mut());
+                (0..100).for_each(|_| run.step());
+            }
+        }
+        {
+            let world = &mut *run.world.borrow_mut();
+            world.choices.calm = random.u8(..4) > 0;
+            let editing = world.editing.as_mut().unwrap();
+            (editing.is_calm, editing.has_slow_pods) = (world.choices.calm, random.u8(..3) == 0);
+        }
+        // With few kinds in a run, long sequences of them are likely.
+        let kinds: Vec<Edit> = (0..random.usize(2..6)).map(|_| Edit::any(&mut random)).collect();
+        for _ in 0..random.usize(3..10) {
+            let at = random.usize(..run.world.borrow().sites.len());
+            random.choice(&kinds).unwrap().make(&mut run.world.borrow_mut(), at, &mut random);
+            let steps = [0, 0, random.usize(..30), random.usize(..300)][random.usize(..4)];
+            (0..steps).for_each(|_| run.step());
+            if steps > 30 || random.bool() {
+                run.world.borrow_mut().deliver_to_server();
+            }
+        }
+        self.finish(run, &mut random)
+    }
+
+    /// Does a run in which these edits follow each other, after so many steps each.
+    pub(super) fn run_script(
+        self,
+        scenario: &Scenario,
+        script: &[(usize, Edit, usize)],
+        without: &'static str,
+    ) -> Result<BTreeSet<String>, String> {
+        let (mut run, mut random) = (begin(scenario, self, without), Rng::with_seed(self.seed));
+        assert!(settle(&mut run), "no cluster is formed");
+        for (at, edit, steps) in script {
+            run.world.borrow_mut().deliver_to_server();
+            edit.make(&mut run.world.borrow_mut(), *at, &mut random);
+            (0..*steps).for_each(|_| run.step());
+        }
+        self.finish(run, &mut random)
+    }
+
+    /// Lets the controller get as far as it can. Where it doesn't stop members, it must say why, and the annotation must end that.
+    fn finish(self, mut run: Run, random: &mut Rng) -> Result<BTreeSet<String>, String> {
+        run.world.borrow_mut().choices.calm = true;
+        until_quiet(&mut run, 18);
+        let waiting = run.world.borrow_mut().explained_waits();
+        if !waiting.is_empty() {
+            for at in &waiting {
+                run.world.borrow_mut().end_wait(*at, random);
+            }
+            for minutes in [0, 2] {
+                run.world.borrow_mut().now += Duration::from_mins(minutes);
+                until_quiet(&mut run, 18);
+                if waiting.iter().all(|at| !run.world.borrow().sites[*at].is_yet_to_stop()) {
+                    break;
+                }
+            }
+        }
+        let world = &mut *run.world.borrow_mut();
+        if !world.is_over() && waiting.iter().any(|at| world.sites[*at].is_yet_to_stop()) {
+            world.violation("a wait outlasts its remedy".to_owned());
+        }
+        if world.violations.is_empty() {
+            return Ok(std::mem::take(&mut world.seen));
+        }
+        Err(format!("{self:?}: {}\n{}", world.violations.join("; "), world.history.join("\n")))
+    }
+}
+
+fn begin(scenario: &Scenario, edits: Edits, without: &'static str) -> Run {
+    let mut choices = Choices::seeded(edits.seed);
+    choices.calm = true;
+    let mut run = Run::new(scenario, choices, without);
+    run.only_crashes = true;
+    let mut world = run.world.borrow_mut();
+    (world.admission.enforcement, world.admission.is_late) = (edits.enforcement, true);
+    world.editing = Some(Editing::default());
+    world.editing.as_mut().unwrap().is_calm = true;
+    // No log has entries of etcd 3.5.
+    world.upkeep.v2_until = Some(Duration::ZERO);
+    world.deliver_to_server();
+    drop(world);
+    run
+}
+
+impl Edit {
+    /// Prefers the edits that change who votes, and those with many values.
+    fn any(random: &mut Rng) -> Self {
+        let more = [
+            Self::ScaleIn,
+            Self::ScaleOut,
+            Self::Hibernate,
+            Self::Hibernate,
+            Self::Delete,
+            Self::Field,
+            Self::Field,
+        ];
+        random.choice(Vec::from_iter(Self::iter().chain(more))).unwrap()
+    }
+
+    fn make(self, world: &mut World, at: usize, random: &mut Rng) {
+        if world.is_over() {
+            return;
+        }
+        let etcd = world.sites[at].etcd.clone();
+        let set = |world: &mut World, path: [&str; 3], value: Value| {
+            world.event(format!("a person writes {}: {value} into {}", path.join("."), etcd.name));
+            world.update(at, |manifest| {
+                let [first, second, third] = path;
+                json_patch::merge(manifest, &json!({first: {second: {third: value}}}));
+            })
+        };
+        let switch = |key: &str| json!((!etcd.annotations.contains_key(key)).then_some("true"));
+        let (image, source) = (["spec", "etcd", "image"], ["spec", "etcd", "bootstrapWithExistingCluster"]);
+        let is_admitted = match self {
+            Self::ScaleIn => world.resize(at, random.u32(1..etcd.spec.replicas.max(2)), random),
+            Self::ScaleOut => world.resize(at, random.u32(etcd.spec.replicas.min(4) + 1..=5), random),
+            Self::Hibernate => world.resize(at, 0, random),
+            Self::SwitchSource if etcd.spec.source().is_some() => set(world, source, Value::Null),
+            Self::SwitchSource => {
+                let former = world.spec["etcd"][source[2]].clone();
+                set(world, source, former)
+            }
+            Self::DropSourceMember => {
+                let mut members = etcd.spec.source().map(|source| source.members.clone()).unwrap_or_default();
+                members.pop().is_some() && set(world, source, json!({"members": members}))
+            }
+            Self::AllowQuorumLoss => {
+                set(world, ["metadata", "annotations", ALLOW_QUORUM_LOSS], switch(ALLOW_QUORUM_LOSS))
+            }
+            Self::Protect => {
+                set(world, ["metadata", "annotations", DELETION_PROTECTION], switch(DELETION_PROTECTION))
+            }
+            Self::Delete => {
+                world.event(format!("a person deletes {}", etcd.name));
+                world.delete(at)
+            }
+            Self::Image => {
+                set(world, image, json!(random.choice([None, Some("etcd:v3.6.5"), Some("etcd:v3.7.0")])))
+            }
+            Self::ImageWithTypo => set(world, image, json!(format!("{TYPO}{ETCD}"))),
+            Self::ForbiddenImage => set(world, image, json!(format!("elsewhere/{ETCD}"))),
+            Self::OverLimit => {
+                set(world, ["spec", "etcd", "resources"], json!({"requests": {"memory": "2Gi"}}))
+            }
+            Self::Field => {
+                let values = random.choice(VALUES.iter()).unwrap();
+                let sample = random.choice(values).unwrap();
+                world.event(format!("a person writes {sample:?} into {}", etcd.name));
+                world.update(at, |manifest| sample.write_into(&mut manifest["spec"]))
+            }
+        };
+        world.seen.insert(format!("edit {self:?} {}", if is_admitted { "admitted" } else { "rejected" }));
+        if is_admitted {
+            let moments = [
+                (etcd.is_terminating, "a deletion"),
+                (
+                    etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none(),
+                    "a join",
+                ),
+                (etcd.status.observed_generation != Some(etcd.generation), "another edit"),
+            ];
+            world
+                .seen
+                .extend(moments.iter().filter(|(is, _)| *is).map(|(_, what)| format!("edit during {what}")));
+            world.note_dismissals(at);
+        }
+    }
+}
+
+impl Kubernetes {
+    /// Whether its members run, although it is to hibernate or to go.
+    fn is_yet_to_stop(&self) -> bool {
+        let is_to_stop = self.etcd.is_terminating || self.etcd.spec.replicas == 0;
+        is_to_stop && !self.is_gone && self.wanted_pods() > Some(0)
+    }
+}
+
+impl World {
+    /// Creates an Etcd that joins the first one.
+    fn add_joiner(&mut self, replicas: u32) {
+        let source = &self.sites[0];
+        let member = |ordinal| {
+            let name = source.pod(ordinal);
+            json!({"peerUrls": [format!("http://{name}.source-peer.shop.svc:2380")], "name": name})
+        };
+        let members: Vec<Value> = (0..source.etcd.spec.replicas).map(member).collect();
+        let source = json!({"members": members, "clientEndpoints": ["http://source-client:2379"]});
+        self.spec = json!({"replicas": replicas, "etcd": {"bootstrapWithExistingCluster": source}});
+        self.sites.push(Kubernetes::new(0, "main", &self.spec));
+        self.editing.as_mut().unwrap().source = Some(0);
+    }
+
+    /// Changes `spec.replicas`, in the Etcd or in its Scale.
+    fn resize(&mut self, at: usize, replicas: u32, random: &mut Rng) -> bool {
+        self.event(format!("a person scales {} to {replicas}", self.sites[at].etcd.name));
+        if random.bool() {
+            self.scale(at, replicas)
+        } else {
+            self.update(at, |manifest| manifest["spec"]["replicas"] = replicas.into())
+        }
+    }
+
+    /// Notes the members that an Etcd's spec asks to leave, or to move to other volumes.
+    fn note_dismissals(&mut self, at: usize) {
+        let (etcd, editing) = (&self.sites[at].etcd, self.editing.as_mut().unwrap());
+        let first =
+            if etcd.spec.replace_volumes { Some(0) } else { Some(etcd.spec.replicas).filter(|it| *it > 0) };
+        editing
+            .dismissed
+            .extend(first.into_iter().flat_map(|first| first..6).map(|ordinal| etcd.member(ordinal)));
+        let kept = || etcd.spec.source().into_iter().flat_map(|source| &source.members);
+        let joined = self.spec["etcd"]["bootstrapWithExistingCluster"]["members"].as_array();
+        let joined = joined.into_iter().flatten().filter_map(|member| member["name"].as_str());
+        let dropped =
+            joined.filter(|name| editing.source != Some(at) && kept().all(|kept| kept.name != *name));
+        editing.dismissed.extend(Vec::from_iter(dropped.map(str::to_owned)));
+    }
+
+    /// Lists the Etcds that are yet to stop their members. Each must say why.
+    fn explained_waits(&mut self) -> Vec<usize> {
+        let waiting = (0..self.sites.len()).filter(|at| !self.is_over() && self.sites[*at].is_yet_to_stop());
+        let waiting: Vec<usize> = waiting.collect();
+        for at in &waiting {
+            let etcd = &self.sites[*at].etcd;
+            let kind = if etcd.is_terminating { "Left" } else { SCALE_OPERATION_COMPLETE };
+            match etcd.status.condition(kind).filter(|condition| condition.status == "False") {
+                Some(condition) => drop(self.seen.insert(format!("wait {kind} {}", condition.reason))),
+                None => self.violation(format!("{} keeps its members, and doesn't say why", etcd.name)),
+            }
+        }
+        waiting
+    }
+
+    /// Takes a hibernation back, or allows the loss of the quorum.
+    fn end_wait(&mut self, at: usize, random: &mut Rng) {
+        let site = &self.sites[at];
+        if !site.etcd.is_terminating && random.bool() {
+            let pods = site.wanted_pods().unwrap();
+            self.event(format!("a person takes the hibernation of {} back", site.etcd.name));
+            if self.update(at, |manifest| manifest["spec"]["replicas"] = pods.into()) {
+                return;
+            }
+        }
+        if !self.sites[at].etcd.allows_quorum_loss() {
+            Edit::AllowQuorumLoss.make(self, at, random);
+        }
+    }
+}
