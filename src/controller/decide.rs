@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use k8s_openapi::api::apps::v1::StatefulSetStatus;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::change;
@@ -10,6 +12,7 @@ use super::change::takeover;
 use super::change::takeover::State;
 use super::change::verification::is_verifying;
 use super::etcd::Etcd;
+use super::kind::Kind;
 use super::observe::trial::trial_pod;
 use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
@@ -129,21 +132,34 @@ pub(super) fn moves_on(before: &OwnedStatus, after: &OwnedStatus) -> bool {
 
 /// Templates are tried before one changes, before a pod may be deleted, and to explain a missing pod.
 fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) -> Vec<(Value, Value)> {
-    // A takeover asks the gate at once, and an operation may stop all members.
-    let may_delete = plan.may_delete_pod
-        || risk > Risk::Reversible
-            && (plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation));
-    let is_late =
-        |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
-    let created = observed.stateful_set().and_then(|set| set.object.pointer("/status/replicas")?.as_u64());
-    let is_short = observed.revision().is_some() && created < Some(observed.target.pods.into());
-    let lacks_pod = (0..observed.target.pods).any(|ordinal| observed.pod(ordinal).is_none())
-        && (observed.has_members || is_short && observed.etcd.status.condition("Ready").is_some_and(is_late));
-    let is_needed = !observed.etcd.is_terminating && (next.is_some() || may_delete || lacks_pod);
+    let is_needed = if observed.etcd.is_terminating {
+        // A deletion changes the template and replaces pods only to let members leave.
+        let applies = |write: &Write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
+        plan.is_open(Mechanism::Deletion) && (plan.may_delete_pod || plan.writes().iter().any(applies))
+    } else {
+        // A takeover writes the template itself, and an operation may stop all members.
+        let is_at_work = plan.is_open(Mechanism::Takeover) || plan.is_open(Mechanism::Operation);
+        next.is_some() || plan.may_delete_pod || risk > Risk::Reversible && is_at_work || lacks_pod(observed)
+    };
     let Some(set) = observed.stateful_set().filter(|_| is_needed) else { return Vec::new() };
     let all = next.into_iter().chain(observed.template());
     let untried = all.filter(|template| observed.trials.iter().all(|(tried, _)| tried != *template));
     untried.map(|template| (template.clone(), trial_pod(&observed.etcd, set, template))).collect()
+}
+
+/// Whether a pod is missing. In a new Etcd, that counts only once its StatefulSet has failed to create it for a while.
+fn lacks_pod(observed: &Derived) -> bool {
+    if (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some()) {
+        return false;
+    }
+    let status = observed
+        .stateful_set()
+        .and_then(|set| StatefulSetStatus::deserialize(set.object.get("status")?).ok());
+    let created = status.and_then(|status| u32::try_from(status.replicas).ok()).unwrap_or_default();
+    let is_short = observed.revision().is_some() && created < observed.target.pods;
+    let is_late =
+        |ready: &OwnedCondition| observed.is_older(&ready.last_transition_time, SignedDuration::from_mins(1));
+    observed.has_members || is_short && observed.etcd.status.condition("Ready").is_some_and(is_late)
 }
 
 fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {

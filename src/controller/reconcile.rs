@@ -156,7 +156,10 @@ impl Memory {
     fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
         match (write, answer) {
             (
-                Write::Apply { object, .. } | Write::ApplyCertificate(object) | Write::ApplyJob(object, _),
+                Write::Apply { object, .. }
+                | Write::Hibernate { object, .. }
+                | Write::ApplyCertificate(object)
+                | Write::ApplyJob(object, _),
                 Some(answer),
             ) => self.adjustments.note(object, answer).map_err(WriteError::Failed),
             _ => Ok(None),

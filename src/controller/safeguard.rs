@@ -6,6 +6,8 @@
 pub(super) enum Safeguard {
     /// A member is stopped for good only if the other voters are a quorum.
     CountVoters,
+    /// All members of an Etcd stop only if the voters of others are a quorum.
+    CountOtherVoters,
     /// A proposal waits only for the writes that it needs.
     NeededWritesOnly,
     /// A takeover follows corrections of the spec.

@@ -83,7 +83,7 @@ pub(crate) fn spec_with<'s>(samples: impl IntoIterator<Item = &'s Sample>) -> Va
 
 fn set(parent: &mut Value, field: &str, value: &Value) {
     match field.split_once('.') {
-        Some((name, _)) if value.is_null() && parent.get(name).is_none() => {}
+        Some((name, _)) if value.is_null() && parent[name].is_null() => {}
         Some((name, rest)) => set(&mut parent[name], rest, value),
         None if value.is_null() => drop(parent.as_object_mut().unwrap().remove(field)),
         None => parent[field] = value.clone(),

@@ -149,7 +149,8 @@ impl Collector<'_> {
         let api = Namespaced { client: self.api.client, namespace };
         // In this order, an admitted eviction shows in one of the two.
         let budget = api.get(Resource::Object(Kind::PodDisruptionBudget), name).await?;
-        Ok(Current { budget, pods: api.list(Resource::Pod, &selector(name)).await? })
+        let set = api.get(Resource::Object(Kind::StatefulSet), name).await?;
+        Ok(Current { budget, set, pods: api.list(Resource::Pod, &selector(name)).await? })
     }
 
     /// Without the permission for Secrets, everything else still works.

@@ -11,12 +11,13 @@ use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
-use crate::controller::observe::{Pod, RelatedEtcd};
+use crate::controller::observe::{LiveObject, Pod, RelatedEtcd};
 use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
 pub(super) struct Current {
     pub(super) budget: Option<DynamicObject>,
+    pub(super) set: Option<DynamicObject>,
     pub(super) pods: Vec<Value>,
 }
 
@@ -41,7 +42,8 @@ impl Watches {
 
     pub(super) fn current(&self, etcd: &Name) -> Current {
         let budget = self.object(Kind::PodDisruptionBudget, &etcd.0, &etcd.1);
-        Current { budget, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
+        let set = self.object(Kind::StatefulSet, &etcd.0, &etcd.1);
+        Current { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 
     pub(super) fn related_etcd(&self, (namespace, name): &Name, current: Current) -> Option<RelatedEtcd> {
@@ -51,15 +53,14 @@ impl Watches {
             let absences = vec![Absence::new(String::new(), Cause::Pod, why)];
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
-        let set = self
-            .object(Kind::StatefulSet, namespace, name)
-            .and_then(|set| set.metadata.uid)
-            .unwrap_or_default();
-        let pods: Vec<Pod> = current.pods.into_iter().filter_map(|pod| Pod::read(pod, &etcd, &set)).collect();
+        let set = current.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
+        let owner = set.as_ref().map_or("", |set| &set.uid);
+        let pods: Vec<Pod> =
+            current.pods.into_iter().filter_map(|pod| Pod::read(pod, &etcd, owner)).collect();
         let config =
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
         let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());
-        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref()))
+        Some(RelatedEtcd::new(&etcd, config.as_ref(), &pods, budget.as_ref(), set.as_ref()))
     }
 }
 

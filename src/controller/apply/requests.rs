@@ -46,6 +46,9 @@ impl Namespaced<'_> {
             Write::Apply { kind, uid, object, .. } => {
                 return self.apply(Resource::Object(*kind), object, uid.as_ref()).await.map(Some);
             }
+            Write::Hibernate { uid, object, .. } => {
+                return self.apply(Resource::Object(Kind::StatefulSet), object, Some(uid)).await.map(Some);
+            }
             Write::ApplyCertificate(object) => {
                 return self.apply(Resource::Certificate, object, None).await.map(Some);
             }

@@ -28,7 +28,7 @@ pub(super) fn advance(
     was_rolled_out: bool,
 ) -> Option<Changeover> {
     let etcd = &observed.etcd;
-    let present = side.secrets().filter(|_| observed.record.is_some() && etcd.spec.replicas > 0)?.clone();
+    let present = side.secrets().filter(|_| observed.record.is_some() && !observed.is_hibernated())?.clone();
     let works = |pairs: &SecretNames, cas: &SecretNames| {
         secrets.check(Port::Clients, &trusting(pairs, cas), config).is_ok()
     };

@@ -3,9 +3,11 @@
 use jiff::SignedDuration;
 
 use super::departure::{Hindered, next_to_leave, propose_removal};
+use super::hibernation::propose_stop;
 use super::objects;
 use super::restart::{is_down, needs_repair, propose};
 use super::revocation::of_members;
+use super::template::KEPT;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, Pod, replacement};
 use crate::controller::plan::{Farewell, Plan, Priority, Progress, Write};
@@ -22,6 +24,8 @@ enum DeletionPlan {
     Waits(String),
     /// The same, but members that can't leave are given up after a while: which, and the writes meanwhile.
     GivesUp(String, Vec<Write>),
+    /// The members stay in their cluster, and others need their votes: why.
+    VotesNeeded(String),
     /// Pods are created or replaced, since only they can take their members out.
     RepairPods(Vec<Write>),
     /// A member is asked to leave.
@@ -49,9 +53,12 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             format!("the members' configuration is changed, so that none joins any more{failed}"),
             writes,
         ),
-        DeletionPlan::Waits(why) | DeletionPlan::RequestRemoval(why) => {
-            (Farewell::MembersLeave, why, Vec::new())
+        DeletionPlan::Waits(why) => {
+            let refusal = observed.refusal.as_ref().map(|refusal| format!("; {KEPT}: {refusal}"));
+            (Farewell::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
         }
+        DeletionPlan::RequestRemoval(why) => (Farewell::MembersLeave, why, Vec::new()),
+        DeletionPlan::VotesNeeded(why) => (Farewell::VotesNeeded, why, Vec::new()),
         DeletionPlan::GivesUp(why, writes) => (Farewell::GivingUp, why, writes),
         DeletionPlan::RepairPods(writes) => (
             Farewell::MembersLeave,
@@ -71,7 +78,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if plan.writes().len() == before {
         of_members(observed, plan);
     }
-    Progress::Working(message)
+    if farewell == Farewell::VotesNeeded { Progress::Stalled(message) } else { Progress::Working(message) }
 }
 
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
@@ -99,7 +106,7 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     }
     let is_giving_up = observed.etcd.status.condition("Left").is_some_and(|left| left.reason == "GivingUp");
     match let_members_leave(observed, plan) {
-        None => delete_objects(observed),
+        None => await_joiners(observed, plan).unwrap_or_else(|| delete_objects(observed)),
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
             give_up_after_a_while(observed, Vec::new())
         }
@@ -134,6 +141,13 @@ fn let_members_leave<'a>(observed: &'a Observed, plan: &mut Plan) -> Option<Dele
     has_to_leave.then(|| {
         repair_pods(observed, plan, &staying).unwrap_or_else(|| request_removal(observed, plan, &staying))
     })
+}
+
+/// Keeps the members of a cluster that others have joined, while those need their votes.
+fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
+    let set = observed.stateful_set().filter(|set| observed.sources() == 0 && set.kept_pods() > 0)?;
+    let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
+    Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
 }
 
 /// Whether members that can't leave may stay behind in the cluster's list: their administrator allows it, or their namespace

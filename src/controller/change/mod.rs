@@ -14,6 +14,7 @@ mod client_ca;
 pub(super) mod deletion;
 mod departure;
 pub(super) mod growth;
+mod hibernation;
 mod image;
 mod objects;
 pub(crate) mod operation;
@@ -42,7 +43,7 @@ use super::plan::{Draft, Mechanism, Plan, Progress};
 pub(super) fn shape(mut derived: Derived) -> Observed {
     operation::shape(&mut derived);
     autoscaling::shape(&mut derived);
-    snapshot_first::shape(&mut derived);
+    hibernation::shape(&mut derived);
     size::shape(&mut derived);
     image::shape(&mut derived);
     timing::shape(&mut derived);
@@ -78,6 +79,7 @@ fn step(mechanism: Mechanism) -> Step {
         Mechanism::Bootstrap => BeforeGate(|observed, draft| bootstrap::next(observed, draft)),
         Mechanism::Rollout => BeforeGate(rollout::next),
         Mechanism::SnapshotFirst => BeforeGate(|observed, draft| snapshot_first::next(observed, draft)),
+        Mechanism::Hibernation => BeforeGate(hibernation::next),
         Mechanism::Image => BeforeGate(|observed, _| image::next(observed)),
         Mechanism::Timing => BeforeGate(|observed, _| timing::next(observed)),
         Mechanism::Tls => BeforeGate(|observed, _| tls::next(observed)),

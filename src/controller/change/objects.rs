@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use super::template::keep_template;
 use crate::controller::diff::{differences, with_hash};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Derived, LiveObject, Observed};
@@ -82,9 +83,20 @@ pub(super) fn renewed_set(observed: &Observed) -> Result<Option<Value>, String> 
         return Err(why.clone());
     }
     let all = render(observed, &Target { storage: None, storage_class: None, ..observed.target.clone() });
-    let set =
-        all.map_err(|problem| problem.message)?.into_iter().find(|object| object.kind == Kind::StatefulSet);
-    Ok(set.map(|set| with_hash(set.object)))
+    all.map(take_set).map_err(|problem| problem.message)
+}
+
+/// Renders the StatefulSet without replicas.
+pub(super) fn stopped_set(observed: &Observed) -> Option<Value> {
+    let mut all = render(observed, &Target { members: 0, pods: 0, ..observed.target.clone() }).ok()?;
+    if observed.refusal.is_some() {
+        keep_template(observed, &mut all, |_, _| {});
+    }
+    take_set(all)
+}
+
+fn take_set(all: Vec<Rendered>) -> Option<Value> {
+    all.into_iter().find(|object| object.kind == Kind::StatefulSet).map(|set| with_hash(set.object))
 }
 
 /// Nothing can be rendered while the members' present configuration can't be read.

@@ -4,13 +4,13 @@
 use std::collections::BTreeMap;
 
 use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
-use crate::controller::observe::{Derived, ReportState};
+use crate::controller::observe::{Derived, LiveObject, ReportState};
 use crate::controller::render::Target;
 use crate::member::MemberId;
 
 pub(super) fn shape(observed: &mut Derived) {
     let is_held = observed.succession().and_then(|succession| succession.pods(&observed.etcd)).is_some();
-    if observed.etcd.spec.replicas > 0 && !is_held {
+    if observed.target.members > 0 && !is_held {
         observed.target.pods = needed_pods(observed);
     }
     // Until the cluster is recorded, its quorum may need every member that has begun it.
@@ -28,8 +28,7 @@ fn needed_pods(observed: &Derived) -> u32 {
     if !has_begun(observed) {
         return wanted;
     }
-    let set = observed.stateful_set().and_then(|set| set.object.pointer("/spec/replicas")?.as_u64());
-    let existing = set.and_then(|replicas| u32::try_from(replicas).ok()).unwrap_or_default();
+    let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
     let known = observed.etcd.status.members.iter().filter_map(|member| observed.etcd.ordinal(&member.name));
     let known = known.max().map_or(0, |last| last.saturating_add(1));
     let is_told = is_told(observed, wanted);

@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use super::hibernation::pods_to_stop;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
@@ -26,19 +27,10 @@ struct SnapshotFirst {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Change {
-    /// No member runs any more. There are so many now.
-    Hibernation(u32),
+    /// No member runs any more.
+    Hibernation,
     /// The members run this minor of etcd.
     Update(Minor),
-}
-
-/// Keeps the pods of an Etcd that is to hibernate.
-pub(super) fn shape(observed: &mut Derived) {
-    if let Some(SnapshotFirst { change: Change::Hibernation(pods), is_awaited: true, .. }) =
-        SnapshotFirst::of(observed)
-    {
-        observed.target.resize(pods);
-    }
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
@@ -62,7 +54,7 @@ impl SnapshotFirst {
         }
         let change = Change::of(observed, &observed.stateful_set()?.object)?;
         let name = match change {
-            Change::Hibernation(_) => "hibernation".to_owned(),
+            Change::Hibernation => "hibernation".to_owned(),
             Change::Update(minor) => format!("etcd-{minor}"),
         };
         let task = snapshot_task(etcd, &format!("before-{name}"));
@@ -78,7 +70,7 @@ impl SnapshotFirst {
     /// Says what a change waits for.
     fn why(&self) -> Option<String> {
         let what = match self.change {
-            Change::Hibernation(_) => "the hibernation".to_owned(),
+            Change::Hibernation => "the hibernation".to_owned(),
             Change::Update(minor) => format!("the update to etcd {minor}"),
         };
         self.is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {}", self.task))
@@ -103,10 +95,9 @@ fn is_late(observed: &Derived, task: &OpsTask) -> bool {
 impl Change {
     fn of(observed: &Derived, set: &Value) -> Option<Self> {
         if observed.etcd.spec.replicas == 0 {
-            let pods = set.pointer("/spec/replicas")?.as_u64()?;
-            let pods = u32::try_from(pods).ok().filter(|pods| *pods > 0)?;
+            let last = pods_to_stop(observed)? - 1;
             // Members that are about to leave would be wanted again.
-            return observed.config()?.wants(pods - 1).then_some(Self::Hibernation(pods));
+            return observed.config()?.wants(last).then_some(Self::Hibernation);
         }
         let before = Minor::of_image(image(set)?)?;
         let after = Minor::of_image(observed.wanted_image()?)?;

@@ -11,11 +11,14 @@ use crate::controller::render::{AGENT_IMAGE, ETCD_IMAGE, Rendered, annotation};
 use crate::etcd::json::own::without_nulls;
 use crate::etcd::raw::at;
 
+/// Precedes the reason why the present template stays.
+pub(super) const KEPT: &str = "the pods stay as they are, since new ones wouldn't start";
+
 /// Returns the template that the StatefulSet has yet to get, and why no pod could be created from it. The present one then stays.
 pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<(Value, Option<String>)> {
     let wanted = rendered.iter().find(|object| object.kind == Kind::StatefulSet)?;
     let is_applied = observed.adjustments.is_applied(&wanted.object, &observed.stateful_set()?.object);
-    if !observed.has_members || observed.etcd.is_terminating || is_applied {
+    if !observed.has_members || is_applied {
         return None;
     }
     let template = at(&wanted.object, "spec.template").clone();
@@ -28,9 +31,7 @@ pub(super) fn shape(observed: &Derived, rendered: &mut Vec<Rendered>) -> Option<
 
 pub(super) fn next(observed: &Observed, plan: &Plan) -> Progress {
     match (&observed.refusal, plan.unmet(&[Need::Template])) {
-        (Some(why), _) => {
-            Progress::Stalled(format!("the pods stay as they are, since new ones wouldn't start: {why}"))
-        }
+        (Some(why), _) => Progress::Stalled(format!("{KEPT}: {why}")),
         (None, Some(Progress::Waits(_))) => {
             Progress::Working("the last change is being carried out".to_owned())
         }

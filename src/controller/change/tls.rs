@@ -209,8 +209,9 @@ impl Security {
         }
         let has_wanted = side.certificates == wanted.certificates;
         let is_complete = switch.was_rolled_out && self.next.side(port).certificates == wanted.certificates;
-        side.overlap
-            .take_if(|_| is_complete || has_wanted && etcd.spec.replicas == 0 || side.level == Level::Plain);
+        side.overlap.take_if(|_| {
+            is_complete || has_wanted && switch.observed.is_hibernated() || side.level == Level::Plain
+        });
         match side.secrets().zip(switch.secrets) {
             _ if side.level == Level::Plain => (side.certificates, side.revision) = (None, String::new()),
             _ if has_wanted && !etcd.desired().has_own_bundle(port) => side.revision.clear(),

@@ -105,6 +105,9 @@ impl Reconciliation {
             Write::RemoveFinalizer => Step::RemoveFinalizer,
             Write::ClearQuorumLossPermission => Step::ClearQuorumLossPermission,
             Write::Apply { kind, name, uid, object } => Step::Apply { kind, name, uid, object },
+            Write::Hibernate { name, uid, object } => {
+                Step::Apply { kind: Kind::StatefulSet, name, uid: Some(uid), object }
+            }
             Write::Delete { kind, name, uid } => Step::Delete { kind, name, uid },
             Write::RecordCluster(cluster) => Step::RecordCluster(cluster),
             Write::ReplacePod { pod, because } => Step::ReplacePod { pod, because },

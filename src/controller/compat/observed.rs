@@ -239,8 +239,13 @@ pub struct RelatedEtcd {
 impl RelatedEtcd {
     /// Derives it from its pods and its members' configuration.
     pub fn new(etcd: &Etcd, config: Option<&Config>, pods: &[Pod]) -> Self {
-        let own =
-            observe::RelatedEtcd::new(etcd, config, &Vec::from_iter(pods.iter().map(Pod::to_own)), None);
+        let own = observe::RelatedEtcd::new(
+            etcd,
+            config,
+            &Vec::from_iter(pods.iter().map(Pod::to_own)),
+            None,
+            None,
+        );
         let unhealthy = own.absences.into_iter().next().map(|absence| absence.why);
         Self { etcd: own.etcd, unhealthy, members: own.members }
     }
@@ -265,6 +270,6 @@ impl Neighbour {
     /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
     pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
         let pods = Vec::from_iter(pods.iter().map(Pod::to_own));
-        Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget) }
+        Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget, None) }
     }
 }

@@ -32,8 +32,13 @@ impl Absence {
     }
 }
 
-/// Lists the absent members of another Etcd in the same cluster.
-pub(super) fn of_other_etcd(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Vec<Absence> {
+/// Lists the absent members of another Etcd in the same cluster, whose StatefulSet keeps so many pods.
+pub(super) fn of_other_etcd(
+    etcd: &Etcd,
+    pods: &[Pod],
+    budget: Option<&Value>,
+    kept: Option<u32>,
+) -> Vec<Absence> {
     let title = format!("the Etcd {}/{}, of the same cluster", etcd.namespace, etcd.name);
     let wanted = if etcd.is_terminating { 0 } else { etcd.spec.replicas };
     let mut all = requested(etcd, pods, wanted, &|pod| pod.ordinal >= wanted && pod.has_left());
@@ -41,7 +46,8 @@ pub(super) fn of_other_etcd(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -
     for absence in &mut all {
         absence.why = format!("in {title}, {}", absence.why);
     }
-    let terminating = pods.iter().filter(|pod| pod.is_terminating).map(|pod| {
+    let is_ending = |pod: &&Pod| pod.is_terminating || kept.is_some_and(|kept| pod.ordinal >= kept);
+    let terminating = pods.iter().filter(is_ending).map(|pod| {
         Absence::new(etcd.member(pod.ordinal), Cause::Pod, format!("{} of {title}, is terminating", pod.name))
     });
     let votes = |name: &str| {

@@ -2,6 +2,7 @@
 
 use super::absence::{Absence, Cause, evicted, requested};
 use super::derived::Derived;
+use super::membership::{other_voters, seen_in_cluster};
 use super::pod::Pod;
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
@@ -40,6 +41,25 @@ pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
 /// Lists the absent members of the other Etcds in the cluster.
 pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iterator<Item = Absence> {
     observed.related_etcds.iter().flat_map(|related| related.absences.clone())
+}
+
+/// Counts the voters of others that are present, and all voters. Each pod of this Etcd counts as one, since a member that joins
+/// may get its vote at any moment. Returns `None` unless the cluster has both kinds.
+pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<(usize, usize)> {
+    let mut others = other_voters(observed);
+    if others.is_empty() && observed.is_joining() {
+        others.extend(observed.etcd.spec.source()?.members.iter().map(|member| member.name.clone()));
+    }
+    let absences: Vec<Absence> = absences(observed).into_iter().chain(absences_elsewhere(observed)).collect();
+    // One that has just been removed is still in some lists.
+    let is_listed =
+        |name: &str| seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == name));
+    let is_present =
+        |name: &&String| is_listed(name) && absences.iter().all(|absence| absence.member != **name);
+    let is_out =
+        |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod));
+    let own = (0..observed.target.pods).filter(|ordinal| !is_out(ordinal)).count();
+    (own > 0 && !others.is_empty()).then(|| (others.iter().filter(is_present).count(), own + others.len()))
 }
 
 /// A pod of etcd-druid shows only whether it is ready.

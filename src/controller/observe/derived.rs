@@ -59,6 +59,11 @@ impl Derived {
         self.inputs.etcd
     }
 
+    /// Whether no member runs, because `spec.replicas` is 0.
+    pub(in crate::controller) fn is_hibernated(&self) -> bool {
+        self.etcd.spec.replicas == 0 && self.target.pods == 0
+    }
+
     /// Whether the members have yet to join the source cluster that the spec names.
     pub(in crate::controller) fn is_joining(&self) -> bool {
         self.etcd.spec.source().is_some() && !self.is_joined()

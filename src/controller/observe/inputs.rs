@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::autoscaling::v1::ScaleSpec;
 use kube::core::{DynamicObject, TypeMeta};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::claim::Claim;
@@ -270,6 +272,17 @@ impl LiveObject {
             // What was read can be written.
             object: serde_json::to_value(object).unwrap_or_default(),
         }
+    }
+
+    /// Returns `spec.replicas` of a StatefulSet.
+    pub(in crate::controller) fn replicas(&self) -> Option<u32> {
+        // Unlike the whole spec, the part that a Scale has is quick to read.
+        ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
+    }
+
+    /// Returns how many pods a StatefulSet keeps. It is about to delete the others.
+    pub(in crate::controller) fn kept_pods(&self) -> u32 {
+        self.replicas().filter(|_| !self.is_terminating).unwrap_or_default()
     }
 
     /// Whether it was created for the Etcd with this UID.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::absence::{Absence, of_other_etcd};
+use super::inputs::LiveObject;
 use super::pod::Pod;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
@@ -27,19 +28,20 @@ pub(in crate::controller) struct RelatedEtcd {
 }
 
 impl RelatedEtcd {
-    /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
+    /// Derives it from its pods, and from its `PodDisruptionBudget` and StatefulSet, which must have been read before the pods.
     pub(in crate::controller) fn new(
         etcd: &Etcd,
         config: Option<&Config>,
         pods: &[Pod],
         budget: Option<&Value>,
+        set: Option<&LiveObject>,
     ) -> Self {
-        let can_hold = !etcd.is_terminating && etcd.spec.replicas > 0 && pods.iter().any(|pod| pod.is_ready);
+        let can_hold = !etcd.is_terminating && pods.iter().any(|pod| pod.is_ready);
         let awaiting = pods.iter().filter(|pod| pod.awaits_alarm());
         Self {
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
-            absences: of_other_etcd(etcd, pods, budget),
+            absences: of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
             await_alarm: awaiting.map(|pod| etcd.member(pod.ordinal)).collect(),
             is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
             hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),

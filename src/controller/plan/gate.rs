@@ -12,12 +12,13 @@ use super::proposal::{Cost, Priority, Proposal};
 use super::write::{Need, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
-use crate::controller::observe::attendance::{absences, absences_elsewhere};
+use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
 use crate::controller::observe::membership::{count_voters, dead};
 use crate::controller::observe::{CORRUPT, Derived, Inputs};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
 use crate::controller::safeguard::Safeguard;
+use crate::etcd::ALLOW_QUORUM_LOSS;
 use crate::member::quorum;
 
 /// How long evictions are held back for a member that is expected to return. After that, the budget counts it as failed.
@@ -37,6 +38,25 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
     let budget = inputs.object(Kind::PodDisruptionBudget, &inputs.etcd.name);
     budget.filter(|budget| budget.belongs_to(&inputs.etcd.uid)).map(|budget| Hold::of(&budget.object))
+}
+
+/// Checks that the voters of others are a quorum without this Etcd's.
+pub(in crate::controller) fn check_other_votes(observed: &Derived) -> Result<(), String> {
+    let Some((remaining, all)) = count_other_voters(observed) else { return Ok(()) };
+    if remaining >= quorum(all) || !Safeguard::CountOtherVoters.is_on() {
+        return Ok(());
+    }
+    let etcd = &observed.etcd;
+    let remedy = if etcd.is_terminating {
+        "let the members in status.otherVoters leave first".to_owned()
+    } else {
+        format!("set spec.replicas to {}", observed.target.pods)
+    };
+    Err(format!(
+        "the other {remaining} of {all} voters would be no quorum: {remedy}, or let the cluster stop: kubectl annotate \
+         etcd {} -n {} {ALLOW_QUORUM_LOSS}=true",
+        etcd.name, etcd.namespace
+    ))
 }
 
 /// Knows who is absent in a cluster.
@@ -83,8 +103,7 @@ impl<'g> Gate<'g> {
         let observed = self.observed;
         let mut answers: Vec<_> = proposals.iter().map(|proposal| self.check(proposal)).collect();
         let fails = |proposal: &Proposal| {
-            let budget =
-                (proposal.cost == Cost::Voter).then_some(ProblemCode::Sync(Kind::PodDisruptionBudget));
+            let budget = proposal.cost.takes_votes().then_some(ProblemCode::Sync(Kind::PodDisruptionBudget));
             proposal.write.code().into_iter().chain(budget).any(|code| observed.failure(code).is_some())
         };
         let bearable = proposals.iter().enumerate().filter(|(at, _)| answers.get(*at) == Some(&Ok(())));
@@ -93,7 +112,7 @@ impl<'g> Gate<'g> {
 
         let present = present_hold(observed);
         let unmet = first.and_then(|(_, proposal)| self.unmet(proposal));
-        let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost == Cost::Voter);
+        let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost.takes_votes());
         let hold =
             present.map(|present| if unmet.is_some() { present } else { self.hold(present, takes_voter) });
         let budget = hold.filter(|_| hold != present).and_then(|hold| {
@@ -150,7 +169,7 @@ impl<'g> Gate<'g> {
         let error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
         let error = error.or_else(|| Some(&unrendered?.message));
         match error {
-            _ if proposal.cost != Cost::Voter => None,
+            _ if !proposal.cost.takes_votes() => None,
             _ if !is_changing => self.open_neighbour().map(|etcd| {
                 Progress::Waits(format!(
                     "the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet"
@@ -164,6 +183,9 @@ impl<'g> Gate<'g> {
 
     /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
+        if proposal.cost == Cost::AllVoters {
+            check_other_votes(self.observed).map_err(Progress::Stalled)?;
+        }
         // The controller can't repair a voter of others.
         let wait = if dead(self.observed).is_empty() { Progress::Waits } else { Progress::Stalled };
         self.check_absences(proposal).map_err(wait)?;
@@ -188,7 +210,7 @@ impl<'g> Gate<'g> {
             |member: &String| proposal.priority == Priority::Remedy && self.await_alarm.contains(member);
         let is_excused = |member: &String| proposal.excused.contains(member) || awaits_it(member);
         let blocks = |absence: &&Absence| match (proposal.cost, &absence.cause) {
-            (Cost::Nothing, _) | (Cost::Turn, Cause::Pod | Cause::SeenBy(_)) => false,
+            (Cost::Nothing, _) | (Cost::Turn | Cost::AllVoters, Cause::Pod | Cause::SeenBy(_)) => false,
             (_, Cause::Request) => !awaits_it(&absence.member),
             (Cost::Voter, Cause::Pod) => !is_excused(&absence.member),
             (Cost::Voter, Cause::SeenBy(other)) => !is_excused(&absence.member) && !is_excused(other),

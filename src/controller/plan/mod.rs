@@ -20,6 +20,7 @@ use crate::etcd::OwnedStatus;
 
 pub(super) use draft::Draft;
 use gate::Gate;
+pub(super) use gate::check_other_votes;
 pub(super) use progress::{Mechanism, Progress};
 pub(super) use proposal::{Cost, Priority, Proposal};
 pub use write::VersionedRef;
@@ -64,6 +65,8 @@ pub(in crate::controller) enum Limit {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Farewell {
     MembersLeave,
+    /// The members stay in a cluster that others have joined, and these need their votes.
+    VotesNeeded,
     /// Members that can't leave are given up after a while.
     GivingUp,
     ObjectsGo,
@@ -121,6 +124,7 @@ impl Plan {
     /// Asks the gate at once, for a mechanism that acts alone and keeps the budget itself.
     pub(super) fn pass(&mut self, observed: &Derived, proposal: Proposal) -> Result<(), Progress> {
         self.check(observed, &proposal)?;
+        self.may_delete_pod |= proposal.replaces.is_some();
         self.writes.push(proposal.write);
         Ok(())
     }

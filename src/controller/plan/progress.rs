@@ -15,6 +15,8 @@ pub(in crate::controller) enum Mechanism {
     Rollout,
     /// A full snapshot precedes a hibernation, and another minor of etcd.
     SnapshotFirst,
+    /// All members stop, unless others need their votes.
+    Hibernation,
     /// etcd's image stays until all members can run the next one.
     Image,
     /// The heartbeat interval and the election timeout change in two rounds.

@@ -28,6 +28,8 @@ impl Proposal {
 pub(in crate::controller) enum Priority {
     /// Prepares a cluster that succeeds this one. Nothing else is granted until that has started.
     Succession,
+    /// Stops all members, after which none has to restart.
+    Stop,
     /// Restarts a member that is down already.
     Repair,
     /// Makes room in a full database. It doesn't wait for members that can't join until then.
@@ -49,4 +51,12 @@ pub(in crate::controller) enum Cost {
     Turn,
     /// A voter, for a while or for good: it also waits until all voters are healthy, and evictions are held back.
     Voter,
+    /// All voters of this Etcd: it waits until no request is open, the others are a quorum, and evictions are held back.
+    AllVoters,
+}
+
+impl Cost {
+    pub(super) const fn takes_votes(self) -> bool {
+        matches!(self, Self::Voter | Self::AllVoters)
+    }
 }

@@ -35,6 +35,12 @@ pub(in crate::controller) enum Write {
         name: String,
         uid: String,
     },
+    /// Applies the StatefulSet without replicas.
+    Hibernate {
+        name: String,
+        uid: String,
+        object: Value,
+    },
     /// Records which cluster was formed or joined.
     RecordCluster(ClusterId),
     /// Deletes a pod, which its StatefulSet creates again from the present template.
@@ -161,6 +167,7 @@ impl Write {
                 (Disruptive, ProblemCode::Sync(*kind))
             }
             Self::Apply { kind, .. } => (Reversible, ProblemCode::Sync(*kind)),
+            Self::Delete { kind: kind @ Kind::StatefulSet, .. } => (Disruptive, ProblemCode::Delete(*kind)),
             Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
             Self::RecordCluster(_) => (Irreversible, ProblemCode::RecordCluster),
             Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
@@ -178,7 +185,9 @@ impl Write {
             | Self::RevokeTask(_) => (Disruptive, ProblemCode::PatchPod),
             Self::RequestSnapshot(..) => (Reversible, ProblemCode::PatchPod),
             Self::CreateOpsTask(_) => (Reversible, ProblemCode::CreateOpsTask),
-            Self::StopSource(..) => (Disruptive, ProblemCode::Sync(Kind::StatefulSet)),
+            Self::Hibernate { .. } | Self::StopSource(..) => {
+                (Disruptive, ProblemCode::Sync(Kind::StatefulSet))
+            }
             Self::PutSecret(_) | Self::ApplyCertificate(_) | Self::ApplyJob(..) | Self::DeleteJob(_) => {
                 return (Reversible, None);
             }
@@ -204,6 +213,7 @@ impl Write {
             Self::ResizePod { pod, .. } | Self::MarkRevision(pod, _) => {
                 (&[Template, Requests], format!("the resizing of {}", pod.name))
             }
+            Self::Hibernate { .. } => (&[], "the hibernation".to_owned()),
             Self::RequestRemoval(pod, _) => (TO_LEAVE, format!("the removal of {}", pod.name)),
             Self::RequestEviction(_, request) => (TO_LEAVE, format!("the removal of {}", request.name)),
             Self::StopSource(member, _) => (TO_LEAVE, format!("the stop of {member}")),

@@ -23,7 +23,6 @@ mod takeover;
 mod unsupported;
 
 use jiff::Timestamp;
-use serde_json::Value;
 
 use super::change::operation::authentication_revision;
 use super::change::record::former_clusters;
@@ -101,9 +100,8 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
             source.map(|source| OwnedSnapshot { joined_at, members: source.members.clone() });
     }
 
-    let set = observed.stateful_set().map(|set| &set.object);
-    let replicas = set.and_then(|set| set.pointer("/spec/replicas")).and_then(Value::as_i64);
-    status.replicas = Some(replicas.and_then(|number| i32::try_from(number).ok()).unwrap_or(0));
+    let set = observed.stateful_set();
+    status.replicas = Some(set.and_then(|set| set.replicas()?.try_into().ok()).unwrap_or_default());
     status.current_replicas = Some(count(
         observed.pods.iter().filter(|pod| Some(pod.revision.as_str()) == observed.revision()).count(),
     ));

@@ -37,6 +37,7 @@ impl Phase {
         match () {
             () if plan.is_open(Mechanism::Deletion) => Self::Deleting,
             () if observed.succession().is_some() => Self::Restoring,
+            () if plan.is_open(Mechanism::Hibernation) => Self::Hibernating,
             () if observed.target.pods == 0 && !observed.pods.is_empty() => Self::Hibernating,
             () if observed.target.pods == 0 => Self::Hibernated,
             () if observed.is_joining() && !is_joined => Self::Joining,
@@ -68,6 +69,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
         | Mechanism::Secrets
         | Mechanism::Objects
         | Mechanism::Bootstrap
+        | Mechanism::Hibernation
         | Mechanism::SourceStop
         | Mechanism::Departure
         | Mechanism::Operation

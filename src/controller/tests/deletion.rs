@@ -7,9 +7,8 @@ fn hibernated_etcd_keeps_its_members_in_status() {
     let mut world = World::running(&three());
     world.record("9");
     assert_eq!(world.settle(), []);
-    world.etcd.spec.replicas = 0;
     world.pods.clear();
-    world.make();
+    world.hibernate();
     assert_eq!(world.settle(), []);
     assert_eq!(
         world.condition("Ready"),
@@ -302,8 +301,7 @@ fn member_removed_by_others_leaves_at_once() {
 fn hibernated_members_wake_up_to_leave() {
     let mut world = joined();
     world.pods.clear();
-    world.etcd.spec.replicas = 0;
-    world.make();
+    world.hibernate();
     assert_eq!(world.decide().writes, []);
     world.etcd.spec.replicas = 3;
     let kinds: Vec<Kind> = world
@@ -350,7 +348,7 @@ fn unsafe_leave_waits_and_names_the_reason() {
         ("main-1 has no pod that could take it out", |world| drop(world.pods.remove(1))),
         ("set spec.replicas to the number of its members", |world| {
             world.pods.clear();
-            world.etcd.spec.replicas = 0;
+            world.hibernate();
         }),
     ];
     for (expected, hinder) in cases {
@@ -423,7 +421,7 @@ fn members_leave_even_if_quorum_loss_is_allowed() {
 fn hibernated_members_are_given_up_if_allowed() {
     let mut world = joined();
     world.pods.clear();
-    world.etcd.spec.replicas = 0;
+    world.hibernate();
     allow_quorum_loss(&mut world);
     let decision = world.decide();
     assert!(matches!(&decision.writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]));
@@ -437,8 +435,7 @@ fn quorum_loss_annotation_is_used_once() {
     world.settle();
     allow_quorum_loss(&mut world);
     assert_eq!(world.settle(), [], "nobody has used it yet");
-    world.etcd.spec.replicas = 0;
-    world.make();
+    world.hibernate();
     assert_eq!(world.settle(), [], "they are falling asleep");
     world.pods.clear();
     assert_eq!(world.settle(), [Write::ClearQuorumLossPermission]);

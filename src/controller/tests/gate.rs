@@ -79,7 +79,7 @@ fn other_etcds_of_the_cluster_hold_evictions_back_too() {
     other.etcd.namespace = "other".to_owned();
     let relate = |world: &mut World, other: &mut World| {
         let budget = other.budget().clone();
-        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget))];
+        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, Some(&budget), None)];
     };
     relate(&mut world, &mut other);
     assert_eq!(world.settle(), []);

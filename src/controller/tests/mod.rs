@@ -8,6 +8,7 @@ mod deletion;
 mod departure;
 mod effects;
 mod gate;
+mod hibernation;
 mod model;
 mod operations;
 mod ops_task;
@@ -200,6 +201,14 @@ impl World {
             })
             .chain(record)
             .collect();
+    }
+
+    /// Gives it the objects of an Etcd whose hibernation was granted.
+    fn hibernate(&mut self) {
+        self.etcd.spec.replicas = 0;
+        let set = self.objects.iter_mut().find(|object| object.kind == Kind::StatefulSet).unwrap();
+        set.object["spec"]["replicas"] = 0.into();
+        self.make();
     }
 
     /// Checks that the controller revokes all permits, and removes them from the pods.

@@ -142,7 +142,7 @@ fn etcd_is_hibernated_once_all_pods_are_gone() {
     world.etcd.spec.replicas = 0;
     let phase = |world: &World| world.decide().status.phase.unwrap();
     assert_eq!(phase(&world), "Hibernating");
-    world.make();
+    world.hibernate();
     assert!(world.condition("AllMembersUpdated").2.contains("there are 3 pods, of which 0 stay"));
     world.pods.clear();
     assert_eq!(phase(&world), "Hibernated");

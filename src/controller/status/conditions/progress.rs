@@ -7,7 +7,7 @@ use super::reason::Reason;
 use super::{Finding, STALLED, finding, stopped};
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
-use crate::controller::plan::{Farewell, Mechanism, Plan, Progress};
+use crate::controller::plan::{Farewell, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 
@@ -80,6 +80,11 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
         return Some(stopped(observed));
     }
     let (wanted, present) = (observed.target.members, observed.target.pods);
+    if let Some(next) = plan.progress(Mechanism::Hibernation).message() {
+        let is_needed =
+            plan.progress(Mechanism::Hibernation).is_stalled() && check_other_votes(observed).is_err();
+        return Some(finding(if is_needed { Reason::VotesNeeded } else { Reason::Hibernating }, next));
+    }
     let new: Vec<String> = new_members(observed).collect();
     Some(match departure(plan) {
         Some(next) if wanted < present => {
@@ -104,6 +109,7 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
 pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Finding> {
     let reason = match plan.farewell? {
         Farewell::MembersLeave => Reason::LeaveInProgress,
+        Farewell::VotesNeeded => Reason::VotesNeeded,
         Farewell::GivingUp => Reason::GivingUp,
         Farewell::ObjectsGo => Reason::ObjectsBeingDeleted,
         Farewell::NothingIsLeft => Reason::AllObjectsDeleted,

@@ -136,6 +136,10 @@ reasons! {
         "Members are joining, one at a time.";
     ScalingIn: "False", "ScaleOperationComplete", "operate.md#scale",
         "Members are leaving, one at a time.";
+    Hibernating: "False", "ScaleOperationComplete", "operate.md#hibernate",
+        "`spec.replicas` is 0, and the members are about to stop.";
+    VotesNeeded: "False", "ScaleOperationComplete Left", "operate.md#stop-an-etcd-that-shares-its-cluster",
+        "The Etcd is to hibernate or is being deleted, and its members keep running, because the other members of the cluster need their votes.";
     BootstrapMembersRemoval: "False", "ScaleOperationComplete", "migrate.md#leave-the-source-behind",
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: "True", "BootstrappedWithExistingCluster", "",

@@ -108,6 +108,7 @@ impl Cluster {
     fn take(&mut self, step: Write) {
         match step {
             Write::Apply { kind, name, object, .. } => self.apply(kind, &name, object),
+            Write::Hibernate { name, object, .. } => self.apply(Kind::StatefulSet, &name, object),
             Write::GrowVolume { size, .. } => self.set_volumes(&size),
             Write::RequestEviction(_, request) => assert!(self.members.remove(&request.name)),
             Write::RequestRemoval(pod, _) => {

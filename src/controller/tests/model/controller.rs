@@ -95,6 +95,7 @@ impl Controller {
                 config.as_ref(),
                 &pods,
                 budget.filter(|_| !world.lacks("neighbours")),
+                other.object(Kind::StatefulSet, &other.etcd.name).filter(|_| !world.lacks("other_sets")),
             )
         };
         others.map(related_etcd).collect()

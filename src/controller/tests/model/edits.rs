@@ -72,12 +72,12 @@ impl Edits {
         let mut random = Rng::with_seed(self.seed);
         let (scenario, joiner) = SCENARIOS[usize::try_from(self.seed).unwrap() % SCENARIOS.len()];
         let mut run = begin(&scenario, self, without);
+        if random.bool() {
+            run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
+        }
         if let Some(replicas) = joiner {
             assert!(settle(&mut run), "no source is formed");
             run.world.borrow_mut().add_joiner(replicas);
-        }
-        if random.bool() {
-            run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
         }
         if random.u8(..4) == 0 {
             (0..random.usize(..500)).for_each(|_| run.step());
@@ -104,23 +104,6 @@ impl Edits {
             if steps > 30 || random.bool() {
                 run.world.borrow_mut().deliver_to_server();
             }
-        }
-        self.finish(run, &mut random)
-    }
-
-    /// Does a run in which these edits follow each other, after so many steps each.
-    pub(super) fn run_script(
-        self,
-        scenario: &Scenario,
-        script: &[(usize, Edit, usize)],
-        without: &'static str,
-    ) -> Result<BTreeSet<String>, String> {
-        let (mut run, mut random) = (begin(scenario, self, without), Rng::with_seed(self.seed));
-        assert!(settle(&mut run), "no cluster is formed");
-        for (at, edit, steps) in script {
-            run.world.borrow_mut().deliver_to_server();
-            edit.make(&mut run.world.borrow_mut(), *at, &mut random);
-            (0..*steps).for_each(|_| run.step());
         }
         self.finish(run, &mut random)
     }
@@ -256,7 +239,7 @@ impl Edit {
 
 impl Kubernetes {
     /// Whether its members run, although it is to hibernate or to go.
-    fn is_yet_to_stop(&self) -> bool {
+    pub(super) fn is_yet_to_stop(&self) -> bool {
         let is_to_stop = self.etcd.is_terminating || self.etcd.spec.replicas == 0;
         is_to_stop && !self.is_gone && self.wanted_pods() > Some(0)
     }

@@ -60,6 +60,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     ["a source member is stopped for good, and the others are no quorum"]
                 );
             }
+            Safeguard::CountOtherVoters => {}
             Safeguard::NeededWritesOnly => {
                 find(BOOTSTRAP, [Lasting(Obstacle::ServiceLabels), RECOVER], "a write that it doesn't need");
             }

@@ -11,6 +11,7 @@ use super::world::{SOURCE, World};
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
+use crate::member::quorum;
 
 /// Rounds of all actors between two checks.
 const PERIOD: usize = 5;
@@ -71,7 +72,9 @@ impl World {
                 truth.condition(&condition.kind, &condition.status)?,
             ))
         });
+        let says_needed = status.conditions.iter().any(|condition| condition.reason == "VotesNeeded");
         let others = [
+            says_needed.then(|| ("reason VotesNeeded".to_owned(), truth.are_votes_needed())),
             status.health.as_ref().map(|health| (format!("health {health}"), truth.health(health))),
             Phase::of(status).map(|phase| (format!("phase {phase}"), truth.phase(phase))),
             (status.ready == Some(true))
@@ -120,6 +123,14 @@ impl Truth<'_> {
     fn has_sources(&self) -> bool {
         let is_own = |member: &Member| self.site.etcd.ordinal(&member.name).is_some();
         self.members.iter().any(|member| member.name.starts_with("source") && !is_own(member))
+    }
+
+    /// Whether the voters of others that run would be no quorum, once each pod of this Etcd has a vote.
+    fn are_votes_needed(&self) -> bool {
+        let is_other = |member: &&Member| !member.learner && self.site.etcd.ordinal(&member.name).is_none();
+        let others = || self.members.iter().filter(is_other);
+        let running = others().filter(|member| self.world.running.values().any(|name| *name == member.name));
+        self.site.is_yet_to_stop() && running.count() < quorum(others().count() + self.site.pods.len())
     }
 
     /// Whether a member's volume is gone, or has no data, although it has voted.
@@ -186,7 +197,11 @@ impl Truth<'_> {
                 site.etcd.is_terminating
                     || site.pods.range(..spec.replicas).all(|(_, pod)| pod.trouble().is_none())
             }
-            ("Stalled", "True") => !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources(),
+            ("Stalled", "True") => {
+                !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources() || self.are_votes_needed()
+                    // A random value may name a Secret that doesn't exist, or request too much.
+                    || world.editing.is_some() && site.etcd.generation > 1
+            }
             ("Supported", "True") => {
                 site.has_large_volumes() || !world.has(Obstacle::Rejected("write GrowVolume"))
             }

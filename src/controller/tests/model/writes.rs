@@ -63,6 +63,9 @@ impl World {
             Write::Apply { kind, name, uid, object } => {
                 site.apply(*kind, name, uid.as_deref(), object.clone()).then_some(())?;
             }
+            Write::Hibernate { name, uid, object } => {
+                site.apply(Kind::StatefulSet, name, Some(uid), object.clone()).then_some(())?;
+            }
             Write::Delete { kind, uid, .. } => site.delete(*kind, uid),
             Write::RecordCluster(cluster) => site
                 .apply(Kind::ConfigMap, &ClusterRecord::name(&etcd.name), None, record_object(etcd, *cluster))

@@ -56,9 +56,11 @@ pub(super) fn prepare(
             return Err(Next::Failed(Fault::new(MEMBER_FAILED, message)));
         }
         check_complete(observed, operation, &origin).map_err(Next::Failed)?;
-        failing_template(observed)
-            .filter(|_| observed.pods.iter().any(Pod::proves_quorum))
-            .map_or(Ok(()), Err)?;
+        if let Some(wait) =
+            failing_template(observed).filter(|_| observed.pods.iter().any(Pod::proves_quorum))
+        {
+            return Err(wait);
+        }
         for pod in &observed.pods {
             observed.check_deletion(&pod.name).map_err(|why| Next::Stalled(format!("waits: {why}")))?;
         }

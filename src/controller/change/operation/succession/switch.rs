@@ -4,7 +4,7 @@ use jiff::SignedDuration;
 
 use super::prepare::check_pods;
 use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
-use crate::controller::observe::{Observed, Pod};
+use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
@@ -15,10 +15,8 @@ const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 /// Waits until no pod can run the former cluster, and until the new one is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
-    let set = observed.stateful_set().map(|set| &set.object);
-    let is_off =
-        |set| current_revision(set).is_some() && set.pointer("/spec/replicas").is_some_and(|pods| pods == 0);
-    if set.is_some_and(is_off) && observed.pods.is_empty() {
+    let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
+    if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let (stage, what) =
             if observed.is_new { (Stage::Start, "starts") } else { (Stage::Switch, "is being recorded") };
         return Next::Enter(Entry::new(stage, None, format!("cluster {cluster} {what}")), None);

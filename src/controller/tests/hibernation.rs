@@ -1,0 +1,99 @@
+//! Tests that all members of an Etcd stop only if no other member needs their votes.
+
+use super::*;
+use crate::etcd::{ALLOW_QUORUM_LOSS, SCALE_OPERATION_COMPLETE};
+
+/// Returns three members in a cluster with so many voters of others.
+fn shared_with(others: usize) -> World {
+    let mut world = at_rest(&three());
+    let names = ["main-0", "main-1", "main-2", "other-0", "other-1", "other-2", "other-3", "other-4"];
+    for pod in &mut world.pods {
+        of(pod).members = list(&names[..3 + others]);
+    }
+    assert_eq!(world.settle(), []);
+    world
+}
+
+fn hibernates(world: &mut World) -> bool {
+    world.etcd.spec.replicas = 0;
+    match &world.settle()[..] {
+        [] => false,
+        [Write::Hibernate { object, .. }] => {
+            assert_eq!(object["spec"]["replicas"], 0);
+            true
+        }
+        other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn hibernation_needs_a_quorum_of_the_others() {
+    for (others, is_granted) in [(0, true), (1, false), (3, false), (4, true)] {
+        assert_eq!(hibernates(&mut shared_with(others)), is_granted, "{others}");
+    }
+}
+
+#[test]
+fn hibernation_says_why_it_waits_until_it_is_allowed() {
+    let mut world = shared_with(3);
+    assert!(!hibernates(&mut world));
+    let why = "the members keep running: the other 3 of 6 voters would be no quorum: set spec.replicas to 3, or let the \
+               cluster stop: kubectl annotate etcd main -n shop etcd-warden.dev/allow-quorum-loss=true";
+    let expected = ("False".to_owned(), "VotesNeeded".to_owned(), why.to_owned());
+    assert_eq!(world.condition(SCALE_OPERATION_COMPLETE), expected);
+    assert_eq!((world.condition("Stalled").2.as_str(), world.condition("Ready").0.as_str()), (why, "True"));
+    assert_eq!(world.etcd.status.phase.as_deref(), Some("Hibernating"));
+    assert_eq!(world.budget()["spec"]["minAvailable"], 2, "what waits keeps no node from being drained");
+    world.etcd.annotations.insert(ALLOW_QUORUM_LOSS.to_owned(), "true".to_owned());
+    assert!(hibernates(&mut world));
+}
+
+#[test]
+fn hibernation_counts_only_the_voters_that_are_present() {
+    let absences: [Change; 2] = [
+        |world| of(&mut world.pods[2]).members[3].unhealthy = true,
+        |world| drop(of(&mut world.pods[2]).members.remove(3)),
+    ];
+    for absence in absences {
+        let mut world = shared_with(4);
+        absence(&mut world);
+        assert!(!hibernates(&mut world));
+    }
+}
+
+#[test]
+fn hibernation_counts_on_no_pod_that_is_about_to_go() {
+    for (kept, is_granted) in [(1, true), (0, false)] {
+        let (mut world, mut other) = (shared_with(4), at_rest(&json!({"replicas": 1})));
+        "other".clone_into(&mut other.etcd.name);
+        other.etcd.status.members.clear();
+        let set = live_object(Kind::StatefulSet, "other", json!({"spec": {"replicas": kept}}));
+        world.related_etcds = vec![RelatedEtcd::new(&other.etcd, None, &other.pods, None, Some(&set))];
+        assert_eq!(hibernates(&mut world), is_granted, "{kept}");
+    }
+}
+
+#[test]
+fn hibernation_waits_for_no_member_of_its_own() {
+    for others in [0, 4] {
+        let mut world = shared_with(others);
+        world.pods[1].is_ready = false;
+        assert!(hibernates(&mut world), "{others}");
+    }
+}
+
+#[test]
+fn deletion_keeps_the_members_that_joiners_need() {
+    for (others, is_allowed, is_deleted) in [(3, false, false), (3, true, true), (4, false, true)] {
+        let mut world = shared_with(others);
+        world.etcd.is_terminating = true;
+        world.etcd.annotations.insert(ALLOW_QUORUM_LOSS.to_owned(), is_allowed.to_string());
+        let writes = world.decide().writes;
+        assert_eq!(
+            matches!(&writes[..], [Write::Delete { kind: Kind::StatefulSet, .. }]),
+            is_deleted,
+            "{writes:?}"
+        );
+        assert_eq!(world.condition("Left").1 == "VotesNeeded", !is_deleted);
+    }
+}
