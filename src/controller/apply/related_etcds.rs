@@ -116,7 +116,9 @@ mod tests {
 
     fn stateful_set(name: &str) -> DynamicObject {
         let metadata = json!({"name": name, "namespace": "shop", "uid": format!("set-{name}")});
-        object(json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata}))
+        object(
+            json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": {"replicas": 1}}),
+        )
     }
 
     fn pod(name: &str, cluster: u64, change: impl Fn(&mut Value)) -> DynamicObject {

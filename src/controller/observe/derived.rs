@@ -49,7 +49,8 @@ impl Derived {
         let starts = if is_new { Starts::default() } else { starts(&inputs) };
         let has_members =
             record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
-        let frozen = frozen(&inputs, has_members);
+        // A permit registers members with their peer URLs, before any of them has reported that.
+        let frozen = frozen(&inputs, has_members || inputs.etcd.status.bootstrap_attempt.is_some());
         let target =
             Target { starts, frozen: frozen.clone().unwrap_or_default(), ..existing(&inputs, has_members) };
         Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
@@ -152,12 +153,12 @@ fn shows_members(inputs: &Inputs) -> bool {
 }
 
 /// Reads what members are registered with, from the configuration that they have; nothing while there are none.
-fn frozen(inputs: &Inputs, has_members: bool) -> Result<Option<Frozen>, String> {
+fn frozen(inputs: &Inputs, are_registered: bool) -> Result<Option<Frozen>, String> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
     let config = inputs
         .object(Kind::ConfigMap, &name)
-        .filter(|config| has_members && config.belongs_to(&inputs.etcd.uid));
+        .filter(|config| are_registered && config.belongs_to(&inputs.etcd.uid));
     let read = |config: &LiveObject| {
         let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
         crate::member::format::refuse_later(starts.unwrap_or_default())?;

@@ -361,3 +361,16 @@ fn members_keep_the_access_to_a_backup_until_they_change_anyway() {
     world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
     assert!(applied(&world).is_some_and(|set| !can_restore(&set)));
 }
+
+/// A member may have started by its permit, and not have reported that yet.
+#[test]
+fn peer_urls_stay_once_a_permit_is_granted() {
+    let changes = [json!({"etcd": {"serverPort": 12380}}), json!({"security": {"peerAutoTLS": true}})];
+    for mut spec in changes {
+        let (mut world, _) = World::with_the_word();
+        spec["replicas"] = 3.into();
+        world.etcd.spec = etcd(&spec).spec;
+        world.make();
+        assert_eq!(world.config().unwrap().peer_urls(0), ["http://main-0.main-peer.shop.svc:2380"], "{spec}");
+    }
+}

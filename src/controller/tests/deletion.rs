@@ -26,9 +26,7 @@ fn hibernated_etcd_keeps_its_members_in_status() {
 
 #[test]
 fn standalone_etcd_is_deleted_pods_first() {
-    let mut world = World::running(&three());
-    world.record("9");
-    world.settle();
+    let mut world = at_rest(&three());
     world.etcd.is_terminating = true;
     let deleted = |steps: &[Write]| -> Vec<String> {
         steps
@@ -522,11 +520,25 @@ fn stuck_pod_is_replaced_after_spec_is_corrected() {
     assert_eq!(asked_to_leave(&world).as_deref(), Some("main-2"));
 }
 
+#[test]
+fn deletion_tries_a_pod_before_it_changes_the_template() {
+    let mut world = joined();
+    (world.pods[2].is_ready, world.pods[2].is_running) = (false, false);
+    world.etcd.spec.etcd.image = Some("etcd:v3.6.5".to_owned());
+    let Outcome { writes, untried, .. } = world.decide();
+    assert!(matches!(&writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]), "{writes:?}");
+    assert_eq!(untried.len(), 2, "the next template and the present one");
+    world.trials =
+        untried.into_iter().map(|(template, _)| (template, Err("it is denied".to_owned()))).collect();
+    assert_eq!(world.decide().writes, []);
+    assert!(world.condition("Left").2.ends_with("new ones wouldn't start: it is denied"));
+}
+
 /// When the definition is deleted, the API server deletes its Etcds without calling a webhook. A controller that
 /// starts later finds all of them being deleted.
 #[test]
 fn clusters_outlive_crd_until_deletion_is_confirmed() {
-    for mut world in [joined(), World::running(&three())] {
+    for mut world in [joined(), at_rest(&three())] {
         world.etcd.is_terminating = true;
         world.definition_ends = true;
         assert_eq!(world.decide().writes, []);

@@ -212,7 +212,9 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
         for (created, has_ended) in [("2026-11-29T20:00:00Z", true), ("2026-11-29T19:54:00Z", false)] {
             let (etcd, objects) = (world.etcd.clone(), world.objects.clone());
             world.tasks = task(created, has_ended);
-            world.settle();
+            if let [Write::Hibernate { .. }] = world.settle()[..] {
+                world.hibernate();
+            }
             assert_eq!(set(&world), after, "{created}");
             (world.etcd, world.objects) = (etcd, objects);
         }
@@ -243,7 +245,7 @@ fn nothing_waits_for_a_snapshot_that_cannot_be_taken() {
         let steps = world.decide().writes;
         assert!(!steps.iter().any(is_awaited), "{why}");
         let scaled = steps.iter().find_map(|step| match step {
-            Write::Apply { kind: Kind::StatefulSet, object, .. } => object["spec"]["replicas"].as_u64(),
+            Write::Hibernate { object, .. } => object["spec"]["replicas"].as_u64(),
             _ => None,
         });
         assert_eq!(scaled, Some(0), "{why}");

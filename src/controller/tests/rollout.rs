@@ -242,8 +242,7 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     }
     // A hibernated Etcd keeps its image too, so that it doesn't wake up with the new one.
     let awake = std::mem::take(&mut world.pods);
-    world.etcd.spec.replicas = 0;
-    world.make();
+    world.hibernate();
     assert_eq!(image(&world), "etcd:v3.6.4");
     assert!(world.condition("AllMembersUpdated").2.contains("no member runs"));
 

@@ -134,6 +134,45 @@ fn scaling_to_one_and_then_to_zero_leaves_the_source_its_quorum() {
     source.etcdctl(0, &["put", "served", "still"]);
 }
 
+/// Nothing rejects the edit, so the controller has to keep the members.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn without_a_webhook_a_hibernation_waits_for_the_votes_that_the_source_needs() {
+    let installed = Installed::start_with_controller();
+    let shop = installed.namespace();
+    let source = Source::serving(&shop, "src", 2, IMAGE_3_6);
+    let target = Etcd::create(&shop, "main", &joining(2, &source));
+    target.until_joined();
+    let writer = Writer::start(&shop, "http://src:2379", None);
+    let pods = || [0, 1].map(|ordinal| target.pod(ordinal)["metadata"]["uid"].clone());
+    let before = pods();
+    installed.bed.kubectl(&["delete", "validatingwebhookconfiguration", "etcd-warden"]).ok();
+
+    let waits_at_zero = || {
+        eventually(SOON, "no webhook is asked", || {
+            shop.kubectl(&["scale", "etcd/main", "--replicas=0"]).attempt()
+        });
+        let why =
+            target.until("ScaleOperationComplete", "False", "the other 2 of 4 voters would be no quorum");
+        assert!(why.contains("set spec.replicas to 2") && why.contains("allow-quorum-loss=true"), "{why}");
+        assert_eq!(target.condition("Stalled").1, why);
+        assert_eq!(target.object()["status"]["phase"], "Hibernating");
+        writer.until_more_than(writer.count() + 20);
+        assert_eq!(pods(), before);
+    };
+    waits_at_zero();
+    shop.kubectl(&["scale", "etcd/main", "--replicas=2"]).ok();
+    target.until("ScaleOperationComplete", "True", "no member joins or leaves");
+    target.until("Stalled", "False", "");
+    target.until_ready();
+
+    waits_at_zero();
+    writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/allow-quorum-loss=true"]).ok();
+    eventually(SOON, "it hibernates", || target.object()["status"]["phase"] == "Hibernated");
+    assert_eq!(pods(), [Value::Null, Value::Null]);
+}
+
 /// Waits until a target's member has reported that a voter is unhealthy.
 fn until_unhealthy(target: &Etcd<'_>, voter: &str) {
     eventually(SOON, &format!("{} reports that {voter} is not well", target.name), || {

@@ -15,10 +15,13 @@ use crate::rules::Settings;
 /// The server's `--allowed-images`.
 pub(super) const ALLOWED_IMAGES: [&str; 3] = ["etcd:", TYPO, "backup:"];
 
+/// The one rule that the controller counts on. Each CRD enforces it, whatever becomes of the webhook.
+pub(super) const IN_EVERY_CRD: &str = "member-name-prefix-immutable";
+
 /// The state of the admission server.
 #[derive(Debug, Default)]
 pub(super) struct Admission {
-    /// With `Warn`, it admits everything.
+    /// With `Warn`, it admits everything but [`IN_EVERY_CRD`].
     pub(super) enforcement: Enforcement,
     /// Whether its watch delivers only when it is told to.
     pub(super) is_late: bool,
@@ -84,7 +87,9 @@ impl World {
         let mut new = old.clone();
         edit(&mut new);
         let mut request = json!({"operation": "UPDATE", "oldObject": old, "object": new});
-        let Some(()) = self.submit(at, &mut request) else { return false };
+        if !self.submit(at, &mut request) {
+            return false;
+        }
         let new = Etcd::read(&serde_json::from_value(request["object"].take()).unwrap()).unwrap();
         let site = &mut self.sites[at];
         site.etcd.generation += i64::from(new.spec != site.etcd.spec);
@@ -104,7 +109,9 @@ impl World {
         let (old, new) = (scale(etcd.spec.replicas), scale(replicas));
         let mut request =
             json!({"operation": "UPDATE", "subResource": "scale", "oldObject": old, "object": new});
-        let Some(()) = self.submit(at, &mut request) else { return false };
+        if !self.submit(at, &mut request) {
+            return false;
+        }
         if self.sites[at].etcd.spec.replicas != replicas {
             self.sites[at].change(|etcd| etcd.spec.replicas = replicas);
         }
@@ -114,7 +121,9 @@ impl World {
     /// Does the same as `kubectl delete`.
     pub(super) fn delete(&mut self, at: usize) -> bool {
         let mut request = json!({"operation": "DELETE", "oldObject": self.shown(&self.sites[at].etcd)});
-        let Some(()) = self.submit(at, &mut request) else { return false };
+        if !self.submit(at, &mut request) {
+            return false;
+        }
         let site = &mut self.sites[at];
         site.change(|etcd| etcd.is_terminating = true);
         // Only the controller's finalizer delays the deletion.
@@ -122,11 +131,11 @@ impl World {
         true
     }
 
-    /// Calls the webhooks, and applies their patch to the request. Returns `None` if it is rejected.
-    fn submit(&mut self, at: usize, request: &mut Value) -> Option<()> {
+    /// Calls the webhooks, and applies their patch to the request. Returns whether it is admitted.
+    fn submit(&mut self, at: usize, request: &mut Value) -> bool {
         let etcd = &self.sites[at].etcd;
         if self.sites[at].is_gone {
-            return None;
+            return false;
         }
         let about = json!({
             "uid": "review", "name": etcd.name, "namespace": etcd.namespace, "userInfo": {"username": "alice"},
@@ -149,11 +158,11 @@ impl World {
             "admission: {:?}, by {:?}, with {:?}",
             facts.decision, facts.rules, facts.warnings
         ));
-        if facts.decision == Decision::Rejected {
-            return None;
+        if facts.decision == Decision::Rejected || facts.rules.contains(&IN_EVERY_CRD) {
+            return false;
         }
         self.admission.warnings.extend(facts.warnings.into_iter().map(|warning| (at, warning)));
-        Some(())
+        true
     }
 
     fn call(&self, at: usize, stage: Stage, request: &Value) -> Outcome {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 use serde_json::{Value, json};
-use strum::IntoEnumIterator;
+use strum::VariantArray;
 
 use super::changes::Change;
 use super::choices::Choices;
@@ -25,7 +25,7 @@ use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, SCALE_OPERATION_COMPLE
 static VALUES: LazyLock<Vec<Vec<Sample>>> = LazyLock::new(|| samples(|group| &group.values));
 
 /// What a person does to an Etcd.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::VariantArray)]
 pub(super) enum Edit {
     ScaleIn,
     ScaleOut,
@@ -46,31 +46,56 @@ pub(super) enum Edit {
     Field,
 }
 
-/// The clusters. With a number, an Etcd of so many members joins the first one.
-const SCENARIOS: [(Scenario, Option<u32>); 9] = [
-    (JOIN_THREE, None),
-    (one(3, 1, None), None),
-    (TWO_ETCDS, None),
-    (Scenario { sources: 0, etcds: &[(0, "source", 2)], wish: None }, Some(2)),
-    (BOOTSTRAP, None),
-    (one(3, 2, None), None),
-    (JOIN_ONE, None),
-    (Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, Some(2)),
-    (one(0, 1, None), None),
-];
+/// Who has members in the cluster.
+#[derive(Clone, Copy, Debug, strum::EnumIter)]
+pub(super) enum Cluster {
+    ThreeJoinThree,
+    OneJoinsThree,
+    TwoEtcdsJoin,
+    TwoJoinAnEtcdOfTwo,
+    Three,
+    TwoJoinThree,
+    ThreeJoinOne,
+    TwoJoinAnEtcdOfOne,
+    One,
+}
+
+impl Cluster {
+    /// Returns how it begins, and how many members an Etcd has that joins the first one later.
+    const fn scenario(self) -> (Scenario, Option<u32>) {
+        match self {
+            Self::ThreeJoinThree => (JOIN_THREE, None),
+            Self::OneJoinsThree => (one(3, 1, None), None),
+            Self::TwoEtcdsJoin => (TWO_ETCDS, None),
+            Self::TwoJoinAnEtcdOfTwo => {
+                (Scenario { sources: 0, etcds: &[(0, "source", 2)], wish: None }, Some(2))
+            }
+            Self::Three => (BOOTSTRAP, None),
+            Self::TwoJoinThree => (one(3, 2, None), None),
+            Self::ThreeJoinOne => (JOIN_ONE, None),
+            Self::TwoJoinAnEtcdOfOne => {
+                (Scenario { sources: 0, etcds: &[(0, "source", 1)], wish: None }, Some(2))
+            }
+            Self::One => (one(0, 1, None), None),
+        }
+    }
+}
 
 /// A run with random edits.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edits {
     pub(super) seed: u64,
+    pub(super) cluster: Cluster,
     pub(super) enforcement: Enforcement,
+    /// What people do. The seed chooses if it is empty.
+    pub(super) kinds: &'static [Edit],
 }
 
 impl Edits {
     /// Does the run without some guards. Returns what it has covered. The error has the violations, and everything that happened before.
     pub(super) fn run(self, without: &'static str) -> Result<BTreeSet<String>, String> {
         let mut random = Rng::with_seed(self.seed);
-        let (scenario, joiner) = SCENARIOS[usize::try_from(self.seed).unwrap() % SCENARIOS.len()];
+        let (scenario, joiner) = self.cluster.scenario();
         let mut run = begin(&scenario, self, without);
         if random.bool() {
             run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
@@ -95,10 +120,11 @@ impl Edits {
             (editing.is_calm, editing.has_slow_pods) = (world.choices.calm, random.u8(..3) == 0);
         }
         // With few kinds in a run, long sequences of them are likely.
-        let kinds: Vec<Edit> = (0..random.usize(2..6)).map(|_| Edit::any(&mut random)).collect();
+        let any: Vec<Edit> = (0..random.usize(2..6)).map(|_| Edit::any(&mut random)).collect();
+        let kinds = if self.kinds.is_empty() { &any } else { self.kinds };
         for _ in 0..random.usize(3..10) {
             let at = random.usize(..run.world.borrow().sites.len());
-            random.choice(&kinds).unwrap().make(&mut run.world.borrow_mut(), at, &mut random);
+            random.choice(kinds).unwrap().make(&mut run.world.borrow_mut(), at, &mut random);
             let steps = [0, 0, random.usize(..30), random.usize(..300)][random.usize(..4)];
             (0..steps).for_each(|_| run.step());
             if steps > 30 || random.bool() {
@@ -143,8 +169,7 @@ fn begin(scenario: &Scenario, edits: Edits, without: &'static str) -> Run {
     run.only_crashes = true;
     let mut world = run.world.borrow_mut();
     (world.admission.enforcement, world.admission.is_late) = (edits.enforcement, true);
-    world.editing = Some(Editing::default());
-    world.editing.as_mut().unwrap().is_calm = true;
+    world.editing.insert(Editing::default()).is_calm = true;
     // No log has entries of etcd 3.5.
     world.upkeep.v2_until = Some(Duration::ZERO);
     world.deliver_to_server();
@@ -164,11 +189,11 @@ impl Edit {
             Self::Field,
             Self::Field,
         ];
-        random.choice(Vec::from_iter(Self::iter().chain(more))).unwrap()
+        random.choice([Self::VARIANTS, &more].concat()).unwrap()
     }
 
     fn make(self, world: &mut World, at: usize, random: &mut Rng) {
-        if world.is_over() {
+        if world.is_over() || world.sites[at].is_gone {
             return;
         }
         let etcd = world.sites[at].etcd.clone();

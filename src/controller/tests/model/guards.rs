@@ -6,6 +6,7 @@ use strum::IntoEnumIterator;
 
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, RESTORE};
 use super::choices::Choices;
+use super::edits::{Cluster, Edit, Edits};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
 use super::run::{Fault, Run};
@@ -13,6 +14,7 @@ use super::searches::{
     BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
 };
 use super::world::{Scenario, Wish};
+use crate::admission::Enforcement;
 use crate::controller::safeguard::Safeguard;
 use crate::controller::tests::by_depth;
 
@@ -60,7 +62,17 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     ["a source member is stopped for good, and the others are no quorum"]
                 );
             }
-            Safeguard::CountOtherVoters => {}
+            Safeguard::CountOtherVoters => {
+                for (cluster, enforcement, kinds) in [
+                    (Cluster::ThreeJoinThree, Enforcement::Warn, &[Edit::Hibernate]),
+                    (Cluster::TwoJoinAnEtcdOfTwo, Enforcement::Warn, &[Edit::Delete]),
+                    // Admission doesn't know that the other Etcd hibernates.
+                    (Cluster::TwoEtcdsJoin, Enforcement::Deny, &[Edit::Hibernate]),
+                ] {
+                    let edits = Edits { seed: 0, cluster, enforcement, kinds };
+                    find_in_edits(edits, [guard.into(), ""], "its quorum");
+                }
+            }
             Safeguard::NeededWritesOnly => {
                 find(BOOTSTRAP, [Lasting(Obstacle::ServiceLabels), RECOVER], "a write that it doesn't need");
             }
@@ -104,6 +116,42 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             }
         }
     }
+}
+
+/// Finds a violation without the first guards, in a run that has none without the second ones.
+fn find_in_edits(first: Edits, [without, only_without]: [&'static str; 2], wrong: &str) {
+    let found = (first.seed..first.seed + 300).find_map(|seed| {
+        let edits = Edits { seed, ..first };
+        let found = edits.run(without).err()?;
+        let found = found.lines().next().filter(|found| found.contains(wrong))?.to_owned();
+        edits.run(only_without).map_or_else(|too| panic!("with the guard, too: {too}"), |_| Some(found))
+    });
+    println!("{without}: {}", found.unwrap_or_else(|| panic!("nothing goes wrong without {without}")));
+}
+
+/// Admission counts the members in the status, since those of a scale-in vote until they have left. The gate would hide a mistake.
+#[test]
+fn without_the_count_of_members_two_edits_cost_a_quorum() {
+    let kinds = &[Edit::ScaleIn, Edit::Hibernate];
+    let edits = Edits { seed: 0, cluster: Cluster::ThreeJoinThree, enforcement: Enforcement::Deny, kinds };
+    find_in_edits(edits, ["members_in_status CountOtherVoters", "CountOtherVoters"], "its quorum");
+}
+
+/// Admission checks the spec of a terminating Etcd, since the controller still replaces a pod that doesn't run.
+#[test]
+fn without_rules_in_a_deletion_a_forbidden_image_runs() {
+    let kinds = &[Edit::ImageWithTypo, Edit::Delete, Edit::ForbiddenImage];
+    let edits = Edits { seed: 0, cluster: Cluster::OneJoinsThree, enforcement: Enforcement::Deny, kinds };
+    find_in_edits(edits, ["rules_in_deletion", ""], "--allowed-images forbids");
+}
+
+/// The gate reads the `StatefulSets` of the other Etcds, whose pods may outlast the grant of a hibernation.
+#[test]
+#[ignore = "needs minutes: tests/run model"]
+fn without_the_other_sets_two_hibernations_cost_a_quorum() {
+    let kinds = &[Edit::Hibernate];
+    let edits = Edits { seed: 0, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
+    find_in_edits(edits, ["other_sets", ""], "its quorum");
 }
 
 /// The guards. Each one has its name (a row of the agent's decision table, or what its comment describes), a

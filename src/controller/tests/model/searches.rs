@@ -7,9 +7,10 @@ use std::time::Instant;
 
 use strum::{IntoEnumIterator, VariantNames};
 
+use super::admission::IN_EVERY_CRD;
 use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
-use super::edits::{Edit, Edits};
+use super::edits::{Cluster, Edit, Edits};
 use super::obstacles::Obstacle;
 use super::pairs::{Pair, settle};
 use super::run::{Run, may_hit};
@@ -187,31 +188,63 @@ fn two_faults_break_no_promise_of_a_single_member() {
     println!("{} runs with two faults each", number.into_inner());
 }
 
-/// Does runs with random edits. Returns what they have covered. `SEED=17 RUNS=1` repeats a run.
-fn try_edits(enforcement: Enforcement) -> BTreeSet<String> {
-    let (seeds, all, start) = (seeds(by_depth(18, 90, 10_000)), Mutex::new(BTreeSet::new()), Instant::now());
+/// What some run with edits must reach; and a cluster and the kinds of edits that lead there, in case no random run has.
+type Goal = (String, Cluster, &'static [Edit]);
+
+/// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
+fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
+    let (seeds, start) = (seeds(by_depth(9, 108, 10_000)), Instant::now());
+    let (clusters, seen) = (Vec::from_iter(Cluster::iter()), Mutex::new(BTreeSet::new()));
     let without = std::env::var("WITHOUT").unwrap_or_default().leak();
-    let once = |seed: &u64| {
-        Edits { seed: *seed, enforcement }.run(without).map(|seen| all.lock().unwrap().extend(seen))
-    };
-    let found = search(&seeds, once);
-    println!("{} runs in {:.0?}", seeds.len(), start.elapsed());
-    println!("{:?}", all.lock().unwrap());
-    if let Some(found) = found {
+    let once = |edits: Edits| edits.run(without).map(|more| seen.lock().unwrap().extend(more));
+    let random =
+        |seed: &u64| once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] });
+    if let Some(found) = search(&seeds, random) {
         panic!("{found}");
     }
-    all.into_inner().unwrap()
+    let mut directed = 0..40;
+    for (goal, cluster, kinds) in goals {
+        while !seen.lock().unwrap().contains(&goal) {
+            let seed = directed.next().unwrap_or_else(|| panic!("no run reaches {goal}"));
+            once(Edits { seed, cluster, enforcement, kinds }).unwrap_or_else(|found| panic!("{found}"));
+        }
+    }
+    println!("{} random and {} directed runs in {:.0?}", seeds.len(), directed.start, start.elapsed());
 }
 
 #[test]
 fn no_admitted_edits_break_a_promise() {
-    try_edits(Enforcement::Deny);
-    let _ = Edit::iter();
+    use Edit::{AllowQuorumLoss, Delete, Hibernate, Image, Protect, ScaleIn};
+    let goals: [(&str, Cluster, &[Edit]); 11] = [
+        ("rule joined-hibernate", Cluster::ThreeJoinOne, &[Hibernate]),
+        ("rule joined-delete", Cluster::TwoJoinAnEtcdOfTwo, &[Delete]),
+        ("rule deletion-protected", Cluster::One, &[Protect, Delete]),
+        ("rule replicas-no-shrink", Cluster::Three, &[Hibernate, ScaleIn]),
+        ("rule bootstrap-replicas-frozen", Cluster::OneJoinsThree, &[Hibernate, Image]),
+        ("edit during a join", Cluster::OneJoinsThree, &[Image]),
+        ("edit during a deletion", Cluster::OneJoinsThree, &[Delete, Image]),
+        ("edit during another edit", Cluster::One, &[Image]),
+        ("loss by hibernation", Cluster::One, &[Hibernate]),
+        ("loss by annotation", Cluster::ThreeJoinOne, &[AllowQuorumLoss, Hibernate]),
+        ("wait ScaleOperationComplete VotesNeeded", Cluster::TwoEtcdsJoin, &[Hibernate]),
+    ];
+    let of_kinds = <Edit as strum::VariantArray>::VARIANTS.iter().map(|edit| {
+        let answer = if *edit == Edit::ForbiddenImage { "rejected" } else { "admitted" };
+        (format!("edit {edit:?} {answer}"), Cluster::OneJoinsThree, std::slice::from_ref(edit))
+    });
+    let goals = goals.map(|(goal, cluster, kinds)| (goal.to_owned(), cluster, kinds));
+    try_edits(Enforcement::Deny, goals.into_iter().chain(of_kinds));
 }
 
 #[test]
 fn no_edits_without_admission_break_a_promise() {
-    try_edits(Enforcement::Warn);
+    assert!(crate::etcd::crd::Enforcement::of(IN_EVERY_CRD).structural);
+    let goals: [(&str, Cluster, &[Edit]); 3] = [
+        ("wait ScaleOperationComplete VotesNeeded", Cluster::ThreeJoinOne, &[Edit::Hibernate]),
+        ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete]),
+        ("edit ForbiddenImage admitted", Cluster::One, &[Edit::ForbiddenImage]),
+    ];
+    try_edits(Enforcement::Warn, goals.map(|(goal, cluster, kinds)| (goal.to_owned(), cluster, kinds)));
 }
 
 #[test]

@@ -191,7 +191,9 @@ impl Truth<'_> {
                 let is_sized = self.own_members().all(|(ordinal, _)| ordinal < spec.replicas)
                     || spec.replicas == 0
                     || site.etcd.status.active_operations().next().is_some();
-                self.voters == 0 || is_sized && (spec.source().is_some() || !self.has_sources())
+                let is_retired =
+                    spec.source().is_none() && site.etcd.status.bootstrap_with_existing_cluster.is_some();
+                self.voters == 0 || is_sized && !(is_retired && self.has_sources())
             }
             ("Stalled", "False") => {
                 site.etcd.is_terminating

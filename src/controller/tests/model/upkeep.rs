@@ -122,6 +122,11 @@ impl World {
         for ((site, ordinal), away) in std::mem::take(&mut self.upkeep.away) {
             let pod = self.sites[site].pods.get(&ordinal).map(|pod| (pod.container, pod.claim.clone()));
             let log = pod.as_ref().and_then(|(_, claim)| self.volumes.get(claim)?.log);
+            // Another Etcd has removed it meanwhile.
+            let is_removed = matches!(away.until, Until::Container(_))
+                && log.is_some_and(|log| {
+                    self.members(log.cluster).iter().all(|member| member.id != log.member)
+                });
             let is_over = pod.is_some_and(|(container, claim)| {
                 let is_another = match away.until {
                     Until::Container(former) => container != former,
@@ -129,7 +134,7 @@ impl World {
                 };
                 is_another && self.votes(&claim) || log.is_none() && self.has_alarm(NOSPACE)
             });
-            if !is_over && self.is_wanted(&self.sites[site].pod(ordinal)) {
+            if !is_over && !is_removed && self.is_wanted(&self.sites[site].pod(ordinal)) {
                 self.upkeep.away.insert((site, ordinal), away);
             }
         }
