@@ -49,8 +49,10 @@ pub use resource::config::{
 };
 pub(crate) use resource::config::{DEFAULT_QUOTA, METRICS_PORT};
 pub use resource::config::{OwnedAdvertisedUrls, OwnedBootstrap, OwnedTls, PEER_PORT, READINESS_PORT};
-pub(crate) use resource::declared::{declared, switches};
-pub use resource::json_names::json_name;
+#[cfg(test)]
+pub(crate) use resource::declared::declared;
+pub use resource::declared::json_name;
+pub(crate) use resource::declared::switches;
 pub(crate) use resource::object::DEFAULT_CAPACITY;
 pub use resource::object::{Etcd, Metadata, OwnedSpec, SharedConfig, Spec};
 pub(crate) use resource::operation;

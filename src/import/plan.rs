@@ -4,10 +4,12 @@ use serde_json::{Value, json};
 
 use super::Survey;
 use crate::etcd::checks::Quantity;
+use crate::etcd::fields::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::member::MemberId;
 use crate::pb::etcdserverpb::Member;
+use crate::rules::BOOTSTRAP;
 use crate::rules::{self, Request, Settings, View};
 use crate::text::size;
 
@@ -122,7 +124,10 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         let view = View::new(&etcd, wish.namespace.as_deref().unwrap_or("default"));
         let verdict = rules::validate(&Request::Create(&view), &settings, "");
         import.faults.extend(verdict.violations.iter().map(|violation| {
-            let remedy = if violation.field.contains("peerUrls") {
+            let is_in = |(index, _): &(usize, _)| {
+                is_within(&violation.field, &format!("{BOOTSTRAP}.members[{index}].peerUrls"))
+            };
+            let remedy = if view.members.iter().any(is_in) {
                 " (in the source: etcdctl member update ID --peer-urls=URL)"
             } else {
                 ""

@@ -50,8 +50,7 @@ impl Lint {
             ..Finding::of_field(level, rule, field, message, part.at_field(field))
         };
         let violations = verdict.violations.iter();
-        let known = violations
-            .filter(|violation| !namespace.is_empty() || !needs_namespace(violation.rule, &violation.field));
+        let known = violations.filter(|violation| !namespace.is_empty() || !violation.needs_namespace());
         let known = known
             .map(|found| finding(self.level(found, &namespace), found.rule, &found.field, &found.message));
         let mut findings: Vec<Finding> = known.collect();
@@ -221,12 +220,6 @@ fn detail<'m>(message: &'m str, value: &str) -> &'m str {
 
 /// The help for a value that should be a string.
 const WRITE_A_STRING: &str = "write a string";
-
-/// Whether a violation depends on the Etcd's namespace. A Secret is in another namespace only if that of the Etcd is
-/// known.
-fn needs_namespace(rule: &str, field: &str) -> bool {
-    rule == "tls-secret-refs" && field.ends_with(".namespace")
-}
 
 /// Describes an object, such as `Etcd prod/main`. `namespace` is its namespace if it names none.
 pub(super) fn described(part: Part<'_>, namespace: Option<&str>) -> String {

@@ -4,13 +4,14 @@
 use super::change::{Change, first_missing};
 use super::druid_fields::ADDITIONAL_URLS;
 use super::hash::{HashMap, HashSet};
+use super::ports::changed_ports;
 use super::report::Report;
 use super::security::TlsUse;
 use super::size::replicas_changed;
 use super::source_urls::by_address;
 use super::view::{ADVERTISED, BOOTSTRAP, UrlAt, View};
 use crate::etcd::desired::Port;
-use crate::etcd::{BEFORE_JOINED, Bootstrap, CLIENT_PORT, Field, Int32, PEER_PORT};
+use crate::etcd::{BEFORE_JOINED, Bootstrap, Field};
 use crate::text::quoted;
 
 /// Rejects adding an existing cluster after the Etcd was created.
@@ -198,8 +199,9 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
     else {
         return;
     };
-    frozen_port(report, "spec.etcd.serverPort", PEER_PORT, (&old.server_port, &new.server_port));
-    frozen_port(report, "spec.etcd.clientPort", CLIENT_PORT, (&old.client_port, &new.client_port));
+    for (field, old, new) in changed_ports(change) {
+        forbid_setting(report, field, &format!("can't change from {old} to {new}"));
+    }
     for port in Port::ALL {
         frozen_presence(report, change.old.tls(port), change.new.tls(port));
     }
@@ -212,16 +214,6 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
         [old, new].map(|etcd| etcd.additional_advertised_urls.get().and_then(|all| all.peer_urls.get()));
     if old != new {
         forbid_setting(report, &format!("{ADDITIONAL_URLS}.peerURLs"), "can't change");
-    }
-}
-
-/// Rejects the change of a port.
-fn frozen_port(report: &mut Report, field: &str, default: u16, (old, new): (&Field<Int32>, &Field<Int32>)) {
-    let effective = |port: &Field<Int32>| {
-        if port.is_wrong() { None } else { port.number().or_else(|| Some(default.into())) }
-    };
-    if let Some((old, new)) = effective(old).zip(effective(new)).filter(|(old, new)| old != new) {
-        forbid_setting(report, field, &format!("can't change from {old} to {new}"));
     }
 }
 

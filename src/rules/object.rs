@@ -201,7 +201,7 @@ fn check_labels(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
         let Some(value) = value.text().filter(|value| !is_label_value(value)) else { continue };
         let detail = "a label's value is empty, or at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter \
                       or a digit";
-        report.invalid(format_args!("{field}[{key}]"), value, detail);
+        report.invalid(format_args!("{field}[{key}]"), value, detail).with(key);
     }
 }
 

@@ -3,9 +3,10 @@
 use std::fmt::Display;
 
 use super::report::Report;
+use super::secrets::{Reference, secret_references};
 use super::settings::Settings;
-use super::view::{CLIENT_TLS, PEER_TLS, View, items};
-use crate::etcd::{Field, SecretRef, Text, is_rfc1123_label, is_rfc1123_subdomain};
+use super::view::{View, items};
+use crate::etcd::{Field, Text, is_rfc1123_label, is_rfc1123_subdomain};
 
 pub(super) const SUBDOMAIN: &str =
     "no object can have this name; write a-z, 0-9, - and ., beginning and ending with a letter or a digit";
@@ -42,39 +43,12 @@ pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
             "is no reference to an image; write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case";
         check(&field, image, is_image, detail);
     }
-    for (path, secret) in secrets(view) {
+    for Reference { path, field, .. } in secret_references(view) {
+        let Some(secret) = field.get() else { continue };
         check(&format_args!("{path}.name"), &secret.name, is_name_or_empty, SUBDOMAIN);
         let detail = "no key of a Secret can have this name; write A-Z a-z 0-9 - _ ., such as \"ca.crt\"";
         check(&format_args!("{path}.dataKey"), &secret.data_key, is_key, detail);
     }
-}
-
-/// Returns the references to Secrets that pods mount.
-pub(super) fn secrets<'a>(view: &View<'a>) -> Vec<(String, &'a SecretRef<'a>)> {
-    let (etcd, backup) = (view.config(), view.backup());
-    let blocks = [
-        (CLIENT_TLS, etcd.and_then(|etcd| etcd.client_url_tls.get())),
-        (PEER_TLS, etcd.and_then(|etcd| etcd.peer_url_tls.get())),
-        ("spec.backup.tls", backup.and_then(|backup| backup.tls.get())),
-    ];
-    let mut found = Vec::new();
-    for (block, tls) in blocks.into_iter().filter_map(|(block, tls)| Some((block, tls?))) {
-        let named = [
-            ("tlsCASecretRef", &tls.tls_ca_secret_ref),
-            ("serverTLSSecretRef", &tls.server_tls_secret_ref),
-            ("clientTLSSecretRef", &tls.client_tls_secret_ref),
-        ];
-        found.extend(
-            named.into_iter().filter_map(|(name, secret)| Some((format!("{block}.{name}"), secret.get()?))),
-        );
-    }
-    found.extend(
-        etcd.and_then(|etcd| etcd.auth_secret_ref.get())
-            .map(|secret| ("spec.etcd.authSecretRef".to_owned(), secret)),
-    );
-    let credentials = backup.and_then(|backup| backup.store.get()?.secret_ref.get());
-    found.extend(credentials.map(|secret| ("spec.backup.store.secretRef".to_owned(), secret)));
-    found
 }
 
 /// An empty class is the default one. `tls-secret-refs` reports an empty name of a Secret.

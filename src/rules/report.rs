@@ -129,18 +129,17 @@ fn with_id(sentence: &dyn Display, max: usize, id: &str) -> String {
     text + " [" + id + "]"
 }
 
-/// Removes list indices from a field path, because a value may move within its list. Keeps the keys of maps.
+/// Removes list indices from a field path, because a value may move within its list. A key of a map may look like an
+/// index, so a rule about its value adds the key to the value.
 fn without_indices(field: &str) -> String {
     let mut out = String::with_capacity(field.len());
     let mut rest = field;
     while let Some((before, after)) = rest.split_once('[') {
         out.push_str(before);
-        // These are the only maps of the resource. The text in their brackets is a key, even if it looks like an index.
-        let is_map = ["labels", "annotations"].iter().any(|map| before.ends_with(map));
         let index = after.split_once(']').filter(|(index, _)| index.bytes().all(|b| b.is_ascii_digit()));
         match index {
-            Some((_, behind)) if !is_map => rest = behind,
-            _ => {
+            Some((_, behind)) => rest = behind,
+            None => {
                 out.push('[');
                 out.push_str(after);
                 return out;

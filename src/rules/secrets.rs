@@ -1,82 +1,91 @@
 //! The rule about references to Secrets.
 
-use super::report::Report;
+use super::report::{Report, Violation};
 use super::settings::Settings;
-use super::view::View;
-use crate::etcd::{Field, SecretRef, Tls};
+use super::view::{CLIENT_TLS, PEER_TLS, View};
+use crate::etcd::{Field, SecretRef};
+
+/// The field of the Etcd that the namespace of a Secret is compared with.
+const NAMESPACE: &str = "metadata.namespace";
+
+/// A field that names a Secret for the pods.
+pub(super) struct Reference<'a> {
+    pub(super) path: String,
+    pub(super) field: &'a Field<SecretRef<'a>>,
+    /// What the Secret holds, if a pod can't start without it.
+    holds: Option<&'static str>,
+}
+
+impl Violation {
+    /// Whether it depends on the Etcd's namespace, which a manifest needn't name.
+    pub(crate) fn needs_namespace(&self) -> bool {
+        self.related == Some(NAMESPACE)
+    }
+}
+
+/// Lists the references that a spec has, or that its TLS blocks may have.
+pub(super) fn secret_references<'a>(view: &View<'a>) -> Vec<Reference<'a>> {
+    let (etcd, backup) = (view.config(), view.backup());
+    let mut found = Vec::new();
+    for (block, tls, of_client) in [
+        (
+            CLIENT_TLS,
+            etcd.and_then(|etcd| etcd.client_url_tls.get()),
+            Some("the client certificate of the members"),
+        ),
+        (PEER_TLS, etcd.and_then(|etcd| etcd.peer_url_tls.get()), None),
+        ("spec.backup.tls", backup.and_then(|backup| backup.tls.get()), None),
+    ] {
+        let Some(tls) = tls else { continue };
+        let named = [
+            ("tlsCASecretRef", &tls.tls_ca_secret_ref, Some("the certificate authority")),
+            ("serverTLSSecretRef", &tls.server_tls_secret_ref, Some("the serving certificate")),
+            ("clientTLSSecretRef", &tls.client_tls_secret_ref, of_client),
+        ];
+        found.extend(named.map(|(name, field, holds)| Reference {
+            path: format!("{block}.{name}"),
+            field,
+            holds,
+        }));
+    }
+    for (path, field, holds) in [
+        ("spec.etcd.authSecretRef", etcd.map(|etcd| &etcd.auth_secret_ref), "the password of root"),
+        (
+            "spec.backup.store.secretRef",
+            view.store().map(|store| &store.secret_ref),
+            "the credentials of the store",
+        ),
+    ] {
+        let set = field.filter(|field| field.is_set());
+        found.extend(set.map(|field| Reference { path: path.to_owned(), field, holds: Some(holds) }));
+    }
+    found
+}
 
 /// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't mount Secrets of other
 /// namespaces.
 pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report) {
-    let refs = Refs { namespace: view.namespace, report };
-    let Some(spec) = view.spec() else { return };
-    refs.check(spec.etcd.get(), spec.backup.get());
-}
-
-struct Refs<'v, 'r> {
-    namespace: &'v str,
-    report: &'r mut Report,
-}
-
-impl Refs<'_, '_> {
-    fn check(mut self, etcd: Option<&crate::etcd::EtcdConfig<'_>>, backup: Option<&crate::etcd::Backup<'_>>) {
-        if let Some(etcd) = etcd {
-            self.tls("spec.etcd.clientUrlTls", &etcd.client_url_tls, true);
-            self.tls("spec.etcd.peerUrlTls", &etcd.peer_url_tls, false);
-            if etcd.auth_secret_ref.is_set() {
-                self.required("spec.etcd.authSecretRef", &etcd.auth_secret_ref, "the password of root");
+    for Reference { path, field, holds } in secret_references(view) {
+        if let Some(holds) = holds.filter(|_| !field.is_wrong()) {
+            let detail =
+                format_args!("write the name of the Secret that holds {holds}; a pod without it can't start");
+            match field.get().map_or(&Field::Absent, |secret| &secret.name) {
+                Field::Absent => _ = report.required(format_args!("{path}.name"), detail),
+                Field::Set(name) if name.is_empty() => {
+                    _ = report.invalid(format_args!("{path}.name"), name, detail)
+                }
+                Field::Set(_) | Field::Wrong(_) => {}
             }
         }
-        if let Some(backup) = backup {
-            self.tls("spec.backup.tls", &backup.tls, false);
-            let reference = backup.store.get().map(|store| &store.secret_ref);
-            if let Some(reference) = reference.filter(|reference| reference.is_set()) {
-                self.required("spec.backup.store.secretRef", reference, "the credentials of the store");
-            }
+        let namespace = field.get().and_then(|secret| secret.namespace.text()).unwrap_or_default();
+        if !namespace.is_empty() && namespace != view.namespace {
+            let into = match view.namespace {
+                "" => String::new(),
+                own => format!(", and put the Secret into \"{own}\""),
+            };
+            let detail =
+                format!("pods mount Secrets of their own namespace only; remove the namespace{into}");
+            report.invalid(format_args!("{path}.namespace"), namespace, detail).about(NAMESPACE);
         }
-    }
-
-    fn tls(&mut self, block: &str, tls: &Field<Tls<'_>>, agent_dials: bool) {
-        let Some(tls) = tls.get() else { return };
-        let at = |reference: &str| format!("{block}.{reference}");
-        self.required(&at("tlsCASecretRef"), &tls.tls_ca_secret_ref, "the certificate authority");
-        self.required(&at("serverTLSSecretRef"), &tls.server_tls_secret_ref, "the serving certificate");
-        if agent_dials {
-            let what = "the client certificate of the members";
-            self.required(&at("clientTLSSecretRef"), &tls.client_tls_secret_ref, what);
-        } else {
-            self.own_namespace(&at("clientTLSSecretRef"), &tls.client_tls_secret_ref);
-        }
-    }
-
-    fn required(&mut self, field: &str, reference: &Field<SecretRef<'_>>, what: &str) {
-        let absent = match reference {
-            Field::Absent => true,
-            Field::Wrong(_) => false,
-            Field::Set(reference) => reference.name.is_absent(),
-        };
-        let detail = format!("write the name of the Secret that holds {what}; a pod without it can't start");
-        if absent {
-            self.report.required(format_args!("{field}.name"), &detail);
-        }
-        if let Some(name) =
-            reference.get().and_then(|reference| reference.name.text()).filter(|name| name.is_empty())
-        {
-            self.report.invalid(format_args!("{field}.name"), name, detail);
-        }
-        self.own_namespace(field, reference);
-    }
-
-    fn own_namespace(&mut self, field: &str, reference: &Field<SecretRef<'_>>) {
-        let namespace = reference.get().and_then(|reference| reference.namespace.text()).unwrap_or_default();
-        if namespace.is_empty() || namespace == self.namespace {
-            return;
-        }
-        let into = match self.namespace {
-            "" => String::new(),
-            own => format!(", and put the Secret into \"{own}\""),
-        };
-        let detail = format!("pods mount Secrets of their own namespace only; remove the namespace{into}");
-        self.report.invalid(format_args!("{field}.namespace"), namespace, detail);
     }
 }

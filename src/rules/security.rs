@@ -4,8 +4,9 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-use super::references::{is_key, secrets};
+use super::references::is_key;
 use super::report::Report;
+use super::secrets::secret_references;
 use super::settings::Settings;
 use super::view::{View, items};
 use crate::etcd::Operator;
@@ -154,7 +155,10 @@ pub(super) fn declared_users(view: &View<'_>, _: &Settings, report: &mut Report)
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
     let spec: OwnedSpec = view.etcd.spec.own(None).unwrap_or_default();
     Desired { name: view.name(), spec: &spec }.own_secrets().iter().any(|own| own == secret)
-        || secrets(view).iter().any(|(_, reference)| reference.name.text() == Some(secret))
+        || secret_references(view)
+            .iter()
+            .filter_map(|it| it.field.get()?.name.text())
+            .any(|name| name == secret)
 }
 
 fn check_issuer_type(field: &str, issuer: &IssuerRef<'_>, report: &mut Report) {

@@ -1,10 +1,12 @@
 //! The rule about a cluster that passes from etcd-druid to the controller, or back.
 
 use super::change::Change;
+use super::ports::changed_ports;
 use super::report::Report;
 use super::size::replicas_changed;
 use super::view::View;
-use crate::etcd::{CLIENT_PORT, LEAVE_FINALIZER, PEER_PORT, Status};
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{LEAVE_FINALIZER, Status};
 
 /// Rejects what pods of the two kinds must agree on.
 pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
@@ -12,34 +14,17 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     if !old.status().is_some_and(Status::is_not_taken_over) || !old.has_finalizer(LEAVE_FINALIZER) {
         return;
     }
-    let peer_port = |view: &View<'_>| {
-        view.config().and_then(|etcd| etcd.server_port.number()).unwrap_or_else(|| PEER_PORT.into())
-    };
-    let client_port = |view: &View<'_>| {
-        view.config().and_then(|etcd| etcd.client_port.number()).unwrap_or_else(|| CLIENT_PORT.into())
-    };
-    let has = |view: &View<'_>| {
-        view.config()
-            .map(|etcd| {
-                [
-                    etcd.peer_url_tls.get().is_some(),
-                    etcd.client_url_tls.get().is_some(),
-                    etcd.auth_secret_ref.get().is_some(),
-                ]
-            })
-            .unwrap_or_default()
-    };
-    let (before, after) = (has(old), has(new));
-    let fields = [
+    let has_own_tls = |view: &View<'_>, port| view.own_tls(port).source.is_some();
+    let tls =
+        Port::ALL.map(|port| (port.field(TlsSource::Own), has_own_tls(old, port) != has_own_tls(new, port)));
+    let has_password = |view: &View<'_>| view.config().is_some_and(|etcd| etcd.auth_secret_ref.is_set());
+    let others = [
         ("spec.replicas", replicas_changed(change).is_some()),
-        ("spec.etcd.serverPort", peer_port(old) != peer_port(new)),
-        ("spec.etcd.clientPort", client_port(old) != client_port(new)),
-        ("spec.etcd.peerUrlTls", before[0] != after[0]),
-        ("spec.etcd.clientUrlTls", before[1] != after[1]),
-        ("spec.etcd.authSecretRef", !before[2] && after[2]),
+        ("spec.etcd.authSecretRef", !has_password(old) && has_password(new)),
         ("spec.security", new.security().is_some() && old.security() != new.security()),
     ];
-    for (field, _) in fields.into_iter().filter(|(_, differs)| *differs) {
+    let changed = tls.into_iter().chain(others).filter_map(|(field, differs)| differs.then_some(field));
+    for field in changed.chain(changed_ports(change).map(|(field, ..)| field)) {
         report.forbidden(field, "can't change during a takeover or the way back, while pods of etcd-druid and of etcd-warden work together. \
              Restore the stored value, and change it afterwards");
     }

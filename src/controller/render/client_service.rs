@@ -2,10 +2,9 @@
 
 use serde_json::{Value, json};
 
-use crate::controller::render::{Kind, Part, Render, RenderError, object, pod_selector, with};
+use crate::controller::render::{Kind, Part, Render, object, pod_selector, with};
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let (wanted, endpoints) = (&render.etcd.spec.etcd.client_service, &render.config.endpoints);
     let port = |name: &str, number: u16| json!({"name": name, "protocol": "TCP", "port": number, "targetPort": number});
     let spec = json!({
@@ -21,5 +20,5 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let mut rendered = Part::new(Kind::Service, name, "etcd-client-service", content).owned();
     (rendered.labels, rendered.annotations) =
         (object(json!(wanted.labels)), object(json!(wanted.annotations)));
-    Ok(rendered)
+    rendered
 }

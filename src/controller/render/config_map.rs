@@ -18,8 +18,7 @@ use crate::member::{Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, S
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
 const INITIAL_CLUSTER: &str = "initial-cluster";
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let (mut config, protection) = (render.config.clone(), &render.target.protection);
     config.set_peer_scheme(protection.peers.shared_scheme());
     config.endpoints.client_scheme = protection.clients.shared_scheme();
@@ -30,7 +29,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let drain = render.installation.platform.drain_seconds;
     let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
-    Ok(Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content))
+    Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content)
 }
 
 fn initial_cluster(config: &Config) -> String {

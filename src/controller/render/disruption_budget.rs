@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use crate::controller::render::{Kind, Others, Part, Render, RenderError, Rendered, common_labels};
+use crate::controller::render::{Kind, Others, Part, Render, Rendered, common_labels};
 use crate::member::quorum;
 
 /// Annotation of a budget that allows no eviction for now, with the reason.
@@ -38,8 +38,7 @@ impl Hold {
     }
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     // Members without a vote can be evicted at any time, since the quorum doesn't need them.
     let unhealthy = if render.target.has_voter { "IfHealthyBudget" } else { "AlwaysAllow" };
     let content = json!({"spec": {
@@ -47,7 +46,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "unhealthyPodEvictionPolicy": unhealthy,
         "selector": {"matchLabels": common_labels(&render.etcd.name)},
     }});
-    Ok(Part::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned())
+    Part::new(Kind::PodDisruptionBudget, &render.etcd.name, "etcd-pdb", content).owned()
 }
 
 /// Returns how many of this Etcd's members must stay available. The cluster's other members have a budget of their

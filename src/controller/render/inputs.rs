@@ -33,7 +33,7 @@ pub(in crate::controller) fn agent_image(stateful_set: &Value) -> Option<&str> {
 }
 
 pub(in crate::controller) fn agent_of_pod(pod: &Value) -> Option<&str> {
-    items_of(at(pod, "spec.initContainers")).iter().find(|container| container["name"] == COPY_AGENT)?["image"].as_str()
+    named(at(pod, "spec.initContainers"), COPY_AGENT)["image"].as_str()
 }
 
 /// Flag of the agent with the client endpoints of this Etcd and of the cluster that it joins.
@@ -41,26 +41,36 @@ pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";
 
 /// Returns the image of etcd in a StatefulSet.
 pub(in crate::controller) fn image(stateful_set: &Value) -> Option<&str> {
-    annotation(stateful_set, ETCD_IMAGE).or_else(|| container(stateful_set)?.get("image")?.as_str())
+    annotation(stateful_set, ETCD_IMAGE)
+        .or_else(|| etcd_container(at(stateful_set, "spec.template"))["image"].as_str())
 }
 
 /// Whether the container of etcd in a StatefulSet can read a backup.
 pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
-    let mounts = container(stateful_set).and_then(|container| container["volumeMounts"].as_array());
-    mounts.is_some_and(|mounts| mounts.iter().any(|mount| is_of_store(&mount["mountPath"])))
+    let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
+    mounts.iter().any(|mount| is_of_store(&mount["mountPath"]))
 }
 
-fn container(stateful_set: &Value) -> Option<&Value> {
-    let containers = stateful_set.pointer("/spec/template/spec/containers")?.as_array()?;
-    containers.iter().find(|container| container["name"] == CONTAINER)
+/// Returns the container of etcd in a pod or a template, or `null`.
+pub(super) fn etcd_container(pod: &Value) -> &Value {
+    named(at(pod, "spec.containers"), CONTAINER)
+}
+
+/// Returns the entry of a list that has a name, or `null`.
+pub(super) fn named<'v>(list: &'v Value, name: &str) -> &'v Value {
+    items_of(list).iter().find(|entry| entry["name"] == name).unwrap_or(&Value::Null)
+}
+
+/// Returns the words of the command of etcd's container.
+pub(super) fn command(pod: &Value) -> impl Iterator<Item = &str> {
+    items_of(&etcd_container(pod)["command"]).iter().filter_map(Value::as_str)
 }
 
 /// Returns the client endpoints of the source cluster that a StatefulSet passes to its pods.
 pub(in crate::controller) fn source_endpoints(stateful_set: &Value) -> Option<Vec<String>> {
-    let container = container(stateful_set)?;
-    let command: Vec<&str> = container["command"].as_array()?.iter().filter_map(Value::as_str).collect();
-    let at = command.iter().position(|word| *word == SERVICE_ENDPOINTS)?;
-    Some(command.get(at + 1)?.split(',').skip(1).map(str::to_owned).collect())
+    let endpoints =
+        command(at(stateful_set, "spec.template")).skip_while(|word| *word != SERVICE_ENDPOINTS).nth(1)?;
+    Some(endpoints.split(',').skip(1).map(str::to_owned).collect())
 }
 
 /// Returns the revision of a StatefulSet's present template, once its controller has seen it.

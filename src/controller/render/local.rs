@@ -5,6 +5,7 @@ use serde_json::Value;
 use super::backup::{Destination, NODE_DIRECTORY};
 use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::LocalStores;
+use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, RESTORE_PREFIX};
 
 /// A directory below [`NODE_DIRECTORY`], as its components.
@@ -17,19 +18,15 @@ fn directory(container: &str, prefix: &str) -> Directory {
 
 /// Returns the directories that a StatefulSet's pods mount, given its spec.
 fn mounted(spec: &Value) -> Vec<Directory> {
-    let list =
-        |value: &Value, name: &str| value.get(name).and_then(Value::as_array).cloned().unwrap_or_default();
-    let Some(pod) = spec.pointer("/template/spec") else { return Vec::new() };
-    let mounts: Vec<Value> =
-        list(pod, "containers").iter().flat_map(|container| list(container, "volumeMounts")).collect();
+    let pod = at(spec, "template.spec");
+    let mounts =
+        || items_of(&pod["containers"]).iter().flat_map(|container| items_of(&container["volumeMounts"]));
     let mut found = Vec::new();
-    for volume in list(pod, "volumes") {
-        let path = volume.pointer("/hostPath/path").and_then(Value::as_str);
+    for volume in items_of(&pod["volumes"]) {
+        let path = at(volume, "hostPath.path").as_str();
         let Some(container) = path.and_then(|path| path.strip_prefix(NODE_DIRECTORY)) else { continue };
-        let own = mounts.iter().filter(|mount| mount.get("name") == volume.get("name"));
-        found.extend(own.map(|mount| {
-            directory(container, mount.get("subPath").and_then(Value::as_str).unwrap_or_default())
-        }));
+        let own = mounts().filter(|mount| mount["name"] == volume["name"]);
+        found.extend(own.map(|mount| directory(container, mount["subPath"].as_str().unwrap_or_default())));
     }
     found
 }

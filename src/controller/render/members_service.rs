@@ -4,10 +4,9 @@
 use serde_json::json;
 
 use crate::controller::render::protection::{Level, Side};
-use crate::controller::render::{Kind, Part, Render, RenderError, pod_selector};
+use crate::controller::render::{Kind, Part, Render, pod_selector};
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let endpoints = &render.config.endpoints;
     // Kubernetes names the records after the ports: `_etcd-client._tcp`, and with TLS `_etcd-client-ssl._tcp`.
     let Side { level, before, .. } = render.target.protection.clients;
@@ -20,7 +19,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "ports": [{"name": name, "protocol": "TCP", "port": port, "targetPort": port}],
     }});
     let name = members_service(&render.etcd.name);
-    Ok(Part::new(Kind::Service, name, "etcd-members-service", content).owned())
+    Part::new(Kind::Service, name, "etcd-members-service", content).owned()
 }
 
 /// Returns the Service's name. Members don't need it.

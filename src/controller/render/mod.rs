@@ -145,8 +145,8 @@ struct Part {
     content: Value,
 }
 
-/// Renders each object of an Etcd. The controller applies them in this order, the StatefulSet last.
-const PARTS: [fn(Render<'_>) -> Result<Part, RenderError>; 9] = [
+/// Renders each object of an Etcd but the StatefulSet. The controller applies them in this order, and the StatefulSet last.
+const PARTS: [fn(Render<'_>) -> Part; 8] = [
     service_account::part,
     role::part,
     role_binding::part,
@@ -155,7 +155,6 @@ const PARTS: [fn(Render<'_>) -> Result<Part, RenderError>; 9] = [
     client_service::part,
     members_service::part,
     disruption_budget::part,
-    stateful_set::part,
 ];
 
 /// Renders every object of an Etcd for an installation.
@@ -165,7 +164,8 @@ pub(super) fn render_for(
     target: &Target,
 ) -> Result<Vec<Rendered>, RenderError> {
     let render = Render { etcd, installation, target, config: &config(etcd, target)? };
-    let mut all = PARTS.iter().map(|part| Ok(part(render)?.rendered(etcd))).collect::<Result<Vec<_>, _>>()?;
+    let parts = PARTS.iter().map(|part| part(render)).chain([stateful_set::part(render)?]);
+    let mut all: Vec<Rendered> = parts.map(|part| part.rendered(etcd)).collect();
     // One of the user's own accounts may have the Etcd's name.
     all.retain(|object| {
         object.kind != Kind::ServiceAccount || installation.platform.own_account(etcd).is_none()

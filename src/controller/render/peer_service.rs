@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, RenderError, object, pod_selector};
+use crate::controller::render::{Kind, Part, Render, object, pod_selector};
 use crate::etcd::METRICS_PORT;
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let port = render.config.endpoints.peer_port;
     let content = json!({"spec": {
         "clusterIP": "None",
@@ -18,8 +17,8 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     // For a Prometheus without its operator. On the pods, they would restart the members.
     let annotations =
         object(json!({"prometheus.io/scrape": "true", "prometheus.io/port": METRICS_PORT.to_string()}));
-    Ok(Part {
+    Part {
         annotations,
         ..Part::new(Kind::Service, format!("{}-peer", render.etcd.name), "etcd-peer-service", content)
-    })
+    }
 }

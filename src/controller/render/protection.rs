@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::inputs::{etcd_container, named};
 use super::stateful_set::hash;
 use crate::controller::etcd::Etcd;
-use crate::etcd::desired::{CA_KEY, CONTAINER, Certificates, OwnSecret, Port, SecretNames};
+use crate::etcd::desired::{CA_KEY, Certificates, OwnSecret, Port, SecretNames};
+use crate::etcd::raw::{at, items_of};
 use crate::member::{Config, PasswordRef, Scheme, TlsFiles, format};
 
 /// Annotation of the pods with a hash of their protection.
@@ -88,7 +90,7 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
 /// During a change, those of a pod differ from those of the spec.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
-    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod.get("spec"));
+    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
     Some(
@@ -126,21 +128,13 @@ impl Side {
     }
 
     /// Reads the Secrets of a port from pods of a release that stored no protection.
-    fn of_pods(scheme: Scheme, files: TlsFiles, pod: Option<&Value>) -> Self {
+    fn of_pods(scheme: Scheme, files: TlsFiles, pod: &Value) -> Self {
         // Finds a Secret by its mount path, since the name of its volume can differ.
         let secret = |path: &str| {
-            let container = pod?
-                .get("containers")?
-                .as_array()?
+            let mount = items_of(&etcd_container(pod)["volumeMounts"])
                 .iter()
-                .find(|container| container["name"] == CONTAINER)?;
-            let mount =
-                container.get("volumeMounts")?.as_array()?.iter().find(|mount| mount["mountPath"] == path)?;
-            pod?.get("volumes")?
-                .as_array()?
-                .iter()
-                .find(|volume| volume["name"] == mount["name"])?
-                .get("secret")
+                .find(|mount| mount["mountPath"] == path)?;
+            named(at(pod, "spec.volumes"), mount["name"].as_str()?).get("secret")
         };
         let name = |path| Some(secret(path)?.get("secretName")?.as_str()?.to_owned());
         let names = name(files.ca).zip(name(files.server)).map(|(ca, server)| SecretNames {
@@ -185,7 +179,7 @@ impl Protection {
         if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
             return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
         }
-        let pod = stateful_set.and_then(|set| set.pointer("/spec/template/spec"));
+        let pod = stateful_set.map_or(&Value::Null, |set| at(set, "spec.template"));
         let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;

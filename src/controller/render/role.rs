@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
+use crate::controller::render::{Kind, Part, Render, role_name};
 use crate::member::{ClusterRecord, Config};
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let name = &render.etcd.name;
     let mut rules = vec![json!({
         "apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"],
@@ -26,5 +25,5 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
             json!({"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": secrets}),
         );
     }
-    Ok(Part::new(Kind::Role, role_name(name), "etcd-role", json!({"rules": rules})))
+    Part::new(Kind::Role, role_name(name), "etcd-role", json!({"rules": rules}))
 }

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use serde_json::json;
 
 use crate::controller::render::platform::account;
-use crate::controller::render::{Kind, Part, Render, RenderError, role_name};
+use crate::controller::render::{Kind, Part, Render, role_name};
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     let name = role_name(&render.etcd.name);
     let former = render.target.former_accounts.iter().map(String::as_str);
     let accounts: BTreeSet<&str> = former.chain([account(render)]).collect();
@@ -17,5 +16,5 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
         "subjects": accounts.into_iter().map(subject).collect::<Vec<_>>(),
     });
-    Ok(Part::new(Kind::RoleBinding, name, "etcd-role-binding", content))
+    Part::new(Kind::RoleBinding, name, "etcd-role-binding", content)
 }

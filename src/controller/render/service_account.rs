@@ -2,11 +2,10 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, RenderError};
+use crate::controller::render::{Kind, Part, Render};
 
-#[allow(clippy::unnecessary_wraps, reason = "one of a table")]
-pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
+pub(super) fn part(render: Render<'_>) -> Part {
     // The members' pods request a token explicitly. Any other pod that uses this account doesn't get one by default.
     let content = json!({"automountServiceAccountToken": false});
-    Ok(Part::new(Kind::ServiceAccount, &render.etcd.name, "etcd-service-account", content))
+    Part::new(Kind::ServiceAccount, &render.etcd.name, "etcd-service-account", content)
 }

@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::Render;
+use super::inputs::command;
 use crate::etcd::OwnedHealthCheck;
-use crate::etcd::desired::CONTAINER;
 use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
 use crate::etcd::users::TOKEN_SECONDS;
 
@@ -12,13 +12,7 @@ const SETTING: &str = "--setting=";
 
 /// Returns the settings that a pod, or a template, gives to its agent.
 pub(in crate::controller) fn settings_of_pod(pod: &Value) -> Settings {
-    let mut containers = pod.pointer("/spec/containers").and_then(Value::as_array).into_iter().flatten();
-    let command =
-        containers.find(|container| container["name"] == CONTAINER).and_then(|own| own["command"].as_array());
-    let flags = command
-        .into_iter()
-        .flatten()
-        .filter_map(|word| word.as_str()?.strip_prefix(SETTING)?.split_once('='));
+    let flags = command(pod).filter_map(|word| word.strip_prefix(SETTING)?.split_once('='));
     flags.map(|(name, value)| (name.to_owned(), value.into())).collect()
 }
 

@@ -145,6 +145,16 @@ mod tests {
     }
 
     #[test]
+    fn full_crd_checks_each_field_that_declares_a_check() {
+        let mut full = schema(Strength::Full, true).unwrap();
+        for field in crate::etcd::declared().iter().filter(|field| field.check.is_some()) {
+            let node = node::at(&mut full, &field.path).unwrap();
+            let has = |keyword| node.get(keyword).is_some();
+            assert!(has("x-kubernetes-validations") || has("enum"), "{} needs a row in BOUNDS", field.path);
+        }
+    }
+
+    #[test]
     fn every_field_is_described() {
         fn undescribed(path: &str, schema: &Value, found: &mut Vec<String>) {
             for (name, property) in schema["properties"].as_object().into_iter().flatten() {

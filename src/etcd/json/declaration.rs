@@ -111,6 +111,7 @@ pub struct Declared {
     pub(crate) path: String,
     /// The JSON names that lead to it.
     pub(crate) names: Vec<&'static str>,
+    pub(crate) rust_name: &'static str,
     pub(crate) effects: &'static [Effect],
     pub(crate) check: Option<Check>,
     /// Whether it is an object with declared fields of its own.

@@ -222,7 +222,7 @@ macro_rules! resource {
             )*
         }
         $(read { $($read:tt)* })?
-        unread { $($unread:tt)* }
+        $(unread { $($unread:tt)* })?
     ) => {
         $crate::etcd::json::fields::read! {
             impl $de;
@@ -246,7 +246,7 @@ macro_rules! resource {
                     $(#[validate $check])?
                     $key => $field: $type $(<$of>)? $(? $($none)?)? $(as $other)? $(= $default)?,
                 )*
-                $($unread)*
+                $($($unread)*)?
             }
         }
 
@@ -338,7 +338,7 @@ macro_rules! owned {
                 vec![
                     $(
                         $crate::etcd::json::schema::declare::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
-                            $key,
+                            [stringify!($field), $key],
                             &[$($($crate::etcd::json::declaration::Effect::$effect $(($why))?),+)?],
                             $crate::etcd::json::fields::check!($($check)?),
                         ),

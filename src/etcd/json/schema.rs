@@ -160,15 +160,15 @@ pub(crate) fn property<T: Schema>(name: &'static str, documentation: &[&str], de
     (name, schema)
 }
 
-/// Lists a field of type `T`, and those within it.
+/// Lists a field of type `T` with these names in Rust and in JSON, and those within it.
 pub(crate) fn declare<T: Schema>(
-    name: &'static str,
+    [rust_name, name]: [&'static str; 2],
     effects: &'static [Effect],
     check: Option<Check>,
 ) -> Vec<Declared> {
     let fields = T::fields();
     let is_block = !fields.is_empty() && !T::IS_LIST;
-    let own = Declared { path: name.to_owned(), names: vec![name], effects, check, is_block };
+    let own = Declared { path: name.to_owned(), names: vec![name], rust_name, effects, check, is_block };
     let within = fields.into_iter().map(|field| field.below(name));
     std::iter::once(own).chain(within).collect()
 }

@@ -14,7 +14,6 @@ resource! {
         #[effect(OfParent)]
         "peerURLs" => peer_urls: UrlsOfMembers<'a>?,
     }
-    unread {}
 }
 
 resource! {
@@ -28,7 +27,6 @@ resource! {
         #[effect(OfParent)]
         "members" => members: [MemberUrls<'a>],
     }
-    unread {}
 }
 
 resource! {
@@ -42,5 +40,4 @@ resource! {
         #[effect(OfParent)]
         "urls" => urls: [Text<'a>],
     }
-    unread {}
 }

@@ -97,7 +97,6 @@ resource! {
         #[effect(RestartWithBackups)]
         "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
-    unread {}
 }
 
 resource! {
@@ -124,7 +123,6 @@ resource! {
         #[effect(RestartWithOthers)]
         "secretRef" => secret_ref: SecretRef<'a>?,
     }
-    unread {}
 }
 
 impl Store<'_> {
@@ -150,7 +148,6 @@ resource! {
         #[effect(OfParent)]
         "resources" => resources: Raw? as ResourceRequirements,
     }
-    unread {}
 }
 
 resource! {
@@ -165,7 +162,6 @@ resource! {
         #[effect(Ignored("backups are always compressed"))]
         "enabled" => enabled: bool = true,
     }
-    unread {}
 }
 
 resource! {
@@ -181,5 +177,4 @@ resource! {
         #[validate(custom(function = checks::durations))]
         "etcdConnectionTimeout" => etcd_connection_timeout: Text<'a> = "5s",
     }
-    unread {}
 }

@@ -118,7 +118,6 @@ resource! {
         #[effect(Restart)]
         "volumeMounts" => volume_mounts: Raw as Vec<Named>,
     }
-    unread {}
 }
 
 resource! {
@@ -134,7 +133,6 @@ resource! {
         #[effect(OfParent)]
         "clientEndpoints" => client_endpoints: [Text<'a>],
     }
-    unread {}
 }
 
 resource! {
@@ -149,7 +147,6 @@ resource! {
         #[effect(OfParent)]
         "urls" => urls: [Text<'a>],
     }
-    unread {}
 }
 
 resource! {
@@ -171,7 +168,6 @@ resource! {
         /// Only in peerUrlTls: whether a peer's certificate needn't have its address.
         "skipClientSANVerification" => skip_client_san_verification: bool,
     }
-    unread {}
 }
 
 /// `spec.etcd.peerUrlTls`, as the CRD describes it.
@@ -211,7 +207,11 @@ impl Schema for PeerTls {
             field.effects =
                 &[Effect::Ignored("members connect to each other with their serving certificate")];
         }
-        fields.extend(declare::<bool>("skipClientSANVerification", &[Effect::OfParent], None));
+        fields.extend(declare::<bool>(
+            ["skip_client_san_verification", "skipClientSANVerification"],
+            &[Effect::OfParent],
+            None,
+        ));
         fields
     }
 }
@@ -232,7 +232,6 @@ resource! {
         /// Only for a CA: the key of its certificate in the Secret.
         "dataKey" => data_key: Text<'a>,
     }
-    unread {}
 }
 
 /// A reference to the Secret of a certificate authority, as the CRD describes it.
@@ -265,7 +264,8 @@ impl Schema for CaSecretRef {
     }
 
     fn fields() -> Vec<Declared> {
-        [OwnedSecretRef::fields(), declare::<Text<'_>>("dataKey", &[Effect::OfParent], None)].concat()
+        [OwnedSecretRef::fields(), declare::<Text<'_>>(["data_key", "dataKey"], &[Effect::OfParent], None)]
+            .concat()
     }
 }
 
@@ -285,5 +285,4 @@ resource! {
         #[validate(custom(function = checks::traffic_distribution))]
         "trafficDistribution" => traffic_distribution: Text<'a>?,
     }
-    unread {}
 }

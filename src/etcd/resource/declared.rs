@@ -9,8 +9,14 @@ use crate::etcd::json::schema::declare;
 /// Lists all fields of the spec, each before those within it.
 pub(crate) fn declared() -> &'static [Declared] {
     static ALL: LazyLock<Vec<Declared>> =
-        LazyLock::new(|| declare::<Spec<'_>>("spec", &[Effect::OfFields], None));
+        LazyLock::new(|| declare::<Spec<'_>>(["spec"; 2], &[Effect::OfFields], None));
     &ALL
+}
+
+/// Returns the JSON name of a field. [`validator::ValidationErrors`] contains its Rust name.
+pub fn json_name(field: &str) -> &str {
+    let declared = declared().iter().find(|declared| declared.rust_name == field);
+    declared.and_then(|declared| declared.names.last()).map_or(field, |name| name)
 }
 
 /// Lists the blocks whose presence switches something on, and `spec.security`, which looks like one.
@@ -23,4 +29,16 @@ pub(crate) fn switches() -> &'static [&'static str] {
         acting.map(|field| field.path.as_str()).chain(["spec.security"]).collect()
     });
     &ALL
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_rust_name_has_one_json_name() {
+        for field in declared() {
+            assert_eq!(Some(&json_name(field.rust_name)), field.names.last(), "{}", field.path);
+        }
+    }
 }

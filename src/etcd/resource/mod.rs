@@ -4,7 +4,6 @@ pub(super) mod advertised;
 pub(super) mod backup;
 pub(super) mod config;
 pub(super) mod declared;
-pub(super) mod json_names;
 pub(super) mod object;
 pub(crate) mod operation;
 pub(super) mod security;

@@ -147,7 +147,6 @@ resource! {
         #[effect(Ignored("members run in the controller's own pods"))]
         "externallyManagedMemberAddresses" => externally_managed_member_addresses: [Text<'a>],
     }
-    unread {}
 }
 
 resource! {
@@ -168,7 +167,6 @@ resource! {
         #[effect(Restart)]
         "nodeSelector" => node_selector: StringMap<'a>,
     }
-    unread {}
 }
 
 resource! {
@@ -179,7 +177,6 @@ resource! {
         #[effect(OfParent)]
         "name" => name: Text<'a>,
     }
-    unread {}
 }
 
 resource! {
@@ -195,7 +192,6 @@ resource! {
         #[effect(Restart)]
         "autoCompactionRetention" => auto_compaction_retention: Text<'a>?,
     }
-    unread {}
 }
 
 impl OwnedSpec {

@@ -31,7 +31,6 @@ resource! {
         #[effect(RestartWithOthers, ClientAccess)]
         "authentication" => authentication: Authentication<'a>?,
     }
-    unread {}
 }
 
 resource! {
@@ -60,7 +59,6 @@ resource! {
         #[validate(custom(function = checks::durations_with_days))]
         "caLifetime" => ca_lifetime: Text<'a> = "87600h",
     }
-    unread {}
 }
 
 resource! {
@@ -77,7 +75,6 @@ resource! {
         #[effect(OfParent)]
         "group" => group: Text<'a> = CERT_MANAGER,
     }
-    unread {}
 }
 
 resource! {
@@ -94,7 +91,6 @@ resource! {
         #[effect(ClientAccess)]
         "users" => users: [User<'a>],
     }
-    unread {}
 }
 
 resource! {
@@ -111,7 +107,6 @@ resource! {
         #[effect(OfParent)]
         "readWrite" => read_write: [Text<'a>],
     }
-    unread {}
 }
 
 owned! {

@@ -15,5 +15,4 @@ resource! {
         #[effect(OfParent)]
         "peerUrls" => peer_urls: [Text<'a>],
     }
-    unread {}
 }

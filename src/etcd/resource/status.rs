@@ -131,7 +131,6 @@ resource! {
         /// Members of the source at that time.
         "members" => members: [SourceMember<'a>],
     }
-    unread {}
 }
 
 owned! {

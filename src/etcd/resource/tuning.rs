@@ -22,7 +22,6 @@ resource! {
         #[effect(Restart)]
         "writeCheck" => write_check: bool,
     }
-    unread {}
 }
 
 resource! {
@@ -36,7 +35,6 @@ resource! {
         #[effect(Autoscaling)]
         "compute" => compute: ComputeBounds<'a>?,
     }
-    unread {}
 }
 
 resource! {
@@ -47,7 +45,6 @@ resource! {
         #[effect(Autoscaling)]
         "maxQuota" => max_quota: IntOrText<'a>?,
     }
-    unread {}
 }
 
 resource! {
@@ -61,7 +58,6 @@ resource! {
         #[effect(OfParent)]
         "maxAllowed" => max_allowed: Compute<'a>,
     }
-    unread {}
 }
 
 resource! {
@@ -75,7 +71,6 @@ resource! {
         #[effect(OfParent)]
         "memory" => memory: IntOrText<'a>?,
     }
-    unread {}
 }
 
 owned! {

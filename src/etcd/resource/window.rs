@@ -31,7 +31,6 @@ resource! {
         #[effect(Nothing)]
         "timeZone" => time_zone: Text<'a>?,
     }
-    unread {}
 }
 
 const CRON_TZ: &str = "CRON_TZ=";

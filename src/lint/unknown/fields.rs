@@ -59,10 +59,16 @@ impl Unknown<'_> {
         self.steps.last().map_or("", String::as_str)
     }
 
+    /// Returns the name of the setting of etcd that it is, if it is one.
+    pub(super) fn etcd_setting(&self) -> Option<&str> {
+        let (name, parents) = self.steps.split_last()?;
+        (parents == ["spec", "etcd", "settings"]).then_some(name)
+    }
+
     /// Whether it is in the spec, and not in a part of it that holds free text.
     pub(super) fn is_setting(&self) -> bool {
         let is_text = |step: &String| matches!(step.as_str(), "labels" | "annotations" | "env");
-        self.field.starts_with("spec") && !self.steps.iter().any(is_text)
+        self.steps.first().is_some_and(|step| step == "spec") && !self.steps.iter().any(is_text)
     }
 }
 

@@ -102,9 +102,9 @@ impl<'v> Unknowns<'v> {
             "labels" | "annotations" => {
                 message.contains(&format!("Invalid value: {}: ", quoted(unknown.key())))
             }
-            "etcd-settings" => unknown.field.strip_prefix("spec.etcd.settings.").is_some_and(|name| {
-                !name.contains('[') && settings::known().all(|(known, ..)| known != name)
-            }),
+            "etcd-settings" => {
+                unknown.etcd_setting().is_some_and(|name| settings::known().all(|(known, ..)| known != name))
+            }
             "image-minor-jump" | "image-unusable" => {
                 unknown.key() == "image" && value.rsplit_once(':').is_some_and(|(_, tag)| is_known(tag))
             }

@@ -4,6 +4,7 @@ use super::super::druid_fields::druid_schedules;
 use super::super::embedded::{RESOURCES, VARIABLES, nodes, volumes};
 use super::super::node::Node;
 use super::super::pod::go_bytes;
+use super::super::ports::{PodPort, etcd_ports};
 use super::super::report::WarningCollector;
 use super::super::resources::{Size, visit_sizes};
 use super::super::tuning::{SETTINGS, capacity, cipher_suites, quota, setting};
@@ -153,21 +154,15 @@ fn unlikely_extras(view: &View<'_>, warnings: &mut WarningCollector) {
 }
 
 fn privileged_ports(view: &View<'_>, warnings: &mut WarningCollector) {
-    let is_root = view.spec().is_some_and(|spec| spec.run_as_root.is_true());
-    let Some(etcd) = view.config().filter(|_| !is_root) else { return };
-    for (name, port) in [
-        ("serverPort", &etcd.server_port),
-        ("clientPort", &etcd.client_port),
-        ("wrapperPort", &etcd.wrapper_port),
-    ] {
-        if let Some(port) = port.number().filter(|port| (1..UNPRIVILEGED).contains(port)) {
-            let field = format_args!("spec.etcd.{name}");
-            warnings.at(
-                field,
-                format_args!(
-                    "{field} {port}: on many nodes only root can listen there; write {UNPRIVILEGED} or more"
-                ),
+    if view.spec().is_some_and(|spec| spec.run_as_root.is_true()) {
+        return;
+    }
+    for PodPort { field, number, .. } in etcd_ports(view) {
+        if let Some(port) = number.filter(|port| (1..UNPRIVILEGED).contains(port)) {
+            let sentence = format_args!(
+                "{field} {port}: on many nodes only root can listen there; write {UNPRIVILEGED} or more"
             );
+            warnings.at(field, sentence);
         }
     }
 }

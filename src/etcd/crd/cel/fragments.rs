@@ -4,7 +4,7 @@
 //! lead to it. The expressions therefore use chains of `has`, and no optional navigation to lists or maps that they
 //! iterate over.
 
-use super::literal;
+use super::{Validation, literal};
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{BOOTSTRAPPED, SCALE_OPERATION_COMPLETE};
 
@@ -101,4 +101,14 @@ pub(super) fn has_tls(spec: &str, port: Port) -> String {
     let [own, issued, automatic] = [TlsSource::Own, TlsSource::Issued, TlsSource::Automatic]
         .map(|source| format!("{spec}.?{}", tls_field(port, source).replace('.', ".?")));
     format!("({own}.hasValue() || {issued}.hasValue() || {automatic}.orValue(false))")
+}
+
+/// Returns a rule about a text. Its message shows the text, followed by `fault`.
+pub(super) fn about_text(
+    rule: &'static str,
+    path: &'static str,
+    expression: String,
+    fault: &str,
+) -> Validation {
+    Validation::new(rule, path, expression, format!("{} + {}", quoted("self"), literal(fault)))
 }

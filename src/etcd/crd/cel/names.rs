@@ -1,6 +1,6 @@
 //! CEL rules about names, labels, and the presence of `spec`.
 
-use super::fragments::{has, matches, quoted};
+use super::fragments::{about_text, has, matches, quoted};
 use super::{Reason, Validation, literal};
 
 const MEMBER_NAME: &str = "spec.etcd.bootstrapWithExistingCluster.members[].name";
@@ -49,18 +49,12 @@ fn name() -> Validation {
 }
 
 fn member_name_prefix() -> Validation {
-    Validation::new(
+    about_text(
         "member-name-prefix",
         "spec.memberNamePrefix",
-        format!("self.matches({})", literal("^[a-z0-9]([-a-z0-9]*[a-z0-9])?$")),
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(
-                " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
-                 digit"
-            )
-        ),
+        matches("self", "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"),
+        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
+                 digit",
     )
 }
 
@@ -104,11 +98,9 @@ fn labels() -> Vec<Validation> {
         )
     };
     let value = |path| {
-        let fault = literal(
-            " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
-             letter or a digit",
-        );
-        Validation::new("labels", path, matches("self", VALUE), format!("{} + {fault}", quoted("self")))
+        let fault = " is no value for a label: write at most 63 characters of A-Z a-z 0-9 - _ . that begin and end with a \
+                     letter or a digit";
+        about_text("labels", path, matches("self", VALUE), fault)
     };
     vec![
         keys("spec.labels"),
@@ -121,18 +113,12 @@ fn labels() -> Vec<Validation> {
 }
 
 fn bootstrap_member_name() -> Validation {
-    Validation::new(
+    about_text(
         "bootstrap-member-name",
         MEMBER_NAME,
-        format!("self.matches({})", literal("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$")),
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(
-                " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
-                 digit. Rename the member at the source (restart it with another --name)"
-            )
-        ),
+        matches("self", "^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$"),
+        " is no RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a \
+                 digit. Rename the member at the source (restart it with another --name)",
     )
 }
 

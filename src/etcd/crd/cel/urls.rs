@@ -1,7 +1,7 @@
 //! CEL rules about URLs: those of the existing cluster, and the further peer URLs of the Etcd's own members.
 
 use super::fragments::{
-    ADVERTISED, has, has_tls, is_plain, matches, quoted, tls_field, unchanged, with_plain,
+    ADVERTISED, about_text, has, has_tls, is_plain, matches, tls_field, unchanged, with_plain,
 };
 use super::{Reason, Validation, literal};
 use crate::etcd::desired::{Port, TlsSource};
@@ -62,7 +62,7 @@ fn syntax(urls: &Urls) -> Validation {
     let numeric = r"^[^:]+://([^:]*\.)?([0-9]+|0[xX][^.:]*)\.?(:|$)";
     let mapped = r"\[[0:]+:(?i:ffff):[^]]+\]";
     let is_ipv6 = format!("isIP({BRACKETED}) && ip({BRACKETED}).family() == 6");
-    Validation::new(
+    about_text(
         urls.syntax,
         urls.path,
         format!(
@@ -71,17 +71,13 @@ fn syntax(urls: &Urls) -> Validation {
             matches("self", mapped),
             matches("self", numeric)
         ),
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(if urls.port_is_optional {
-                " is no client endpoint: write http or https, a DNS name or an IP address (IPv6 in brackets) and \
+        if urls.port_is_optional {
+            " is no client endpoint: write http or https, a DNS name or an IP address (IPv6 in brackets) and \
                  perhaps a port, and nothing else, such as \"https://10.0.0.1:2379\""
-            } else {
-                " is no peer URL that etcd takes: write http or https, a DNS name or an IP address (IPv6 in \
+        } else {
+            " is no peer URL that etcd takes: write http or https, a DNS name or an IP address (IPv6 in \
                  brackets) and a port, and nothing else, such as \"https://10.0.0.1:2380\""
-            })
-        ),
+        },
     )
 }
 
@@ -91,7 +87,7 @@ fn host(urls: &Urls) -> Validation {
     let bracketed = r"^[^:]+://\[[0-9A-Fa-f:.]+\]";
     let mapped = r"\[[0:]+:(?i:ffff):(127\.|0\.0\.0\.0|169\.254\.|22[4-9]\.|23[0-9]\.|255\.255\.255\.255)";
     let reachable = |ip: &str| format!("(!isIP({ip}) || ip({ip}).isGlobalUnicast())");
-    Validation::new(
+    about_text(
         urls.host,
         urls.path,
         format!(
@@ -102,14 +98,8 @@ fn host(urls: &Urls) -> Validation {
             reachable(HOST),
             matches("self", local)
         ),
-        format!(
-            "{} + {}",
-            quoted("self"),
-            literal(
-                " can't be reached from other pods: its host is loopback, unspecified, link-local, multicast or \
-                 broadcast. Write a name or an address that they can reach"
-            )
-        ),
+        " can't be reached from other pods: its host is loopback, unspecified, link-local, multicast or \
+                 broadcast. Write a name or an address that they can reach",
     )
 }
 

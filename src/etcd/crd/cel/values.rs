@@ -1,6 +1,6 @@
 //! CEL rules about the values of single fields, and about fields that depend on each other.
 
-use super::fragments::{has, matches, quoted};
+use super::fragments::{about_text, has, matches, quoted};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::Check;
@@ -45,11 +45,6 @@ fn of_field(check: Check, path: &'static str) -> Vec<Validation> {
         | Check::metrics
         | Check::traffic_distribution => Vec::new(),
     }
-}
-
-/// Returns a rule about a text. Its message shows the text, followed by `fault`.
-fn about_text(rule: &'static str, path: &'static str, expression: String, fault: &str) -> Validation {
-    Validation::new(rule, path, expression, format!("{} + {}", quoted("self"), literal(fault)))
 }
 
 /// Checks that each reference to a Secret has a name. Where it can, the schema checks which references are required.
