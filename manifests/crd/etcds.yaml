@@ -2229,7 +2229,7 @@ spec:
                     description: The size of the volumes in force, if it is larger than the spec's.
                     type: string
                   storageReason:
-                    description: Why CPU or memory was last changed.
+                    description: Why the quota or the size of the volumes was last raised.
                     type: string
                 type: object
               binding:

@@ -37,6 +37,9 @@ pub(super) fn report_type(path: &Path<'_>, wrong: &Wrong, report: &mut Report) {
         _ => wrong.expected,
     };
     report.type_invalid(path, &wrong.shown, format_args!("write {expected}; this is {}", wrong.found));
+    if let Path::Entry(_, key) = path {
+        report.with(key);
+    }
 }
 
 /// Checks that `spec` is present, and for etcd-druid `spec.etcd` and `spec.backup`.

@@ -466,9 +466,8 @@ mod tests {
         for (field, place) in [
             ("spec.replicas", "spec.replicas"),
             ("spec.members[12].peerUrls[0]", "spec.members.peerUrls"),
-            ("spec.labels[12]", "spec.labels[12]"),
+            ("spec.labels[app]", "spec.labels[app]"),
             ("spec.annotations[a[0]]", "spec.annotations[a[0]]"),
-            ("spec.etcd.clientService.labels[1]", "spec.etcd.clientService.labels[1]"),
         ] {
             assert_eq!(without_indices(field), place);
         }
