@@ -11,7 +11,8 @@
 //! | `memory` | finds how much memory a process may use | |
 //! | `signals` | listens for SIGTERM and SIGINT | |
 //! | `crypto` | lets TLS clients present certificates of X.509 version 1 | |
-//! | `credentials` | removes what may be a credential from manifests, URLs and messages | |
+//! | `tree` | JSON that borrows its strings | |
+//! | `credentials` | removes what may be a credential from manifests, URLs and messages | `tree` |
 //! | `time` | parses times as people type them | |
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
 //! | [`member`] | the data that the controller and the members' agents exchange | |
@@ -21,8 +22,8 @@
 //! | `moment` | a moment to recover, as text | `member`, `time` |
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |
 //! | [`rules`] | the catalogue of rules: pure functions from (old, new, settings) to violations and warnings | `etcd`, `moment` |
-//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `diagnostics`, `manifest`, `time` |
-//! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `credentials`, `etcd`, `rules` |
+//! | [`audit`] | the audit log of decisions: its records, its files, and queries | `credentials`, `diagnostics`, `manifest`, `time`, `tree` |
+//! | [`admission`] | turns the request in an AdmissionReview into a response | `audit`, `credentials`, `etcd`, `rules`, `tree` |
 //! | [`lint`] | finds manifests in directories and in Git, and applies the rules without a server | `admission`, `diagnostics`, `etcd`, `manifest`, `rules` |
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd`, `rules` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
@@ -73,4 +74,5 @@ mod table;
 pub mod telemetry;
 pub mod text;
 mod time;
+mod tree;
 mod ui;

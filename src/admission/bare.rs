@@ -7,11 +7,12 @@ use crate::etcd::raw::at;
 use crate::etcd::switches;
 use crate::rules::{self, Warning};
 
-pub(super) fn bare_keys(body: &[u8]) -> Vec<Warning> {
-    if !find_iter(body, "null").any(|null| ends_with_switch(body.get(..null).unwrap_or_default())) {
+pub(super) fn bare_keys(body: &str) -> Vec<Warning> {
+    let before = |null| body.as_bytes().get(..null).unwrap_or_default();
+    if !find_iter(body.as_bytes(), "null").map(before).any(ends_with_switch) {
         return Vec::new();
     }
-    let review: Value = serde_json::from_slice(body).unwrap_or_default();
+    let review: Value = serde_json::from_str(body).unwrap_or_default();
     rules::bare_keys(at(&review, "request.object"), Some(at(&review, "request.oldObject")))
 }
 

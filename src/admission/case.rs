@@ -1,6 +1,6 @@
 //! The request of an AdmissionReview, once it is known to be about an Etcd.
 
-use super::review::{Boxed, Request};
+use super::review::{Boxed, GroupVersionKind, Request, shown};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
 use crate::text::quoted;
 
@@ -69,19 +69,20 @@ fn resource(request: &Request<'_>) -> &'static str {
 
 impl<'a> Case<'a> {
     /// Returns the request, or an error if the webhook configuration is wrong.
-    pub(super) fn of(request: Request<'a>) -> Result<Self, String> {
-        let target = Target::of(&request);
+    pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, String> {
+        let object = |value, kind, field| object(&request.kind, value, kind, field, target.operation);
+        let change = |new, old, kind| -> Result<_, String> {
+            Ok(Change { new: object(new, kind, "object")?, old: object(old, kind, "oldObject")? })
+        };
         match (target.operation, target.resource) {
-            ("CREATE", "etcds") => {
-                Ok(Self::Create(object(&request.kind, request.object, ETCD, "object", "CREATE")?))
+            ("CREATE", "etcds") => object(request.object, ETCD, "object").map(Self::Create),
+            ("DELETE", "etcds") => object(request.old_object, ETCD, "oldObject").map(Self::Delete),
+            ("UPDATE", "etcds") => change(request.object, request.old_object, ETCD).map(Self::Update),
+            ("UPDATE", "etcds/status") => {
+                change(request.object, request.old_object, ETCD).map(Self::UpdateStatus)
             }
-            ("UPDATE", "etcds") => Ok(Self::Update(change(request, ETCD)?)),
-            ("DELETE", "etcds") => {
-                Ok(Self::Delete(object(&request.kind, request.old_object, ETCD, "oldObject", "DELETE")?))
-            }
-            ("UPDATE", "etcds/status") => Ok(Self::UpdateStatus(change(request, ETCD)?)),
             ("UPDATE", "etcds/scale") => {
-                let Change { old, new } = change(request, SCALE)?;
+                let Change { old, new } = change(request.object, request.old_object, SCALE)?;
                 Ok(Self::UpdateScale(Change { old: scale(*old).into(), new: scale(*new).into() }))
             }
             _ => Err(explain_wrong_rules(&request, target)),
@@ -100,14 +101,8 @@ struct Kind {
 const ETCD: Kind = Kind { group: GROUP, version: VERSION, name: etcd::KIND };
 const SCALE: Kind = Kind { group: "autoscaling", version: "v1", name: "Scale" };
 
-fn change(request: Request<'_>, kind: Kind) -> Result<Change<'_>, String> {
-    let new = object(&request.kind, request.object, kind, "object", "UPDATE")?;
-    let old = object(&request.kind, request.old_object, kind, "oldObject", "UPDATE")?;
-    Ok(Change { old, new })
-}
-
 fn object<'a>(
-    requested: &Field<super::review::GroupVersionKind<'a>>,
+    requested: &Field<GroupVersionKind<'a>>,
     value: Field<Boxed<'a>>,
     expected: Kind,
     field: &str,
@@ -138,20 +133,16 @@ fn object<'a>(
             return Err(format!("request.{field} is {}, not an object: nothing to validate", wrong.found));
         }
     };
-    let api_version = format!("{group}/{version}");
-    if object.kind.text() != Some(kind) || object.api_version.text() != Some(api_version.as_str()) {
+    let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
+    if object.kind.text() != Some(kind) || api_version != Some((group, version)) {
         return Err(format!(
-            "request.{field} is {} of {}, and the request is about {kind} of \"{api_version}\": send the object that \
-             the request is about",
+            "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\": send the object \
+             that the request is about",
             shown(&object.kind),
             shown(&object.api_version)
         ));
     }
     Ok(object)
-}
-
-fn shown(field: &Field<Text<'_>>) -> String {
-    field.text().map_or_else(|| "missing".to_owned(), quoted)
 }
 
 /// Converts a Scale to an Etcd with nothing but `spec.replicas`. An absent number counts as 0 in a Scale.

@@ -1,45 +1,31 @@
 //! The manifest as it is stored in the audit log: without its managed fields and without kubectl's copy of it.
 
-use std::fmt;
-
-use serde::de::value::SeqAccessDeserializer;
-use serde::de::{DeserializeSeed, Error, IgnoredAny, IntoDeserializer as _, MapAccess, SeqAccess, Visitor};
+use serde::de::DeserializeSeed;
 use serde::{Deserialize, Deserializer};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::etcd::annotations::LAST_APPLIED;
 use crate::text::sha256;
+use crate::tree::{Tree, Without};
 
 /// Both objects of a body.
-#[derive(Default)]
-pub(super) struct Manifests {
-    /// `request.object`.
-    pub(super) new: Option<Value>,
-    /// `request.oldObject`.
-    pub(super) old: Option<Value>,
+#[derive(Default, Deserialize)]
+pub(super) struct Manifests<'a> {
+    #[serde(rename = "object", default, borrow, deserialize_with = "kept")]
+    pub(super) new: Option<Tree<'a>>,
+    #[serde(rename = "oldObject", default, borrow, deserialize_with = "kept")]
+    pub(super) old: Option<Tree<'a>>,
 }
 
-#[derive(Deserialize)]
-struct Review {
-    request: Request,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Request {
-    #[serde(default, deserialize_with = "kept")]
-    object: Value,
-    #[serde(default, deserialize_with = "kept")]
-    old_object: Value,
-}
-
-impl Manifests {
+impl<'a> Manifests<'a> {
     /// Returns the objects of a body that was parsed before.
-    pub(super) fn of(body: &[u8]) -> Self {
-        let present = |value: Value| Some(value).filter(|value| !value.is_null());
-        serde_json::from_slice::<Review>(body)
-            .map(|Review { request }| Self { new: present(request.object), old: present(request.old_object) })
-            .unwrap_or_default()
+    pub(super) fn of(body: &'a str) -> Self {
+        #[derive(Deserialize)]
+        struct Review<'a> {
+            #[serde(borrow)]
+            request: Manifests<'a>,
+        }
+        serde_json::from_str(body).map(|Review { request }| request).unwrap_or_default()
     }
 
     /// Whether both objects have the same `spec`, regardless of key order and white space.
@@ -49,79 +35,12 @@ impl Manifests {
     }
 }
 
-fn kept<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
-    Level::Manifest.deserialize(deserializer)
-}
-
-/// Which object is being parsed. What the audit log doesn't store is skipped, since it is most of many manifests.
-#[derive(Clone, Copy)]
-enum Level {
-    Manifest,
-    Metadata,
-    Annotations,
-}
-
-impl<'de> DeserializeSeed<'de> for Level {
-    type Value = Value;
-
-    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        deserializer.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Level {
-    type Value = Value;
-
-    fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("JSON")
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
-        let mut object = Map::new();
-        while let Some(name) = fields.next_key::<String>()? {
-            let value = match (self, name.as_str()) {
-                (Self::Metadata, "managedFields") | (Self::Annotations, LAST_APPLIED) => {
-                    fields.next_value::<IgnoredAny>()?;
-                    continue;
-                }
-                (Self::Manifest, "metadata") => fields.next_value_seed(Self::Metadata)?,
-                (Self::Metadata, "annotations") => fields.next_value_seed(Self::Annotations)?,
-                _ => fields.next_value()?,
-            };
-            object.insert(name, value);
-        }
-        Ok(Value::Object(object))
-    }
-
-    // Anything else in the place of an object is kept as it is.
-
-    fn visit_seq<A: SeqAccess<'de>>(self, list: A) -> Result<Value, A::Error> {
-        Value::deserialize(SeqAccessDeserializer::new(list))
-    }
-
-    fn visit_str<E: Error>(self, text: &str) -> Result<Value, E> {
-        Value::deserialize(text.into_deserializer())
-    }
-
-    fn visit_u64<E: Error>(self, number: u64) -> Result<Value, E> {
-        Ok(number.into())
-    }
-
-    fn visit_i64<E: Error>(self, number: i64) -> Result<Value, E> {
-        Ok(number.into())
-    }
-
-    fn visit_f64<E: Error>(self, number: f64) -> Result<Value, E> {
-        Ok(number.into())
-    }
-
-    fn visit_bool<E: Error>(self, value: bool) -> Result<Value, E> {
-        Ok(value.into())
-    }
-
-    fn visit_unit<E: Error>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
+/// Parses an object. What the audit log doesn't store is skipped, since it is most of many manifests.
+fn kept<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tree<'de>>, D::Error> {
+    const ANNOTATIONS: Without = Without(&[(LAST_APPLIED, None)]);
+    const METADATA: Without = Without(&[("managedFields", None), ("annotations", Some(ANNOTATIONS))]);
+    let object = Without(&[("metadata", Some(METADATA))]).deserialize(deserializer)?;
+    Ok(Some(object).filter(|object| *object != Tree::Scalar(Value::Null)))
 }
 
 /// Returns the SHA-256 hash of a manifest's text, truncated to 32 hexadecimal digits.
@@ -138,7 +57,7 @@ mod tests {
     use super::*;
 
     fn new(object: &Value) -> Option<Value> {
-        Manifests::of(json!({"request": {"object": object}}).to_string().as_bytes()).new
+        Manifests::of(&json!({"request": {"object": object}}).to_string()).new.as_ref().map(Tree::to_value)
     }
 
     #[test]

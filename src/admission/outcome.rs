@@ -12,6 +12,7 @@ use super::stored::{find_other_backups, look_up, validate_scale};
 use crate::audit::{Decision, Record, Stage, User};
 use crate::rules::{self, Findings, NOT_VALIDATED, Settings, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
+use std::cell::OnceCell;
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
@@ -71,10 +72,8 @@ pub(crate) fn review_within(
     body: &[u8],
     policy: &Policy<'_>,
 ) -> Result<Outcome, NoReview> {
-    let request = Request::read(body)?;
-    let about = About::of(stage, &request);
-    let validated = validate(stage, body, request, policy, options, &about);
-    Ok(validated.outcome(about, body, policy))
+    let (request, about) = About::read(stage, body)?;
+    Ok(validate(request, &about, policy, options).outcome(about, policy))
 }
 
 /// Returns what `/validate` finds in a review, without a response and a record.
@@ -83,9 +82,8 @@ pub(crate) fn check_review(
     settings: &Settings,
     options: &Options,
 ) -> Result<Validated, NoReview> {
-    let request = Request::read(body)?;
-    let about = About::of(Stage::Validate, &request);
-    Ok(validate(Stage::Validate, body, request, &Policy::new(settings, Audited::Nothing), options, &about))
+    let (request, about) = About::read(Stage::Validate, body)?;
+    Ok(validate(request, &about, &Policy::new(settings, Audited::Nothing), options))
 }
 
 /// Answers a review that wasn't validated in time: `/validate` rejects it with code 504 and reason Timeout, `/mutate`
@@ -96,8 +94,7 @@ pub fn timed_out(
     limit: Duration,
     policy: &Policy<'_>,
 ) -> Result<Outcome, NoReview> {
-    let request = Request::read(body)?;
-    let about = About::of(stage, &request);
+    let (_, about) = About::read(stage, body)?;
     let message = format!(
         "the review was not validated within {} ms: the server is overloaded, try again",
         limit.as_millis()
@@ -106,11 +103,14 @@ pub fn timed_out(
         Stage::Mutate => Validated::default(),
         Stage::Validate => Validated::rejected(Rejection::new(504, "Timeout", message)),
     };
-    Ok(validated.outcome(about, body, policy))
+    Ok(validated.outcome(about, policy))
 }
 
 /// The object of a review, and the user who sent the request.
-pub(super) struct About {
+pub(super) struct About<'a> {
+    pub(super) body: &'a str,
+    /// The whole objects, which most reviews don't need.
+    pub(super) manifests: OnceCell<Manifests<'a>>,
     pub(super) stage: Stage,
     target: Target,
     pub(super) operation: String,
@@ -124,20 +124,23 @@ pub(super) struct About {
     pub(super) generation: Option<i64>,
 }
 
-impl About {
-    fn of(stage: Stage, request: &Request<'_>) -> Self {
+impl<'a> About<'a> {
+    fn read(stage: Stage, body: &'a [u8]) -> Result<(Request<'a>, Self), NoReview> {
+        let (request, body) = Request::read(body)?;
         let object = if request.object.is_set() { request.object.get() } else { request.old_object.get() };
         let metadata = object.and_then(|object| object.metadata.get());
         let user = request.user_info.get();
         let first = |texts: [Option<&str>; 3]| {
             texts.into_iter().flatten().find(|text| !text.is_empty()).unwrap_or_default().to_owned()
         };
-        Self {
+        let about = Self {
+            body,
+            manifests: OnceCell::new(),
             stage,
-            target: Target::of(request),
+            target: Target::of(&request),
             operation: request.operation.text().unwrap_or_default().to_owned(),
             subresource: request.subresource.text().filter(|text| !text.is_empty()).map(str::to_owned),
-            uid: request.uid().to_owned(),
+            uid: request.uid.text().unwrap_or_default().to_owned(),
             namespace: first([request.namespace.text(), metadata.and_then(|m| m.namespace.text()), None]),
             name: first([
                 request.name.text(),
@@ -156,7 +159,8 @@ impl About {
             dry_run: request.dry_run.get() == Some(&true),
             object_uid: metadata.and_then(|m| m.uid.text()).map(str::to_owned),
             generation: metadata.and_then(|m| m.generation.number()),
-        }
+        };
+        Ok((request, about))
     }
 }
 
@@ -219,15 +223,9 @@ impl Validated {
     }
 }
 
-fn validate(
-    stage: Stage,
-    body: &[u8],
-    request: Request<'_>,
-    policy: &Policy<'_>,
-    options: &Options,
-    about: &About,
-) -> Validated {
-    let mut case = match Case::of(request) {
+fn validate(request: Request<'_>, about: &About<'_>, policy: &Policy<'_>, options: &Options) -> Validated {
+    let stage = about.stage;
+    let mut case = match Case::of(request, about.target) {
         Ok(case) => case,
         Err(message) => return Validated::rejected_at(stage, Rejection::new(400, "BadRequest", message)),
     };
@@ -240,7 +238,7 @@ fn validate(
         Ok(scaled) => scaled,
         Err(why) => return Validated::rejected_at(stage, Rejection::not_yet(&why)),
     };
-    match verdict(&case, scaled.as_deref(), body, policy, options, about) {
+    match verdict(&case, scaled.as_deref(), policy, options, about) {
         Ok(Findings { mut verdict, tolerated }) => {
             if policy.enforcement == Enforcement::Deny {
                 verdict.enforce();
@@ -272,10 +270,9 @@ fn mutation(case: &mut Case<'_>) -> Mutation {
 fn verdict(
     case: &Case<'_>,
     scaled: Option<&str>,
-    body: &[u8],
     policy: &Policy<'_>,
     options: &Options,
-    about: &About,
+    about: &About<'_>,
 ) -> Result<Findings, String> {
     let (settings, user) = (policy.settings, about.user.name.as_str());
     let levels = options.levels.in_namespace(&about.namespace);
@@ -283,8 +280,9 @@ fn verdict(
     let validate = |request: &rules::Request<'_>| rules::find(request, settings, user, levels, Vec::new());
     let write = |new, old: Option<&View<'_>>| {
         let mut new = view(new);
-        let more = find_other_backups(&mut new, old, policy).into_iter().chain(bare_keys(body)).collect();
-        with_ratcheted(validate_write(&new, old, user, (settings, options), more), body)
+        let more =
+            find_other_backups(&mut new, old, policy).into_iter().chain(bare_keys(about.body)).collect();
+        with_ratcheted(validate_write(&new, old, user, (settings, options), more), about)
     };
     Ok(match case {
         Case::Create(new) => write(new, None),
@@ -293,7 +291,7 @@ fn verdict(
             validate(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
         }
         Case::UpdateScale(change) => {
-            with_ratcheted(validate_scale(change, &about.namespace, scaled, validate)?, body)
+            with_ratcheted(validate_scale(change, &about.namespace, scaled, validate)?, about)
         }
         Case::Delete(old) => validate(&rules::Request::Delete(&view(old))),
     })
@@ -314,16 +312,16 @@ pub(crate) fn validate_write(
 }
 
 /// Adds warnings about the violations that ratcheting tolerates, if the request changes `spec`.
-fn with_ratcheted(mut found: Findings, body: &[u8]) -> Findings {
+fn with_ratcheted(mut found: Findings, about: &About<'_>) -> Findings {
     let ratcheted = std::mem::take(&mut found.verdict.ratcheted);
-    if !ratcheted.is_empty() && !Manifests::of(body).same_spec() {
+    if !ratcheted.is_empty() && !about.manifests.get_or_init(|| Manifests::of(about.body)).same_spec() {
         found.verdict.warnings.extend(ratcheted);
     }
     found
 }
 
 impl Validated {
-    fn outcome(self, about: About, body: &[u8], policy: &Policy<'_>) -> Outcome {
+    fn outcome(self, about: About<'_>, policy: &Policy<'_>) -> Outcome {
         let decision = self.decision(about.stage, policy.enforcement);
         let answer = self.answer(&about, decision);
         let warnings = self.all_warnings(decision);
@@ -336,7 +334,7 @@ impl Validated {
             Audited::Rejections => decision != Decision::Allowed,
             Audited::All => true,
         };
-        let record = wanted.then(|| Box::new(self.record(about, body, decision, &warnings)));
+        let record = wanted.then(|| Box::new(self.record(about, decision, &warnings)));
         Outcome { body: answered, facts, record, warnings }
     }
 
@@ -349,7 +347,7 @@ impl Validated {
         }
     }
 
-    fn answer<'j>(&'j self, about: &'j About, decision: Decision) -> Answer<'j> {
+    fn answer<'j>(&'j self, about: &'j About<'_>, decision: Decision) -> Answer<'j> {
         match (decision, &self.rejection) {
             (Decision::Rejected, Some(Rejection { code, reason, message, retry_after })) => {
                 Answer::Rejected {
@@ -387,7 +385,7 @@ impl Validated {
     }
 }
 
-impl About {
+impl About<'_> {
     fn facts(&self, decision: Decision, code: u16, rules: Vec<&'static str>, warnings: &[Warning]) -> Facts {
         let logged = |text: &str| shortened(&escaped(text), LOGGED_MAX);
         Facts {

@@ -1,13 +1,12 @@
 //! Creates the audit record of a review, within its limits and without credentials.
 
-use serde_json::Value;
-
 use super::manifest::{self, Manifests};
 use super::outcome::{About, Validated};
 use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, User};
 use crate::credentials::Credentials;
 use crate::rules::{Violation, Warning};
 use crate::text::shortened;
+use crate::tree::Tree;
 
 /// Maximum number of violations in a record. People read records, and the size of files is limited.
 const RECORDED_MAX: usize = 1000;
@@ -23,15 +22,10 @@ const RECORDED_GROUPS_MAX: usize = 256;
 
 impl Validated {
     /// Returns the record, without time and duration.
-    pub(super) fn record(
-        self,
-        about: About,
-        body: &[u8],
-        decision: Decision,
-        warnings: &[Warning],
-    ) -> Record {
+    pub(super) fn record(self, mut about: About<'_>, decision: Decision, warnings: &[Warning]) -> Record {
         let mut credentials = Credentials::default();
-        let (manifest, before) = self.objects(body, &mut credentials);
+        let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
+        let (manifest, before) = self.objects(manifests, &mut credentials);
         // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
         // let a reader of the log test guesses.
         let manifest = manifest.as_ref().and_then(Manifest::of);
@@ -81,27 +75,34 @@ impl Validated {
             warnings: warnings.iter().take(RECORDED_WARNINGS_MAX).map(text).collect(),
             manifest: manifest.filter(|_| manifest_bytes.is_none()),
             manifest_bytes,
-            before: before.filter(|before| manifest_bytes.is_none() && !is_long(before, body)),
+            before: before.filter(|before| manifest_bytes.is_none() && !is_long(before, about.body)),
             duration_micros: 0,
         }
     }
 
     /// Returns the validated manifest, and the stored values that differ from it. Notes the credentials that they had.
-    fn objects(&self, body: &[u8], credentials: &mut Credentials) -> (Option<Value>, Option<Vec<Before>>) {
+    fn objects<'a>(
+        &self,
+        Manifests { new, old }: Manifests<'a>,
+        credentials: &mut Credentials,
+    ) -> (Option<Tree<'a>>, Option<Vec<Before>>) {
         // The messages about a Scale can quote its Etcd.
         if let Some(mut scaled) = self.scaled.as_deref().and_then(|json| serde_json::from_str(json).ok()) {
             credentials.remove_from_manifest(&mut scaled);
         }
-        let Manifests { new, old } = Manifests::of(body);
         let (manifest, old) = if new.is_some() { (new, old) } else { (old, None) };
         let Some(mut manifest) = manifest else { return (None, None) };
-        // `/mutate` validates the patched object. The patch was created from this manifest, so all its paths exist.
-        let _ = json_patch::patch(&mut manifest, &self.mutation.patch);
-        let mut before = old.map(|old| audit::before(&manifest, old));
+        if !self.mutation.patch.is_empty() {
+            // `/mutate` validates the patched object. The patch was created from this manifest, so all its paths exist.
+            let mut patched = manifest.to_value();
+            let _ = json_patch::patch(&mut patched, &self.mutation.patch);
+            manifest = Tree::of(patched);
+        }
+        let mut before = old.map(|old| audit::differences(&manifest, &old));
         credentials.remove_from_manifest(&mut manifest);
         for Before { path, value } in before.iter_mut().flatten() {
             if let Some(value) = value {
-                credentials.remove_from_stored(path.tokens().map(|name| name.decoded().into_owned()), value);
+                credentials.remove_from_stored(path, value);
             }
         }
         (Some(manifest), before)
@@ -109,7 +110,7 @@ impl Validated {
 }
 
 /// Whether the stored values that differ from the new ones are too large for a record.
-fn is_long(before: &[Before], body: &[u8]) -> bool {
+fn is_long(before: &[Before], body: &str) -> bool {
     // They are never much longer than the body. Checking its length first avoids serializing them for nearly every
     // record.
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)

@@ -145,8 +145,8 @@ read! {
 }
 
 impl<'a> Request<'a> {
-    /// Parses the request in a body.
-    pub(super) fn read(body: &'a [u8]) -> Result<Self, NoReview> {
+    /// Parses the request in a body. Also returns the body as text.
+    pub(super) fn read(body: &'a [u8]) -> Result<(Self, &'a str), NoReview> {
         if body.iter().all(u8::is_ascii_whitespace) {
             return Err(NoReview::Empty);
         }
@@ -163,29 +163,20 @@ impl<'a> Request<'a> {
             Field::Absent => return Err(NoReview::NotObject("null")),
             Field::Wrong(wrong) => return Err(NoReview::NotObject(wrong.found)),
         };
-        review.into_request()
-    }
-
-    /// Returns the uid. Every request that was parsed has one.
-    pub(super) fn uid(&self) -> &str {
-        self.uid.text().unwrap_or_default()
-    }
-}
-
-impl<'a> Review<'a> {
-    fn into_request(self) -> Result<Request<'a>, NoReview> {
-        if self.api_version.text() != Some(API_VERSION) || self.kind.text() != Some(KIND) {
-            return Err(NoReview::OtherKind { kind: shown(&self.kind), version: shown(&self.api_version) });
+        if review.api_version.text() != Some(API_VERSION) || review.kind.text() != Some(KIND) {
+            let (kind, version) = (shown(&review.kind), shown(&review.api_version));
+            return Err(NoReview::OtherKind { kind, version });
         }
-        let Field::Set(request) = self.request else { return Err(NoReview::NoRequest) };
+        let Field::Set(request) = review.request else { return Err(NoReview::NoRequest) };
         match request.uid.text() {
             None | Some("") => Err(NoReview::NoUid),
             Some(uid) if uid.len() > UID_MAX => Err(NoReview::LongUid(uid.len())),
-            Some(_) => Ok(request),
+            Some(_) => Ok((request, text)),
         }
     }
 }
 
-fn shown(field: &Field<Text<'_>>) -> String {
+/// Returns a field for a message.
+pub(super) fn shown(field: &Field<Text<'_>>) -> String {
     field.text().map_or_else(|| "missing".to_owned(), crate::text::quoted)
 }

@@ -2,7 +2,9 @@
 
 use jsonptr::{PointerBuf, Token};
 use serde::{Deserialize, Deserializer, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
+
+use crate::tree::Tree;
 
 /// Maximum number of recorded differences. Beyond it, the whole stored object is recorded instead.
 const PLACES_MAX: usize = 256;
@@ -28,11 +30,17 @@ fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, 
 
 /// Returns the places where `old` differs from `manifest`. If there are too many, returns the whole of `old` instead,
 /// so that the result is never much longer than `old`.
+#[allow(clippy::needless_pass_by_value, reason = "a released signature")]
 pub fn before(manifest: &Value, old: Value) -> Vec<Before> {
+    differences(&Tree::of(manifest), &Tree::of(&old))
+}
+
+/// Does the same for trees.
+pub(crate) fn differences(manifest: &Tree<'_>, old: &Tree<'_>) -> Vec<Before> {
     let mut found = Differences::default();
-    found.compare(&mut PointerBuf::default(), manifest, &old);
+    found.compare(&mut PointerBuf::default(), Some(manifest), Some(old));
     if found.are_too_many() {
-        vec![Before { path: PointerBuf::default(), value: Some(old) }]
+        vec![Before { path: PointerBuf::default(), value: Some(old.to_value()) }]
     } else {
         found.places
     }
@@ -60,48 +68,34 @@ impl Differences {
         self.places.len() > PLACES_MAX || self.path_bytes > PATH_BYTES_MAX
     }
 
-    fn compare(&mut self, at: &mut PointerBuf, new: &Value, old: &Value) {
+    fn compare(&mut self, at: &mut PointerBuf, new: Option<&Tree<'_>>, old: Option<&Tree<'_>>) {
+        let mut compare_child = |token, new, old| {
+            if !self.are_too_many() {
+                at.push_back(token);
+                self.compare(at, new, old);
+                at.pop_back();
+            }
+        };
         match (new, old) {
-            (Value::Object(new), Value::Object(old)) => self.compare_objects(at, new, old),
-            (Value::Array(new), Value::Array(old)) if new.len() == old.len() => {
+            (Some(new @ Tree::Object(fields)), Some(old @ Tree::Object(stored))) => {
+                for (name, field) in fields {
+                    compare_child(Token::new(&**name), Some(field), old.get(name));
+                }
+                for (name, field) in stored.iter().filter(|(name, _)| new.get(name).is_none()) {
+                    compare_child(Token::new(&**name), None, Some(field));
+                }
+            }
+            (Some(Tree::List(new)), Some(Tree::List(old))) if new.len() == old.len() => {
                 for (index, (new, old)) in new.iter().zip(old).enumerate() {
-                    self.visit_child(at, Token::from(index), |found, at| found.compare(at, new, old));
+                    compare_child(Token::from(index), Some(new), Some(old));
                 }
             }
             _ if new == old => {}
-            _ => self.add(at, Some(old)),
+            _ => {
+                self.path_bytes += at.len();
+                self.places.push(Before { path: at.clone(), value: old.map(Tree::to_value) });
+            }
         }
-    }
-
-    fn compare_objects(&mut self, at: &mut PointerBuf, new: &Map<String, Value>, old: &Map<String, Value>) {
-        for (name, new) in new {
-            self.visit_child(at, Token::new(name), |found, at| match old.get(name) {
-                Some(old) => found.compare(at, new, old),
-                None => found.add(at, None),
-            });
-        }
-        for (name, old) in old.iter().filter(|(name, _)| !new.contains_key(*name)) {
-            self.visit_child(at, Token::new(name), |found, at| found.add(at, Some(old)));
-        }
-    }
-
-    fn visit_child(
-        &mut self,
-        at: &mut PointerBuf,
-        token: Token<'_>,
-        visit: impl FnOnce(&mut Self, &mut PointerBuf),
-    ) {
-        if self.are_too_many() {
-            return;
-        }
-        at.push_back(token);
-        visit(self, at);
-        at.pop_back();
-    }
-
-    fn add(&mut self, at: &PointerBuf, value: Option<&Value>) {
-        self.path_bytes += at.len();
-        self.places.push(Before { path: at.clone(), value: value.cloned() });
     }
 }
 

@@ -28,6 +28,7 @@ mod seen;
 mod sink;
 mod writer;
 
+pub(crate) use before::differences;
 pub use before::{Before, before, restored};
 pub use counters::{Counters, Failure};
 pub use file::{OpenError, Rotation, Target};

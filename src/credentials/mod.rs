@@ -8,9 +8,11 @@ mod urls;
 use std::borrow::Cow;
 use std::collections::HashSet;
 
+use jsonptr::Pointer;
 use serde_json::Value;
 
 use crate::text::escaped;
+use crate::tree::Tree;
 use place::Place;
 pub(crate) use urls::without_credentials;
 
@@ -33,40 +35,38 @@ impl Credentials {
     }
 
     /// Removes the credentials from an object.
-    pub(crate) fn remove_from_manifest(&mut self, manifest: &mut Value) {
+    pub(crate) fn remove_from_manifest(&mut self, manifest: &mut Tree<'_>) {
         self.remove(Place::Other, manifest, REMOVED);
     }
 
-    /// Removes the credentials from a part of the stored object. `path` has the names and indices that lead to it.
-    pub(crate) fn remove_from_stored(
-        &mut self,
-        path: impl Iterator<Item = impl AsRef<str>>,
-        part: &mut Value,
-    ) {
-        let place = path.fold(Place::Other, |place, name| place.child(name.as_ref()));
-        self.remove(place, part, REMOVED_OLD);
+    /// Removes the credentials from the part of the stored object at `path`.
+    pub(crate) fn remove_from_stored(&mut self, path: &Pointer, part: &mut Value) {
+        let place = path.tokens().fold(Place::Other, |place, name| place.child(&name.decoded()));
+        let mut tree = Tree::of(&*part);
+        self.remove(place, &mut tree, REMOVED_OLD);
+        *part = tree.to_value();
     }
 
-    fn remove(&mut self, place: Place, value: &mut Value, mark: &str) {
+    fn remove(&mut self, place: Place, value: &mut Tree<'_>, mark: &'static str) {
         match value {
-            Value::Object(fields) => {
+            Tree::Object(fields) => {
                 fields.iter_mut().for_each(|(name, field)| self.remove(place.child(name), field, mark));
             }
-            Value::Array(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
-            Value::String(text) => self.remove_from_text(place, text, mark),
-            Value::Number(number) if place.is_literal() => {
+            Tree::List(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
+            Tree::Text(text) => self.remove_from_text(place, text, mark),
+            Tree::Scalar(Value::Number(number)) if place.is_literal() => {
                 self.note(place.topic(), &number.to_string());
-                *value = mark.into();
+                *value = Tree::Text(mark.into());
             }
-            Value::Number(_) | Value::Bool(_) | Value::Null => {}
+            Tree::Scalar(_) => {}
         }
     }
 
-    fn remove_from_text(&mut self, place: Place, text: &mut String, mark: &str) {
+    fn remove_from_text(&mut self, place: Place, text: &mut Cow<'_, str>, mark: &str) {
         if let Some(secret) = place.secret(text).filter(|secret| !is_mark(secret)) {
             let start = text.len() - secret.len();
             self.note(place.topic(), secret);
-            text.replace_range(start.., mark);
+            text.to_mut().replace_range(start.., mark);
         }
         let secrets = urls::find_in_value(text);
         if secrets.is_empty() {
@@ -76,7 +76,7 @@ impl Credentials {
             // The name of a user is often an ordinary word.
             self.note("", secret.split_once(':').map_or(secret, |(_, password)| password));
         }
-        *text = urls::replaced(text, &secrets, mark);
+        *text = urls::replaced(text, &secrets, mark).into();
     }
 
     fn note(&mut self, topic: &'static str, secret: &str) {
@@ -153,15 +153,16 @@ mod tests {
 
     use super::*;
 
-    fn cleaned(mut manifest: Value) -> Value {
+    fn cleaned(manifest: Value) -> Value {
+        let mut manifest = Tree::of(manifest);
         Credentials::default().remove_from_manifest(&mut manifest);
-        manifest
+        manifest.to_value()
     }
 
     #[test]
     fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
         let mut credentials = Credentials::default();
-        credentials.remove_from_manifest(&mut json!("https://a:2379,https://root:hunter22@b:2379"));
+        credentials.remove_from_manifest(&mut Tree::of(json!("https://a:2379,https://root:hunter22@b:2379")));
         let mut message = "hunter22: write \"https://\" [rule]".to_owned();
         credentials.remove_from_message("spec", &mut message);
         assert_eq!(message, "(removed): write \"https://\" [rule]");
@@ -195,15 +196,15 @@ mod tests {
             "urls": ["https://(removed)@host:1/path?(removed)", "(removed)@host:1"],
         });
         assert_eq!(cleaned(manifest), expected);
-        let (mut again, mut found) = (expected.clone(), Credentials::default());
+        let (mut again, mut found) = (Tree::of(&expected), Credentials::default());
         found.remove_from_manifest(&mut again);
-        assert!(again == expected && found.is_empty(), "{again} {found:?}");
+        assert!(again.to_value() == expected && found.is_empty(), "{again:?} {found:?}");
     }
 
     #[test]
     fn only_messages_about_variables_lose_their_values() {
         let mut found = Credentials::default();
-        found.remove_from_manifest(&mut json!({"env": ["KEY=true/ports"]}));
+        found.remove_from_manifest(&mut Tree::of(json!({"env": ["KEY=true/ports"]})));
         for (field, message, expected) in [
             ("spec.etcd.env[0]", "\"KEY=true/ports\": no [ports]", "\"(removed)\": no [ports]"),
             ("spec.runAsRoot", "write true [type]", "write true [type]"),

@@ -3,18 +3,23 @@
 use serde_json::Value;
 
 use crate::credentials::Credentials;
+use crate::tree::Tree;
 
 /// Returns the line of a record without its credentials, or `None` if it has none.
 pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     let mut record: Value = serde_json::from_slice(line).ok()?;
     let (mut credentials, mut is_changed) = (Credentials::default(), false);
     if let Some(manifest) = record.get_mut("manifest") {
-        credentials.remove_from_manifest(manifest);
+        let mut tree = Tree::of(&*manifest);
+        credentials.remove_from_manifest(&mut tree);
+        if !credentials.is_empty() {
+            *manifest = tree.to_value();
+        }
     }
     for before in items(&mut record, "before") {
         let path = before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
         if let Some((path, value)) = path.zip(before.get_mut("value")) {
-            credentials.remove_from_stored(path.tokens().map(|name| name.decoded().into_owned()), value);
+            credentials.remove_from_stored(&path, value);
         }
     }
     let mut clean = |field: &str, message: Option<&mut Value>| {
