@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use json_patch::PatchOperation;
 use serde::Serialize;
+use std::borrow::Cow;
 
 /// Maximum size of all violations in bytes of JSON. Each violation counts as a cause and once more in the message. With
 /// warnings of 4,000 characters of four bytes and two names, a response stays below 64 KiB.
@@ -17,37 +18,33 @@ const VIOLATIONS_MAX: usize = 40 * 1024;
 const WARNINGS_MAX: usize = 4000;
 /// Maximum length of a name in the response. Kubernetes' own names have at most 253 characters.
 const NAME_MAX: usize = 253;
+/// Room for a response with a few violations and warnings, in bytes.
+const USUAL_BYTES: usize = 2048;
+/// The status code of an object that violates rules.
+pub(super) const INVALID: u16 = 422;
 
-/// The decision on a request.
-#[derive(Clone, Debug)]
-pub(super) enum Answer<'a> {
-    /// The request is allowed, perhaps with a changed object.
-    Allowed {
-        /// The changes of the object.
-        patch: &'a [PatchOperation],
-    },
-    /// The object violates rules.
-    Invalid {
-        /// Name of the object.
-        name: &'a str,
-        /// The violations, in the order of the response. Never empty.
-        violations: &'a [Violation],
-        /// Number of further violations.
-        more: usize,
-    },
-    /// The request can't be validated.
-    Rejected {
-        /// The HTTP status code.
-        code: u16,
-        /// The reason as Kubernetes calls it, such as `Timeout`.
-        reason: &'static str,
-        /// Why, and what to do.
-        message: &'a str,
-        /// Name of the object.
-        name: &'a str,
-        /// Seconds after which the client should retry, if a retry can help.
-        retry_after: Option<u16>,
-    },
+/// The rejection of a request that can't be validated.
+pub(super) struct Rejection {
+    pub(super) code: u16,
+    /// The reason as Kubernetes calls it, such as `Timeout`.
+    reason: &'static str,
+    /// Why, and what to do.
+    pub(super) message: String,
+    /// Seconds after which the client should retry, if a retry can help.
+    retry_after: Option<u16>,
+}
+
+impl Rejection {
+    pub(super) fn new(code: u16, reason: &'static str, message: String) -> Self {
+        Self { code, reason, message, retry_after: None }
+    }
+
+    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and
+    /// its clients retry by themselves.
+    pub(super) fn not_yet(why: &str) -> Self {
+        let message = format!("the Scale can't be validated yet: {why}; try again");
+        Self { code: 503, reason: "ServiceUnavailable", message, retry_after: Some(1) }
+    }
 }
 
 #[derive(Serialize)]
@@ -55,16 +52,17 @@ pub(super) enum Answer<'a> {
 struct Review<'a> {
     api_version: &'static str,
     kind: &'static str,
-    response: Response<'a>,
+    response: Answer<'a>,
 }
 
-#[derive(Serialize)]
+/// The decision on a request. It borrows its texts from the violations and the warnings.
+#[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Response<'a> {
+pub(super) struct Answer<'a> {
     uid: &'a str,
     allowed: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<Status>,
+    status: Option<Status<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     patch_type: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -72,7 +70,7 @@ struct Response<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     audit_annotations: Option<AuditAnnotations>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    warnings: Vec<String>,
+    warnings: Vec<Cow<'a, str>>,
 }
 
 #[derive(Serialize)]
@@ -82,99 +80,81 @@ struct AuditAnnotations {
 
 /// The status of a rejection. It has the form of the API server's own validation errors.
 #[derive(Serialize)]
-struct Status {
+struct Status<'a> {
     #[serde(rename = "status")]
     outcome: &'static str,
     message: String,
     reason: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    details: Option<Details>,
+    details: Option<Details<'a>>,
     code: u16,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Details {
+struct Details<'a> {
     name: String,
     group: &'static str,
     kind: &'static str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    causes: Vec<Cause>,
+    causes: Vec<Cause<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     retry_after_seconds: Option<u16>,
 }
 
 #[derive(Serialize)]
-struct Cause {
+struct Cause<'a> {
     reason: &'static str,
-    message: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
-    field: String,
+    message: Cow<'a, str>,
+    #[serde(skip_serializing_if = "str::is_empty")]
+    field: &'a str,
 }
 
-impl Answer<'_> {
-    /// Whether the request is allowed.
-    pub(super) fn allowed(&self) -> bool {
-        matches!(self, Self::Allowed { .. })
+impl<'a> Answer<'a> {
+    /// Allows the request, with these changes of the object.
+    pub(super) fn allowed(patch: &[PatchOperation]) -> Self {
+        let json = if patch.is_empty() { None } else { serde_json::to_vec(patch).ok() };
+        let patch = json.map(|json| STANDARD.encode(json));
+        Self { allowed: true, patch_type: patch.as_ref().map(|_| "JSONPatch"), patch, ..Self::default() }
+    }
+
+    /// Rejects the object with this name for its violations, and for `more` that aren't listed.
+    pub(super) fn invalid(name: &str, violations: &'a [Violation], more: usize) -> Self {
+        let details = Details::new(name, causes(violations, more), None);
+        let message = summary(&details);
+        let status =
+            Status { outcome: "Failure", message, reason: "Invalid", details: Some(details), code: INVALID };
+        let rules = rule_ids(violations).join(",");
+        Self { status: Some(status), audit_annotations: Some(AuditAnnotations { rules }), ..Self::default() }
+    }
+
+    /// Rejects a request that can't be validated.
+    pub(super) fn rejected(name: &str, rejection: &Rejection) -> Self {
+        let Rejection { code, reason, message, retry_after } = rejection;
+        let details = retry_after.map(|seconds| Details::new(name, Vec::new(), Some(seconds)));
+        let status = Status { outcome: "Failure", message: escaped(message), reason, details, code: *code };
+        Self { status: Some(status), ..Self::default() }
     }
 
     /// Returns the status code of the rejection, or 200 if the request is allowed.
     pub(super) fn code(&self) -> u16 {
-        match self {
-            Self::Allowed { .. } => 200,
-            Self::Invalid { .. } => 422,
-            Self::Rejected { code, .. } => *code,
-        }
+        self.status.as_ref().map_or(200, |status| status.code)
     }
 
     /// Returns the body of the response. The hint comes after the warnings.
-    pub(super) fn body(&self, uid: &str, warnings: &[Warning], hint: Option<String>) -> Vec<u8> {
-        let patch = self.patch();
-        let response = Response {
-            uid,
-            allowed: self.allowed(),
-            status: self.status(),
-            patch_type: patch.as_ref().map(|_| "JSONPatch"),
-            patch,
-            audit_annotations: self.audit_annotations(),
-            warnings: fitting(warnings, hint),
-        };
-        let review = Review { api_version: API_VERSION, kind: KIND, response };
-        // Strings and numbers always serialize. The API server would treat an empty body as a failed call.
-        serde_json::to_vec(&review).unwrap_or_default()
+    pub(super) fn into_body(self, uid: &'a str, warnings: &'a [Warning], hint: Option<String>) -> Vec<u8> {
+        let response = Self { uid, warnings: fitting(warnings, hint), ..self };
+        let mut body = Vec::with_capacity(USUAL_BYTES);
+        // Strings and numbers always serialize.
+        let _ = serde_json::to_writer(&mut body, &Review { api_version: API_VERSION, kind: KIND, response });
+        body
     }
+}
 
-    /// Returns the JSON Patch in base64, or `None` if nothing changes.
-    fn patch(&self) -> Option<String> {
-        match self {
-            Self::Allowed { patch } if !patch.is_empty() => {
-                serde_json::to_vec(patch).ok().map(|json| STANDARD.encode(json))
-            }
-            _ => None,
-        }
-    }
-
-    fn status(&self) -> Option<Status> {
-        match self {
-            Self::Allowed { .. } => None,
-            Self::Invalid { name, violations, more } => Some(invalid(name, violations, *more)),
-            Self::Rejected { code, reason, message, name, retry_after } => Some(Status {
-                outcome: "Failure",
-                message: escaped(message),
-                reason,
-                details: retry_after.map(|seconds| retry_details(name, seconds)),
-                code: *code,
-            }),
-        }
-    }
-
-    fn audit_annotations(&self) -> Option<AuditAnnotations> {
-        match self {
-            Self::Invalid { violations, .. } => {
-                Some(AuditAnnotations { rules: rule_ids(violations).join(",") })
-            }
-            _ => None,
-        }
+impl<'a> Details<'a> {
+    fn new(name: &str, causes: Vec<Cause<'a>>, retry_after_seconds: Option<u16>) -> Self {
+        let name = shortened(&escaped(name), NAME_MAX);
+        Self { name, group: GROUP, kind: etcd::KIND, causes, retry_after_seconds }
     }
 }
 
@@ -191,33 +171,22 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
     ids
 }
 
-fn invalid(name: &str, violations: &[Violation], more: usize) -> Status {
-    let name = shortened(&escaped(name), NAME_MAX);
-    let mut causes: Vec<Cause> = Vec::new();
+/// Returns the violations that fit, and a cause that counts the others.
+fn causes(violations: &[Violation], more: usize) -> Vec<Cause<'_>> {
+    let mut causes = Vec::new();
     let mut room = VIOLATIONS_MAX;
-    for violation in violations {
-        let size = 2 * (json_length(&violation.field) + json_length(&violation.message)) + ENTRY_OVERHEAD;
+    for Violation { cause, field, message, .. } in violations {
+        let size = 2 * (json_length(field) + json_length(message)) + ENTRY_OVERHEAD;
         let Some(left) = room.checked_sub(size) else { break };
         room = left;
-        causes.push(Cause {
-            reason: violation.cause.name(),
-            message: violation.message.clone(),
-            field: violation.field.clone(),
-        });
+        causes.push(Cause { reason: cause.name(), message: message.into(), field });
     }
     let left_out = violations.len() - causes.len() + more;
     if left_out > 0 {
         let message = format!("{left_out} more violations found no room in this answer; fix these first");
-        causes.push(Cause { reason: "FieldValueInvalid", message, field: String::new() });
+        causes.push(Cause { reason: "FieldValueInvalid", message: message.into(), field: "" });
     }
-    let message = format!("{}.{GROUP} \"{name}\" is invalid: {}", etcd::KIND, listed(&causes));
-    let details = Details { name, group: GROUP, kind: etcd::KIND, causes, retry_after_seconds: None };
-    Status { outcome: "Failure", message, reason: "Invalid", details: Some(details), code: 422 }
-}
-
-fn retry_details(name: &str, seconds: u16) -> Details {
-    let name = shortened(&escaped(name), NAME_MAX);
-    Details { name, group: GROUP, kind: etcd::KIND, causes: Vec::new(), retry_after_seconds: Some(seconds) }
+    causes
 }
 
 /// Number of bytes that JSON adds to each cause.
@@ -229,41 +198,35 @@ fn json_length(text: &str) -> usize {
     text.len() + text.bytes().filter(|byte| matches!(byte, b'"' | b'\\')).count()
 }
 
-fn listed(causes: &[Cause]) -> String {
-    let lines: Vec<String> = causes
-        .iter()
-        .map(|cause| {
-            if cause.field.is_empty() {
-                cause.message.clone()
-            } else {
-                format!("{}: {}", cause.field, cause.message)
-            }
-        })
-        .collect();
-    match lines.as_slice() {
-        [one] => one.clone(),
-        several => format!("[{}]", several.join(", ")),
-    }
+/// Returns the message that lists all causes.
+fn summary(Details { name, group, kind, causes, .. }: &Details<'_>) -> String {
+    let line = |Cause { field, message, .. }: &Cause<'_>| match *field {
+        "" => message.to_string(),
+        field => [field, message].join(": "),
+    };
+    let lines = causes.iter().map(line).collect::<Vec<_>>().join(", ");
+    let (open, close) = if causes.len() == 1 { ("", "") } else { ("[", "]") };
+    format!("{kind}.{group} \"{name}\" is invalid: {open}{lines}{close}")
 }
 
 /// Returns the warnings that fit, one that counts the omitted warnings, and the hint.
-fn fitting(warnings: &[Warning], hint: Option<String>) -> Vec<String> {
+fn fitting(warnings: &[Warning], hint: Option<String>) -> Vec<Cow<'_, str>> {
     // Room for "1000000 more warnings found no room [more-warnings]", with a reserve.
     const LAST: usize = 80;
     let max = WARNINGS_MAX.saturating_sub(hint.as_ref().map_or(0, |hint| hint.chars().count()));
     let total: usize = warnings.iter().map(|warning| warning.text.chars().count()).sum();
-    if total <= max {
-        return warnings.iter().map(|warning| warning.text.clone()).chain(hint).collect();
-    }
-    let mut room = max.saturating_sub(LAST);
-    let mut texts: Vec<String> = Vec::new();
+    let mut room = if total <= max { max } else { max.saturating_sub(LAST) };
+    let mut texts = Vec::new();
     for warning in warnings {
         let Some(left) = room.checked_sub(warning.text.chars().count()) else { break };
         room = left;
-        texts.push(warning.text.clone());
+        texts.push(Cow::from(&warning.text));
     }
     let left_out = warnings.len() - texts.len();
-    texts.push(Warning::new(MORE_WARNINGS, format_args!("{left_out} more warnings found no room")).text);
-    texts.extend(hint);
+    if left_out > 0 {
+        let last = Warning::new(MORE_WARNINGS, format_args!("{left_out} more warnings found no room"));
+        texts.push(last.text.into());
+    }
+    texts.extend(hint.map(Cow::from));
     texts
 }

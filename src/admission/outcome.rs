@@ -1,6 +1,6 @@
 //! Decides a webhook call, and creates its response.
 
-use super::answer::{Answer, distinct, rule_ids};
+use super::answer::{Answer, Rejection, distinct, rule_ids};
 use super::bare::bare_keys;
 use super::case::{Case, Change, Target};
 use super::hint::hint;
@@ -164,28 +164,6 @@ impl<'a> About<'a> {
     }
 }
 
-/// The rejection of a request that can't be validated.
-pub(super) struct Rejection {
-    pub(super) code: u16,
-    reason: &'static str,
-    pub(super) message: String,
-    /// Seconds after which the client should retry.
-    retry_after: Option<u16>,
-}
-
-impl Rejection {
-    fn new(code: u16, reason: &'static str, message: String) -> Self {
-        Self { code, reason, message, retry_after: None }
-    }
-
-    /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and
-    /// its clients retry by themselves.
-    fn not_yet(why: &str) -> Self {
-        let message = format!("the Scale can't be validated yet: {why}; try again");
-        Self { code: 503, reason: "ServiceUnavailable", message, retry_after: Some(1) }
-    }
-}
-
 /// The result of validation and mutation.
 #[derive(Default)]
 pub(crate) struct Validated {
@@ -321,21 +299,27 @@ fn with_ratcheted(mut found: Findings, about: &About<'_>) -> Findings {
 }
 
 impl Validated {
-    fn outcome(self, about: About<'_>, policy: &Policy<'_>) -> Outcome {
+    fn outcome(mut self, about: About<'_>, policy: &Policy<'_>) -> Outcome {
         let decision = self.decision(about.stage, policy.enforcement);
-        let answer = self.answer(&about, decision);
-        let warnings = self.all_warnings(decision);
-        let rules = rule_ids(&self.violations);
-        let answered = answer.body(&about.uid, &warnings, hint(decision, &rules, policy.docs_url));
-        let broken = distinct(rules.into_iter().chain(self.tolerated.iter().map(|violation| violation.rule)));
+        let warnings = self.take_warnings(decision);
+        let answer = match (decision, &self.rejection) {
+            (Decision::Rejected, Some(rejection)) => Answer::rejected(&about.name, rejection),
+            (Decision::Rejected, None) => {
+                Answer::invalid(&about.name, &self.violations, self.more_violations)
+            }
+            _ => Answer::allowed(&self.mutation.patch),
+        };
+        let broken = distinct(self.violations.iter().chain(&self.tolerated).map(|violation| violation.rule));
         let facts = about.facts(decision, answer.code(), broken, &warnings);
+        let hint = hint(decision, &rule_ids(&self.violations), policy.docs_url);
+        let body = answer.into_body(&about.uid, &warnings, hint);
         let wanted = match policy.audited {
             Audited::Nothing => false,
             Audited::Rejections => decision != Decision::Allowed,
             Audited::All => true,
         };
         let record = wanted.then(|| Box::new(self.record(about, decision, &warnings)));
-        Outcome { body: answered, facts, record, warnings }
+        Outcome { body, facts, record, warnings }
     }
 
     fn decision(&self, stage: Stage, enforcement: Enforcement) -> Decision {
@@ -347,28 +331,8 @@ impl Validated {
         }
     }
 
-    fn answer<'j>(&'j self, about: &'j About<'_>, decision: Decision) -> Answer<'j> {
-        match (decision, &self.rejection) {
-            (Decision::Rejected, Some(Rejection { code, reason, message, retry_after })) => {
-                Answer::Rejected {
-                    code: *code,
-                    reason,
-                    message,
-                    name: &about.name,
-                    retry_after: *retry_after,
-                }
-            }
-            (Decision::Rejected, None) => Answer::Invalid {
-                name: &about.name,
-                violations: &self.violations,
-                more: self.more_violations,
-            },
-            _ => Answer::Allowed { patch: &self.mutation.patch },
-        }
-    }
-
     /// Returns all warnings. Those that replace a rejection come first, because the last ones are omitted first.
-    fn all_warnings(&self, decision: Decision) -> Vec<Warning> {
+    fn take_warnings(&mut self, decision: Decision) -> Vec<Warning> {
         let mut warnings = Vec::new();
         if decision == Decision::Warned {
             let not_validated =
@@ -379,8 +343,8 @@ impl Validated {
         if decision != Decision::Found {
             warnings.extend(self.tolerated.iter().map(Violation::as_tolerated));
         }
-        warnings.extend_from_slice(&self.mutation.warnings);
-        warnings.extend_from_slice(&self.warnings);
+        warnings.append(&mut self.mutation.warnings);
+        warnings.append(&mut self.warnings);
         warnings
     }
 }

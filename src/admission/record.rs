@@ -1,5 +1,6 @@
 //! Creates the audit record of a review, within its limits and without credentials.
 
+use super::answer::INVALID;
 use super::manifest::{self, Manifests};
 use super::outcome::{About, Validated};
 use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, User};
@@ -37,7 +38,7 @@ impl Validated {
             (Decision::Rejected | Decision::Warned, Some(rejection)) => {
                 (Some(rejection.code), Some(rejection.message))
             }
-            (Decision::Rejected | Decision::Warned, None) if is_invalid => (Some(422), None),
+            (Decision::Rejected | Decision::Warned, None) if is_invalid => (Some(INVALID), None),
             _ => (None, None),
         };
         let found = self.violations.len() + self.more_violations + self.tolerated.len();

@@ -180,3 +180,24 @@ impl<'a> Request<'a> {
 pub(super) fn shown(field: &Field<Text<'_>>) -> String {
     field.text().map_or_else(|| "missing".to_owned(), crate::text::quoted)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Reads a review with these managed fields. They are within four objects, and no rule reads them.
+    fn read(managed: &str) -> Result<(), NoReview> {
+        let request = format!(r#"{{"uid":"u","object":{{"metadata":{{"managedFields":{managed}}}}}}}"#);
+        let body = format!(r#"{{"apiVersion":"{API_VERSION}","kind":"{KIND}","request":{request}}}"#);
+        Request::read(body.as_bytes()).map(drop)
+    }
+
+    #[test]
+    fn skipped_fields_count_for_limits_and_syntax() {
+        let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
+        assert!(read(&nested(DEPTH_MAX - 4)).is_ok());
+        assert!(matches!(read(&nested(DEPTH_MAX - 3)), Err(NoReview::Deep)));
+        assert!(matches!(read(&format!("[{}0]", "0,".repeat(VALUES_MAX))), Err(NoReview::Crowded)));
+        assert!(matches!(read("[{},]"), Err(NoReview::NotJson(_))));
+    }
+}

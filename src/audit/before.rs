@@ -103,7 +103,7 @@ impl Differences {
 mod tests {
     use super::*;
     use proptest::prelude::*;
-    use serde_json::json;
+    use serde_json::{Map, json};
 
     fn line(before: &[Before]) -> String {
         serde_json::to_string(before).unwrap()

@@ -9,6 +9,9 @@ use serde::Serialize;
 use super::{Decision, Finding, Record, RecordedLevels};
 use crate::text::escaped;
 
+/// Room for a record with a few violations and warnings, apart from its manifest, in bytes.
+const USUAL_BYTES: usize = 2048;
+
 /// How records are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -39,11 +42,13 @@ impl Format {
             record: &'r Record,
             levels: &'r RecordedLevels,
         }
-        let mut line = match self {
-            Self::Json if levels.is_empty() => serde_json::to_vec(record)?,
-            Self::Json => serde_json::to_vec(&WithLevels { record, levels })?,
-            Self::Text { coloured } => text(record, levels, coloured).into_bytes(),
-        };
+        let manifest_bytes = record.manifest.as_ref().map_or(0, |manifest| manifest.json().len());
+        let mut line = Vec::with_capacity(USUAL_BYTES + manifest_bytes);
+        match self {
+            Self::Json if levels.is_empty() => serde_json::to_writer(&mut line, record)?,
+            Self::Json => serde_json::to_writer(&mut line, &WithLevels { record, levels })?,
+            Self::Text { coloured } => line = text(record, levels, coloured).into_bytes(),
+        }
         line.push(b'\n');
         Ok(line)
     }
