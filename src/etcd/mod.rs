@@ -29,7 +29,7 @@ pub use backup_place::BackupPlace;
 pub(crate) use backup_places::BackupPlaces;
 pub(crate) use json::declaration::Effect;
 pub use json::field::{Decode, Field, Json, Wrong};
-pub use json::fields::Path;
+pub use json::path::Path;
 pub use json::raw::Raw;
 pub use json::scalar::{Int32, Int64, IntOrText, StringMap, Text};
 pub(crate) use json::{fields, raw, schema, shape};

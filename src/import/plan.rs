@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::Survey;
 use crate::etcd::checks::Quantity;
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::member::MemberId;

@@ -38,7 +38,7 @@ pub use stored::Stored;
 use crate::admission::VALUES_MAX;
 use crate::diagnostics::{Finding, Level, Report, Source};
 use crate::etcd::BackupPlaces;
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::manifest as reader;
 use crate::rules::{ANNOUNCEMENTS, Settings};
 use select::{Manifest, Subject};

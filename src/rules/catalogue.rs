@@ -132,9 +132,6 @@ use Group::{Joining, Life, Object as Rest, Status as OfStatus};
 /// Id of the rule about two Etcds.
 pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 
-/// Ids of the rules that run only where the administrator gives them a level.
-pub(super) const OFF_BY_DEFAULT: [&str; 3] = ["require-tls", "require-authentication", "require-backup"];
-
 /// Every rule, in the order in which the documentation lists them.
 pub const RULES: &[Rule] = &[
     on_scale_too(rule!(

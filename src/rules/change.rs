@@ -1,12 +1,12 @@
 //! An update of an object, and the comparison of its old and new URLs.
 
-use super::levels::{InForce, Level};
+use super::level::{InForce, Level};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{UrlAt, View, items};
 use crate::etcd::Operator;
 use crate::etcd::effects::{Cluster, Edit, Effects, effects};
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::etcd::{Address, Status};
 use std::cell::OnceCell;
 use std::collections::HashSet;

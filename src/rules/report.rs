@@ -1,6 +1,6 @@
 //! The reports of rules: violations and warnings.
 
-use super::levels::{InForce, Level};
+use super::level::{InForce, Level};
 use crate::etcd::Operator;
 use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, escaped, is_plain, quoted, shortened};
 use std::collections::HashMap;

@@ -3,12 +3,12 @@
 use super::catalogue::{Check, RULES};
 use super::change::Change;
 use super::hash::HashSet;
-use super::levels::{InForce, Level};
+use super::level::{InForce, Level};
 use super::report::{Report, Violation, Warning};
 use super::settings::Settings;
 use super::view::View;
 use super::{fields, size, warnings};
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 
 /// The request to validate.
 #[derive(Clone, Copy, Debug)]

@@ -7,12 +7,13 @@
 use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
+use crate::controller::render::container::{DATA, container_security, environment};
+use crate::controller::render::inputs::etcd_container;
 use crate::controller::render::names::{apart, template};
-use crate::controller::render::pod::{container_security, environment};
 use crate::controller::render::tls::Mounted;
-use crate::controller::render::volumes::DATA;
 use crate::controller::render::{Render, platform, with};
 use crate::etcd::desired::{BACKUP_CONTAINER, Certificates, Container};
+use crate::etcd::raw::{at, items_of};
 use crate::etcd::{Operator, OwnedStore, RESTORE, RESTORE_PREFIX, StoreType};
 use crate::member::security::{TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{RestoreRequest, SNAPSHOT_REQUEST, TlsFiles};
@@ -234,9 +235,10 @@ fn arguments(render: Render<'_>, store: &OwnedStore, scheme: &str) -> Vec<String
     arguments
 }
 
-/// Whether a store, or the credentials for one, are mounted at a path.
-pub(super) fn is_of_store(path: &Value) -> bool {
-    path == CREDENTIALS || path == DIRECTORY
+/// Whether the container of etcd in a StatefulSet can read a backup.
+pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
+    let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
+    mounts.iter().any(|mount| mount["mountPath"] == CREDENTIALS || mount["mountPath"] == DIRECTORY)
 }
 
 /// Returns the mounts for a store with this prefix.

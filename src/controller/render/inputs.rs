@@ -2,7 +2,6 @@
 
 use serde_json::Value;
 
-use crate::controller::render::backup::is_of_store;
 use crate::etcd::desired::{CONTAINER, COPY_AGENT};
 use crate::etcd::raw::{at, items_of};
 
@@ -43,12 +42,6 @@ pub(super) const SERVICE_ENDPOINTS: &str = "--service-endpoints";
 pub(in crate::controller) fn image(stateful_set: &Value) -> Option<&str> {
     annotation(stateful_set, ETCD_IMAGE)
         .or_else(|| etcd_container(at(stateful_set, "spec.template"))["image"].as_str())
-}
-
-/// Whether the container of etcd in a StatefulSet can read a backup.
-pub(in crate::controller) fn can_restore(stateful_set: &Value) -> bool {
-    let mounts = items_of(&etcd_container(at(stateful_set, "spec.template"))["volumeMounts"]);
-    mounts.iter().any(|mount| is_of_store(&mount["mountPath"]))
 }
 
 /// Returns the container of etcd in a pod or a template, or `null`.

@@ -8,6 +8,7 @@ mod backup;
 mod client_service;
 mod compat;
 mod config_map;
+mod container;
 mod disruption_budget;
 mod inputs;
 mod local;
@@ -35,15 +36,16 @@ use crate::controller::kind::Kind;
 use crate::etcd::desired::{COMPONENT, MEMBERS, NAME};
 use crate::etcd::{GROUP, KIND, Operator, VERSION};
 use crate::member::{ClusterRecord, Config};
+use crate::text::sha256;
 
 pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
 pub use backup::{BackupStore, backup_store};
-pub(super) use backup::{Destination, restore_request};
+pub(super) use backup::{Destination, can_restore, restore_request};
 pub use compat::{RenderInputs, render};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;
 pub(super) use inputs::{
-    AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, can_restore, current_revision, image,
+    AGENT_IMAGE, ETCD_IMAGE, agent_image, agent_of_pod, annotation, current_revision, image,
     source_endpoints, storage, storage_class,
 };
 pub(super) use members_service::members_service;
@@ -52,7 +54,7 @@ pub(crate) use platform::Platform;
 pub(super) use pod::is_spread;
 pub(in crate::controller) use protection::wanted_root_password;
 pub(crate) use protection::{client_secrets, root_password};
-pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, hash};
+pub(super) use stateful_set::{CONFIG_HASH, POD_HASH};
 pub(crate) use target::Target;
 pub use target::{Frozen, Others};
 pub(super) use tuning::settings_of_pod;
@@ -209,6 +211,11 @@ fn pod_selector(etcd: &str) -> Map<String, Value> {
 /// Returns the name of the Role and of its `RoleBinding`.
 pub(super) fn role_name(etcd: &str) -> String {
     format!("{GROUP}:etcd:{etcd}")
+}
+
+/// Returns the SHA-256 of a value, in hexadecimal.
+pub(super) fn hash(value: &Value) -> String {
+    sha256(value.to_string().as_bytes())
 }
 
 fn object(value: Value) -> Map<String, Value> {

@@ -3,10 +3,11 @@
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use serde_json::{Value, json};
 
+use crate::controller::render::container::{container_security, environment};
 use crate::controller::render::inputs::SERVICE_ENDPOINTS;
 use crate::controller::render::volumes::{PROGRAM_DIRECTORY, mounts, program_mount, volumes};
 use crate::controller::render::{Render, RenderError, backup, platform, pod_selector, tuning, with};
-use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources, variables};
+use crate::etcd::desired::{CONTAINER, COPY_AGENT, default_resources};
 use crate::etcd::{METRICS_PORT, OwnedBootstrap};
 
 /// User and group of members that don't run as root. As in etcd-druid, this is the user `nonroot` of distroless
@@ -71,16 +72,6 @@ pub(super) fn pod_security(render: Render<'_>) -> Value {
         // The kubelet then doesn't change the owner of every file of a large volume at each start.
         "fsGroupChangePolicy": "OnRootMismatch", "seccompProfile": seccomp,
     })
-}
-
-/// Returns the security context of a container. If the user asks for root, it keeps its capabilities: without them
-/// root couldn't read files of other users.
-pub(super) fn container_security(root: bool) -> Value {
-    if root {
-        json!({"allowPrivilegeEscalation": false})
-    } else {
-        json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}})
-    }
 }
 
 /// Returns the init container that copies the agent into the pod, since etcd's image doesn't contain it.
@@ -154,15 +145,6 @@ fn container(render: Render<'_>) -> Result<Value, RenderError> {
 /// Returns the resources of etcd's container for now.
 pub(super) fn resources(render: Render<'_>) -> ResourceRequirements {
     render.target.resources.clone().unwrap_or_else(default_resources)
-}
-
-/// Returns variables that name the pod, and the further ones of the spec.
-pub(super) fn environment<'a>(further: impl IntoIterator<Item = &'a Value>) -> Vec<Value> {
-    [("POD_NAME", "metadata.name"), ("POD_NAMESPACE", "metadata.namespace"), ("POD_UID", "metadata.uid")]
-        .map(|(name, path)| json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}))
-        .into_iter()
-        .chain(variables(further))
-        .collect()
 }
 
 fn ports(render: Render<'_>) -> Vec<Value> {

@@ -3,8 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::hash;
 use super::inputs::{etcd_container, named};
-use super::stateful_set::hash;
 use crate::controller::etcd::Etcd;
 use crate::etcd::desired::{CA_KEY, Certificates, OwnSecret, Port, SecretNames};
 use crate::etcd::raw::{at, items_of};

@@ -7,10 +7,9 @@ use serde_json::{Map, Value, json};
 use super::inputs::{AGENT_IMAGE, ETCD_IMAGE};
 use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::volumes::claim_template;
-use crate::controller::render::{Kind, Part, Render, RenderError, common_labels, object, pod};
+use crate::controller::render::{Kind, Part, Render, RenderError, common_labels, hash, object, pod};
 use crate::etcd::desired::{MEMBERS, keep_sizes};
 use crate::member::{Config, Endpoints};
-use crate::text::sha256;
 
 /// Annotation of the pods with a hash of etcd's configuration. If it changes, the pods are restarted.
 pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
@@ -63,9 +62,4 @@ fn config_hash(config: &Config) -> String {
     let registered = BTreeMap::new();
     let endpoints = Endpoints { additional_peer_urls: registered, ..config.endpoints.clone() };
     hash(&json!([endpoints, config.etcd]))
-}
-
-/// Returns the SHA-256 of a value, in hexadecimal.
-pub(in crate::controller) fn hash(value: &Value) -> String {
-    sha256(value.to_string().as_bytes())
 }

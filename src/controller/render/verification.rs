@@ -4,8 +4,9 @@ use serde_json::{Value, json};
 
 use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
 use super::config_map::config;
+use super::container::container_security;
 use super::names::apart;
-use super::pod::{container_security, copy, image, pod_security, resources};
+use super::pod::{copy, image, pod_security, resources};
 use super::target::Target;
 use super::volumes::{PROGRAM_DIRECTORY, program_mount};
 use super::{BELONGS_TO, Installation, Render, owner, platform, with};

@@ -2,12 +2,10 @@
 
 use serde_json::{Value, json};
 
+use crate::controller::render::container::DATA;
 use crate::controller::render::names::{apart, template};
 use crate::controller::render::tls::{Mounted, copies};
 use crate::controller::render::{Render, backup, platform, with};
-
-/// Directory of a member's data.
-pub(super) const DATA: &str = "/var/etcd/data";
 
 const PROGRAM: &str = "etcd-warden";
 

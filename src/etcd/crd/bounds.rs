@@ -3,6 +3,8 @@
 use super::node::{self, NoSuchField};
 use super::{In, Strength};
 use crate::etcd::checks::words;
+use crate::etcd::json::declaration::Check;
+use crate::etcd::resource::declared::declared;
 use serde_json::{Value, json};
 
 /// One constraint of the schema on one field.
@@ -66,7 +68,9 @@ impl Keyword {
 }
 
 pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuchField> {
-    for bound in BOUNDS.iter().filter(|bound| bound.stands.holds(strength)) {
+    let periods = declared().iter().filter(|field| field.check.is_some_and(is_of_period));
+    let all = BOUNDS.iter().copied().chain(periods.map(|field| full(&field.path, PERIOD)));
+    for bound in all.filter(|bound| bound.stands.holds(strength)) {
         for (keyword, value) in bound.keyword.keywords() {
             node::set(schema, bound.path, keyword, value)?;
         }
@@ -79,6 +83,11 @@ pub(super) fn apply(schema: &mut Value, strength: Strength) -> Result<(), NoSuch
         node::set(schema, path, "nullable", true.into())?;
     }
     Ok(())
+}
+
+const fn is_of_period(check: Check) -> bool {
+    use Check::{durations, durations_or_off, durations_with_days, own_schedules, schedules};
+    matches!(check, durations | durations_or_off | durations_with_days | schedules | own_schedules)
 }
 
 /// Returns a constraint of the full CRD that checks the same as a rule.
@@ -124,7 +133,7 @@ const LABEL_VALUE: Keyword = Characters(63);
 const IMAGE: Keyword = Characters(1024);
 const TLS: Keyword = Required(&["tlsCASecretRef", "serverTLSSecretRef"]);
 
-/// All constraints, in the order of the resource's fields.
+/// The constraints, in the order of the resource's fields. The length of a duration or a schedule follows from its check.
 pub const BOUNDS: &[Bound] = &[
     rule("spec", "required", Required(&["replicas"])),
     rule("spec.replicas", "replicas-range", Minimum(0)),
@@ -132,15 +141,10 @@ pub const BOUNDS: &[Bound] = &[
     full("spec.labels", LABELS),
     rule("spec.labels{}", "labels", LABEL_VALUE),
     full("spec.annotations", LABELS),
-    full("spec.security.tls.certificateLifetime", PERIOD),
-    full("spec.security.tls.caLifetime", PERIOD),
     rule("spec.security.tls.issuerRef", "security", Required(&["name"])),
     rule("spec.security.tls.peerIssuerRef", "security", Required(&["name"])),
     rule("spec.sharedConfig.autoCompactionMode", "enums", Words(words::AUTO_COMPACTION_MODE)),
     full("spec.sharedConfig.autoCompactionRetention", PERIOD),
-    full("spec.etcd.defragmentationSchedule", PERIOD),
-    full("spec.etcd.etcdDefragTimeout", PERIOD),
-    full("spec.etcd.heartbeatDuration", PERIOD),
     always("spec.etcd.image", IMAGE),
     rule("spec.etcd.metrics", "enums", Words(words::METRICS)),
     rule("spec.etcd.backendBboltFreelistType", "enums", Words(words::FREELIST_TYPE)),
@@ -205,16 +209,8 @@ pub const BOUNDS: &[Bound] = &[
     full("spec.backup.store.endpointOverride", URL),
     always("spec.backup.store.secretRef", Atomic),
     always("spec.backup.snapshotCompaction.resources.claims", MapOf(&["name"])),
-    full("spec.backup.fullSnapshotSchedule", PERIOD),
-    full("spec.backup.verificationSchedule", PERIOD),
     rule("spec.backup.garbageCollectionPolicy", "enums", Words(words::GARBAGE_COLLECTION_POLICY)),
-    full("spec.backup.garbageCollectionPeriod", PERIOD),
-    full("spec.backup.deltaSnapshotPeriod", PERIOD),
-    full("spec.backup.deltaSnapshotRetentionPeriod", PERIOD),
-    full("spec.backup.etcdSnapshotTimeout", PERIOD),
     rule("spec.backup.compression.policy", "enums", Words(words::COMPRESSION_POLICY)),
-    full("spec.backup.leaderElection.reelectionPeriod", PERIOD),
-    full("spec.backup.leaderElection.etcdConnectionTimeout", PERIOD),
     always(
         "status.conditions[]",
         Required(&["type", "status", "reason", "message", "lastTransitionTime", "lastUpdateTime"]),

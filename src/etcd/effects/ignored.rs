@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::etcd::crd::spec_schema;
 use crate::etcd::json::declaration::{Declared, Effect};
-use crate::etcd::json::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::etcd::json::raw::at;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::store_type::StoreType;

@@ -7,7 +7,7 @@ use super::members::SERVER_PORT;
 use super::result::Effects;
 use crate::etcd::desired::{Container, Desired, keep_sizes};
 use crate::etcd::json::declaration::{Changed, Effect};
-use crate::etcd::json::fields::Path;
+use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
 use crate::etcd::release::Minor;
 use crate::etcd::resource::object::OwnedSpec;

@@ -4,35 +4,10 @@
 //! the table that maps Rust field names to JSON names.
 
 use super::field::{Field, Wrong};
+use super::path::Path;
 use super::raw::Raw;
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use serde_json::{Value, json};
-use std::fmt;
-
-/// The Kubernetes field path of a value. It is built on the stack, and formatted only when needed.
-#[derive(Clone, Copy, Debug)]
-pub enum Path<'p> {
-    /// The object itself.
-    Root,
-    /// A field of an object.
-    Field(&'p Self, &'static str),
-    /// An entry of a list.
-    Index(&'p Self, usize),
-    /// An entry of a map.
-    Entry(&'p Self, &'p str),
-}
-
-impl fmt::Display for Path<'_> {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Root => Ok(()),
-            Self::Field(Self::Root, name) => formatter.write_str(name),
-            Self::Field(parent, name) => write!(formatter, "{parent}.{name}"),
-            Self::Index(parent, index) => write!(formatter, "{parent}[{index}]"),
-            Self::Entry(parent, key) => write!(formatter, "{parent}[{key}]"),
-        }
-    }
-}
 
 /// Receives every value of the wrong JSON type, with its path.
 pub(crate) type Visit<'v> = dyn FnMut(&Path<'_>, &Wrong) + 'v;
@@ -49,11 +24,6 @@ pub(crate) trait Walk {
     fn field(&self, _name: &str) -> Option<&dyn Walk> {
         None
     }
-}
-
-/// Whether a field path equals `above` or is below it.
-pub(crate) fn is_within(field: &str, above: &str) -> bool {
-    field.strip_prefix(above).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
 impl Walk for Text<'_> {
@@ -172,8 +142,8 @@ macro_rules! read {
         }
 
         impl $(<$lt>)? $crate::etcd::json::fields::Walk for $name $(<$lt>)? {
-            fn walk(&self, path: &$crate::etcd::json::fields::Path<'_>, visit: &mut $crate::etcd::json::fields::Visit<'_>) {
-                $( self.$field.walk(&$crate::etcd::json::fields::Path::Field(path, $key), visit); )*
+            fn walk(&self, path: &$crate::etcd::json::path::Path<'_>, visit: &mut $crate::etcd::json::fields::Visit<'_>) {
+                $( self.$field.walk(&$crate::etcd::json::path::Path::Field(path, $key), visit); )*
             }
 
             fn json(&self) -> serde_json::Value {
@@ -275,7 +245,7 @@ macro_rules! resource {
                 <$owned as $crate::etcd::json::schema::Schema>::fields()
             }
 
-            fn find_changes(values: [&$owned; 2], path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
+            fn find_changes(values: [&$owned; 2], path: &$crate::etcd::json::path::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
                 <$owned as $crate::etcd::json::schema::Schema>::find_changes(values, path, found);
             }
         }
@@ -347,11 +317,11 @@ macro_rules! owned {
                 .concat()
             }
 
-            fn find_changes([old, new]: [&Self; 2], path: &$crate::etcd::json::fields::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
+            fn find_changes([old, new]: [&Self; 2], path: &$crate::etcd::json::path::Path<'_>, found: &mut Vec<$crate::etcd::json::declaration::Changed>) {
                 $(
                     $crate::etcd::json::schema::compare::<$crate::etcd::json::fields::described!($type $(<$of>)? $(as $other)?)>(
                         [(&old.$field).into(), (&new.$field).into()],
-                        &$crate::etcd::json::fields::Path::Field(path, $key),
+                        &$crate::etcd::json::path::Path::Field(path, $key),
                         &[$($($crate::etcd::json::declaration::Effect::$effect $(($why))?),+)?],
                         found,
                     );

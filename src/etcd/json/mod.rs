@@ -4,6 +4,7 @@ pub(crate) mod declaration;
 pub(crate) mod field;
 pub(crate) mod fields;
 pub(crate) mod own;
+pub(crate) mod path;
 pub(crate) mod raw;
 pub(crate) mod scalar;
 pub(crate) mod schema;

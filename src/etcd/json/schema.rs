@@ -3,7 +3,7 @@
 //! This module defines names, types, defaults and descriptions only. [`crate::etcd::crd`] adds the constraints on values.
 
 use super::declaration::{Changed, Check, Declared, Effect};
-use super::fields::Path;
+use super::path::Path;
 use super::scalar::{Int, IntOrText, StringMap, Text};
 use k8s_openapi::api::core::v1::{
     Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint, Volume, VolumeMount,

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::field::{Json, Wrong};
-use super::fields::Path;
+use super::path::Path;
 use super::raw::items_of;
 
 /// What a quantity is expected to be, in messages.

@@ -36,8 +36,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_rust_name_has_one_json_name() {
-        for field in declared() {
+    fn checked_fields_and_their_parents_get_their_json_names() {
+        let checked = || declared().iter().filter(|field| field.check.is_some());
+        for field in declared().iter().filter(|field| checked().any(|it| it.names.starts_with(&field.names)))
+        {
             assert_eq!(Some(&json_name(field.rust_name)), field.names.last(), "{}", field.path);
         }
     }

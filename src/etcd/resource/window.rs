@@ -12,8 +12,9 @@ use serde_json::{Value, json};
 use crate::etcd::checks::{Duration, Schedule};
 use crate::etcd::json::declaration::Declared;
 use crate::etcd::json::field::{Decode, Field};
-use crate::etcd::json::fields::{Path, Visit, Walk, resource};
+use crate::etcd::json::fields::{Visit, Walk, resource};
 use crate::etcd::json::own::Own;
+use crate::etcd::json::path::Path;
 use crate::etcd::json::scalar::Text;
 use crate::etcd::json::schema::Schema;
 

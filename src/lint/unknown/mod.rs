@@ -10,7 +10,7 @@ use serde_json::Value;
 use self::fields::{Counterpart, Relation, Unknown};
 use super::own::{self, VARIABLE};
 use super::placeholder;
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::etcd::{is_rfc1123_label, raw, settings};
 use crate::rules::{Check, RULES, Verdict, Violation, WARNINGS, Warning, WarningCheck};
 use crate::text::quoted;

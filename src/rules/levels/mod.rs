@@ -4,39 +4,12 @@ mod backstop;
 mod setting;
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use super::catalogue::{OFF_BY_DEFAULT, RULES};
+use super::catalogue::RULES;
+use super::level::{InForce, Level};
 use super::warnings::WARNINGS;
 pub(crate) use backstop::{list_enforcers, still_enforced};
 pub(crate) use setting::{Setting, SettingError};
-
-/// What a finding does to a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize)]
-#[serde(rename_all = "lowercase")]
-pub(crate) enum Level {
-    /// Nothing.
-    Off,
-    /// The user gets a warning.
-    Warn,
-    /// The request is rejected.
-    Reject,
-}
-
-impl Level {
-    /// Returns the level as flags, records and metrics spell it.
-    pub(crate) const fn word(self) -> &'static str {
-        match self {
-            Self::Off => "off",
-            Self::Warn => "warn",
-            Self::Reject => "reject",
-        }
-    }
-
-    fn default_of_rule(id: &str) -> Self {
-        if OFF_BY_DEFAULT.contains(&id) { Self::Off } else { Self::Reject }
-    }
-}
 
 /// Lists all rules and warnings with their default levels.
 fn defaults() -> impl Iterator<Item = (&'static str, Level)> {
@@ -66,7 +39,7 @@ impl Levels {
             return Err(SettingError::Contradiction(one.to_string(), other.to_string()));
         }
         let resolve = |namespace: Option<&String>| {
-            InForce::of(
+            in_force(
                 settings.iter().filter(|it| it.namespace.is_none() || it.namespace.as_ref() == namespace),
             )
         };
@@ -107,48 +80,18 @@ impl Levels {
     }
 }
 
-/// The levels in one namespace. It holds those that differ from the defaults, so the usual case costs no lookup.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct InForce(Option<Arc<BTreeMap<&'static str, Level>>>);
-
-impl InForce {
-    fn of<'s>(settings: impl Iterator<Item = &'s Setting>) -> Self {
-        let mut levels: BTreeMap<_, _> = defaults().collect();
-        for setting in settings {
-            match setting.id {
-                Some(id) => drop(levels.insert(id, setting.level)),
-                None => levels.values_mut().for_each(|level| *level = setting.level.min(*level)),
-            }
+/// Returns the levels that result from settings. A later one wins.
+fn in_force<'s>(settings: impl Iterator<Item = &'s Setting>) -> InForce {
+    let mut levels: BTreeMap<_, _> = defaults().collect();
+    for setting in settings {
+        match setting.id {
+            Some(id) => drop(levels.insert(id, setting.level)),
+            None => levels.values_mut().for_each(|level| *level = setting.level.min(*level)),
         }
-        let changed =
-            defaults().filter_map(|(id, default)| Some((id, *levels.get(id).filter(|it| **it != default)?)));
-        Self(Some(changed.collect()).filter(|changed: &BTreeMap<_, _>| !changed.is_empty()).map(Arc::new))
     }
-
-    /// Whether every level is the default.
-    pub(crate) fn is_default(&self) -> bool {
-        self.0.is_none()
-    }
-
-    /// Returns the level of an id if it isn't the default.
-    pub(crate) fn changed(&self, id: &str) -> Option<Level> {
-        self.0.as_ref()?.get(id).copied()
-    }
-
-    /// Lists the levels that aren't the defaults.
-    pub(crate) fn all_changed(&self) -> impl Iterator<Item = (&'static str, Level)> {
-        self.0.iter().flat_map(|changed| changed.iter()).map(|(id, level)| (*id, *level))
-    }
-
-    /// Returns the level of a rule.
-    pub(crate) fn of_rule(&self, id: &str) -> Level {
-        self.changed(id).unwrap_or_else(|| Level::default_of_rule(id))
-    }
-
-    /// Returns the level of a warning.
-    pub(crate) fn of_warning(&self, id: &str) -> Level {
-        self.changed(id).unwrap_or(Level::Warn)
-    }
+    let changed =
+        defaults().filter_map(|(id, default)| Some((id, *levels.get(id).filter(|it| **it != default)?)));
+    InForce::new(changed.collect())
 }
 
 #[cfg(test)]

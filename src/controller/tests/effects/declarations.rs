@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::spec_values::fields_of_schema;
 use super::{SINGLE_CHANGES, spec_schema};
-use crate::etcd::fields::is_within;
+use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Effect, declared};
 
