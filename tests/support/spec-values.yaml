@@ -20,7 +20,7 @@ groups:
     priorityClassName: [system-cluster-critical]
     runAsRoot: [false, true]
     serviceAccountName: ["", other]
-    imagePullSecrets: [[], [{name: a}]]
+    imagePullSecrets: [[], [{name: a}], [{name: a}, {name: b}], [{name: b}, {name: a}]]
     storageCapacity: [16384Mi, 12Gi, 20Gi]
     replaceVolumes: [true]
     selector: [{matchLabels: {a: b}}]
