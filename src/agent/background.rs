@@ -1,5 +1,6 @@
 //! Runs the long part of a task while the agent keeps reporting.
 
+use std::error::Error;
 use std::future::pending;
 
 use futures_util::future::BoxFuture;
@@ -7,8 +8,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 use crate::member::ActionRequest;
 
+/// Why a task has failed. Only its message is reported.
+pub(super) type Failure = Box<dyn Error + Send + Sync>;
+
 /// What a task has done, or why it failed.
-pub(super) type Done = Result<String, String>;
+pub(super) type Done = Result<String, Failure>;
 
 /// The part of a task that needs nothing of the agent.
 pub(super) type Work = BoxFuture<'static, Done>;
@@ -37,7 +41,7 @@ impl Running {
     /// Waits for the end of a task, and takes it. Waits for ever if there is none.
     pub(super) async fn end(task: &mut Option<Self>) -> (ActionRequest, Done) {
         let Some(running) = task else { return pending().await };
-        let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.to_string()));
+        let done = (&mut running.work).await.unwrap_or_else(|error| Err(error.into()));
         let request = running.request.clone();
         *task = None;
         (request, done)

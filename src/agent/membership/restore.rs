@@ -1,6 +1,5 @@
 //! The first start with a backup: this member recovers it alone, and the others join it.
 
-use std::error::Error;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,6 +8,7 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
+use crate::agent::background::Failure;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::state::{Agent, Next};
@@ -39,12 +39,7 @@ impl Agent {
             return Ok(Ok(recovered));
         }
         let scratch = self.context.volume.scratch()?;
-        let member = Member::restored(
-            &facts.name(),
-            permit.initial_cluster.clone(),
-            facts.config.peer_urls(facts.ordinal).join(","),
-            permit.token.clone(),
-        );
+        let member = restored_member(facts, permit);
         let (progress, now) = watch::channel(None);
         let mut work = Box::pin(recover_in(&scratch, request, &member, &progress));
         let done = loop {
@@ -53,8 +48,8 @@ impl Agent {
                 () = sleep(REPORTS) => {}
                 () = shutdown.cancelled() => return Ok(Err(Next::End)),
             }
-            let message =
-                format!("recovers {} from {}: {}", request.moment, request.store, shown(*now.borrow()));
+            let step = now.borrow().map_or_else(|| "reads the store".to_owned(), |now| now.to_string());
+            let message = format!("recovers {} from {}: {step}", request.moment, request.store);
             self.report_wait(Some(&Blocked::new(WaitReason::Restoring, message))).await;
         };
         match done {
@@ -69,17 +64,21 @@ impl Agent {
     }
 }
 
+/// Returns this member as the first one of a permit's cluster.
+pub(in crate::agent) fn restored_member(facts: &Facts, permit: &BootstrapPermit) -> Member {
+    let urls = facts.config.peer_urls(facts.ordinal).join(",");
+    Member::restored(&facts.name(), permit.initial_cluster.clone(), urls, permit.token.clone())
+}
+
 /// Recovers a backup in an empty directory. Returns the path of the data directory.
 async fn recover_in(
     scratch: &Path,
     request: &RestoreRequest,
     member: &Member,
     progress: &watch::Sender<Option<Progress>>,
-) -> Result<PathBuf, Box<dyn Error + Send + Sync>> {
+) -> Result<PathBuf, Failure> {
     let tools = Tools::find(&std::env::var_os("PATH").unwrap_or_default()).await?;
-    let report = |now| {
-        progress.send_replace(Some(now));
-    };
+    let report = |now| _ = progress.send_replace(Some(now));
     let (outcome, _) = recover_backup(scratch, request, &tools, &report).await?;
     let directory = scratch.join("member");
     outcome.restore(&tools, &directory, member).await?;
@@ -92,7 +91,7 @@ pub(in crate::agent) async fn recover_backup(
     request: &RestoreRequest,
     tools: &Tools,
     progress: &(dyn Fn(Progress) + Sync),
-) -> Result<(Outcome, String), Box<dyn Error + Send + Sync>> {
+) -> Result<(Outcome, String), Failure> {
     let location = Location { endpoint: request.endpoint_url.clone(), ..request.store.parse()? };
     let credentials = request.credentials.as_deref().map(|path| Credentials::read(Path::new(path)));
     let store = Store::open(location, &credentials.transpose()?.unwrap_or_default())?;
@@ -109,11 +108,4 @@ pub(in crate::agent) async fn recover_backup(
     tracing::info!(cluster, %time, index, revision, "the backup is recovered");
     let cluster = cluster.map(|cluster| format!(" of cluster {cluster}")).unwrap_or_default();
     Ok((outcome, format!("the backup{cluster} at {time:.0}")))
-}
-
-fn shown(progress: Option<Progress>) -> String {
-    match progress {
-        None => "reads the store".to_owned(),
-        Some(progress) => progress.to_string(),
-    }
 }

@@ -1,8 +1,6 @@
 //! Enables and disables authentication. Each request can be repeated, and the agent signs its own tokens: so an interruption
 //! locks it out at no point.
 
-use std::error::Error;
-
 use super::Done;
 use super::users::{Present, Step};
 use crate::agent::report::api::ApiServer;
@@ -19,22 +17,17 @@ pub(super) async fn enable(
     application: PasswordRef,
 ) -> Done {
     let wanted = Users { revision: String::new(), root, application, declared: Vec::new() };
-    apply(&own, &api, &wanted, false).await.map_err(|error| error.to_string())
+    apply(&own, &api, &wanted, false).await
 }
 
 pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> Done {
-    let wanted = api.users().await.map_err(|fault| fault.to_string())?;
+    let wanted = api.users().await?;
     let wanted =
         wanted.filter(|wanted| wanted.revision == revision).ok_or("the wanted users have changed again")?;
-    apply(&own, &api, &wanted, true).await.map_err(|error| error.to_string())
+    apply(&own, &api, &wanted, true).await
 }
 
-async fn apply(
-    own: &Endpoint,
-    api: &ApiServer,
-    wanted: &Users,
-    removes: bool,
-) -> Result<String, Box<dyn Error + Send + Sync>> {
+async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, removes: bool) -> Done {
     let present = Present { users: own.list_users().await?, roles: own.list_roles().await? };
     let mut steps = if removes { present.removals(api.etcd(), wanted) } else { Vec::new() };
     steps.extend(present.additions(api.etcd(), wanted));
@@ -64,6 +57,6 @@ async fn apply(
 }
 
 pub(super) async fn disable(own: Endpoint) -> Done {
-    own.set_authentication(false).await.map_err(|fault| fault.to_string())?;
+    own.set_authentication(false).await?;
     Ok("has disabled authentication".to_owned())
 }

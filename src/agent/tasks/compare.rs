@@ -2,7 +2,7 @@
 
 use futures_util::FutureExt as _;
 
-use super::{Done, Work};
+use super::{Done, Failure, Work};
 use crate::agent::state::Agent;
 use crate::etcd_client::endpoint::KeyHash;
 use crate::etcd_client::{Endpoint, Fault};
@@ -10,19 +10,19 @@ use crate::member::MemberId;
 use crate::pb::etcdserverpb::AlarmType;
 
 impl Agent {
-    pub(super) async fn compare(&mut self, without: MemberId) -> Result<Work, String> {
+    pub(super) async fn compare(&mut self, without: MemberId) -> Result<Work, Failure> {
         let voters = self.voters(Some(without)).await?;
         let advice = "nothing was changed. Replace the member whose hash differs from most others";
         Ok(async move { agree(&voters, advice).await }.boxed())
     }
 
-    pub(super) async fn clear_corruption(&mut self) -> Result<Work, String> {
+    pub(super) async fn clear_corruption(&mut self) -> Result<Work, Failure> {
         let (voters, own) = (self.voters(None).await?, self.own_etcd()?);
         let work = async move {
             let agreed = agree(&voters, "the alarm stays. Restore a backup").await?;
-            let alarms = own.alarms().await.map_err(|fault| fault.to_string())?;
+            let alarms = own.alarms().await?;
             for alarm in alarms.iter().filter(|alarm| alarm.kind == AlarmType::Corrupt.as_str_name()) {
-                own.disarm(AlarmType::Corrupt, alarm.member).await.map_err(|fault| fault.to_string())?;
+                own.disarm(AlarmType::Corrupt, alarm.member).await?;
             }
             Ok(format!("{agreed}; the alarm is cleared"))
         };
@@ -42,10 +42,8 @@ impl Agent {
 async fn agree(voters: &[(String, Endpoint)], advice: &str) -> Done {
     let mut hashes = Vec::new();
     for (name, endpoint) in voters {
-        hashes.push((
-            name.as_str(),
-            hash(endpoint).await.map_err(|fault| format!("can't hash {name}: {fault}"))?,
-        ));
+        let hash = hash(endpoint).await.map_err(|fault| format!("can't hash {name}: {fault}"))?;
+        hashes.push((name.as_str(), hash));
     }
     if hashes.iter().all(|(_, hash)| hashes.first().is_some_and(|(_, first)| first == hash)) {
         let names: Vec<&str> = hashes.iter().map(|(name, _)| *name).collect();
@@ -54,7 +52,7 @@ async fn agree(voters: &[(String, Endpoint)], advice: &str) -> Done {
     let shown = hashes
         .iter()
         .map(|(name, hash)| format!("{name} has hash {} at revision {}", hash.hash, hash.revision));
-    Err(format!("the other voters differ: {}; {advice}", shown.collect::<Vec<_>>().join(", ")))
+    Err(format!("the other voters differ: {}; {advice}", shown.collect::<Vec<_>>().join(", ")).into())
 }
 
 async fn hash(endpoint: &Endpoint) -> Result<KeyHash, Fault> {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 
-use super::{Done, Work, done};
+use super::{Done, Failure, Work, done};
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
@@ -36,18 +36,18 @@ impl Agent {
         own: MemberId,
         status: &StatusResponse,
         seconds: u64,
-    ) -> Result<Work, String> {
+    ) -> Result<Work, Failure> {
         let is_full = status.errors.iter().any(|error| error.contains("NOSPACE"));
         let (total, used) = (size(status.db_size.unsigned_abs()), size(status.db_size_in_use.unsigned_abs()));
         if !is_worthwhile(status.db_size, status.db_size_in_use, is_full) {
             return Ok(done(format!("its database stays as it is: {used} of {total} are in use")));
         }
-        let free = self.context.volume.free().map_err(|error| error.to_string())?;
+        let free = self.context.volume.free()?;
         if free < status.db_size_in_use.unsigned_abs() {
-            return Err(format!(
-                "can't defragment {total}: that needs {used} next to it, and the volume has {}",
-                size(free)
-            ));
+            let free = size(free);
+            let why =
+                format!("can't defragment {total}: that needs {used} next to it, and the volume has {free}");
+            return Err(why.into());
         }
         if status.leader == own.0 {
             // The leader renews leases, and couldn't do that meanwhile.
@@ -55,8 +55,8 @@ impl Agent {
         }
         let endpoint = self.own_etcd()?;
         let work = async move {
-            endpoint.defragment(Duration::from_secs(seconds)).await.map_err(|fault| fault.to_string())?;
-            let after = endpoint.status().await.map_err(|fault| fault.to_string())?.db_size;
+            endpoint.defragment(Duration::from_secs(seconds)).await?;
+            let after = endpoint.status().await?.db_size;
             Ok(format!("its database had {total}, and has {} now", size(after.unsigned_abs())))
         };
         Ok(work.boxed())
@@ -68,16 +68,16 @@ impl Agent {
     }
 
     /// Ends the alarms about full databases once all have room again. Returns whether there were any.
-    async fn disarm(&mut self, quota: u64) -> Result<bool, String> {
+    async fn disarm(&mut self, quota: u64) -> Result<bool, Failure> {
         let endpoint = self.own_etcd()?;
-        let alarms = endpoint.alarms().await.map_err(|fault| fault.to_string())?;
+        let alarms = endpoint.alarms().await?;
         let full: Vec<MemberId> =
             alarms.iter().filter(|alarm| alarm.kind == "NOSPACE").map(|alarm| alarm.member).collect();
         if full.is_empty() || !have_room(&self.observe_cluster().await?, quota) {
             return Ok(false);
         }
         for member in full {
-            endpoint.disarm_no_space(member).await.map_err(|fault| fault.to_string())?;
+            endpoint.disarm_no_space(member).await?;
         }
         Ok(true)
     }

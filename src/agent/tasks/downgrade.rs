@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use tokio::time::{Instant, sleep};
 
-use super::{Done, Work};
+use super::{Done, Failure, Work};
 use crate::agent::etcd::peer::storage_minor;
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::state::Agent;
@@ -20,7 +20,7 @@ const STABLE: Duration = Duration::from_secs(10);
 const BETWEEN: Duration = Duration::from_secs(1);
 
 impl Agent {
-    pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, String> {
+    pub(super) async fn enable_downgrade(&mut self, minor: &str) -> Result<Work, Failure> {
         let minor = Minor::of_version(minor).ok_or_else(|| format!("{minor:?} is no minor of etcd"))?;
         let members = self.observe_cluster().await?.live.members;
         let peers =
@@ -40,7 +40,8 @@ async fn enable(own: Endpoint, mounted: Mounted, peers: Vec<(String, String)>, m
             }
             None => {}
             Some(why) if began.elapsed() >= CONVERTED => {
-                return Err(answer.err().map_or_else(|| why.clone(), |fault| format!("{why}; {fault}")));
+                let fault = answer.err().map(|fault| format!("; {fault}")).unwrap_or_default();
+                return Err(format!("{why}{fault}").into());
             }
             Some(_) => since = Instant::now(),
         }
@@ -61,9 +62,9 @@ async fn lagging(mounted: &Mounted, peers: &[(String, String)], minor: Minor) ->
 }
 
 pub(super) async fn cancel(own: Endpoint) -> Done {
-    match own.downgrade(DowngradeAction::Cancel, "").await.map_err(|fault| fault.to_string()) {
+    match own.downgrade(DowngradeAction::Cancel, "").await {
         Ok(()) => Ok("the downgrade is cancelled".to_owned()),
-        Err(fault) if fault.contains("no inflight downgrade job") => Ok("no downgrade is enabled".to_owned()),
-        Err(fault) => Err(fault),
+        Err(fault) if fault.says("no inflight downgrade job") => Ok("no downgrade is enabled".to_owned()),
+        Err(fault) => Err(fault.into()),
     }
 }

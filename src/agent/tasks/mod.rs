@@ -13,7 +13,7 @@ use std::future::ready;
 
 use futures_util::FutureExt as _;
 
-use crate::agent::background::{Done, Running, Work};
+use crate::agent::background::{Done, Failure, Running, Work};
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::observe::Seen;
 use crate::agent::state::Agent;
@@ -70,7 +70,7 @@ impl Agent {
             (_, done) => done,
         };
         let failed = done.is_err();
-        let message = done.unwrap_or_else(|fault| fault);
+        let message = done.unwrap_or_else(|fault| fault.to_string());
         tracing::info!(occasion = request.occasion, failed, "{message}");
         if let Some(reporter) = &mut self.reporter {
             let (kind, message) = (request.task.kind().to_owned(), shortened(&message, RESULT_MAX));
@@ -87,8 +87,8 @@ impl Agent {
         self.observer.observe().await.map_err(|unseen| unseen.message)
     }
 
-    fn own_etcd(&self) -> Result<Endpoint, String> {
-        self.context.local.endpoint().ok_or("etcd has ended")?.map_err(|fault| fault.to_string())
+    fn own_etcd(&self) -> Result<Endpoint, Failure> {
+        self.context.local.endpoint().ok_or("etcd has ended")?.map_err(Into::into)
     }
 
     async fn lead(&mut self, own: MemberId) -> Done {
@@ -98,7 +98,8 @@ impl Agent {
             return Ok("leads already".to_owned());
         }
         let moved = self.observer.move_leader(&seen, leader, own).await;
-        moved.map(|()| "leads now".to_owned()).map_err(|fault| format!("{leader} keeps leading: {fault}"))
+        moved.map_err(|fault| format!("{leader} keeps leading: {fault}"))?;
+        Ok("leads now".to_owned())
     }
 }
 

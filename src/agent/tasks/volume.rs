@@ -1,7 +1,6 @@
 //! The tasks that only need the volume: they run next to etcd or without it. They prepare the data of a new cluster, and inspect
 //! and discard those of others.
 
-use std::error::Error;
 use std::fs;
 use std::time::Duration;
 
@@ -10,14 +9,14 @@ use tokio::time::timeout;
 
 use super::{Done, Running, Work};
 use crate::agent::decide::facts::{Data, Facts};
-use crate::agent::membership::restore::recover_backup;
+use crate::agent::membership::restore::{recover_backup, restored_member};
 use crate::agent::report::api::OwnPod;
 use crate::agent::state::Agent;
 use crate::agent::volume::Volume;
 use crate::agent::volume::record::{MembershipState, Record};
 use crate::backup::replay::Recovered;
 use crate::backup::salvage::salvage;
-use crate::backup::tools::{Member, Tools};
+use crate::backup::tools::Tools;
 use crate::data_dir::wal;
 use crate::member::{Action, ClusterId, Preparation, Scheme};
 
@@ -85,15 +84,15 @@ impl Agent {
                 facts
                     .config
                     .set_peer_scheme(Scheme::with_tls(new.permit.initial_cluster.contains("=https:")));
-                async move { prepare(&volume, &facts, &new).await.map_err(|error| error.to_string()) }.boxed()
+                async move { prepare(&volume, &facts, &new).await }.boxed()
             }
-            other => blocking(move || Err(format!("the task {} needs etcd", other.kind()))),
+            other => blocking(move || Err(format!("the task {} needs etcd", other.kind()).into())),
         }
     }
 }
 
 fn blocking(work: impl FnOnce() -> Done + Send + 'static) -> Work {
-    tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.to_string()))).boxed()
+    tokio::task::spawn_blocking(work).map(|done| done.unwrap_or_else(|error| Err(error.into()))).boxed()
 }
 
 /// Returns where a volume has the data of a cluster.
@@ -104,8 +103,8 @@ fn data_of(volume: &Volume, cluster: ClusterId) -> Result<Volume, String> {
 }
 
 fn inspect(volume: &Volume, cluster: ClusterId) -> Done {
-    let last = wal::last_entry(&data_of(volume, cluster)?.data()).map_err(|error| error.to_string())?;
-    last.map(|last| last.to_string()).ok_or_else(|| "its log is empty".to_owned())
+    let last = wal::last_entry(&data_of(volume, cluster)?.data())?;
+    Ok(last.ok_or("its log is empty")?.to_string())
 }
 
 fn discard(volume: &Volume, cluster: ClusterId) -> Done {
@@ -114,11 +113,7 @@ fn discard(volume: &Volume, cluster: ClusterId) -> Done {
     Ok(format!("has no data of cluster {cluster} any more"))
 }
 
-async fn prepare(
-    volume: &Volume,
-    facts: &Facts,
-    new: &Preparation,
-) -> Result<String, Box<dyn Error + Send + Sync>> {
+async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {
     let permit = &new.permit;
     let (id, cluster) =
         permit.member(&facts.name()).zip(permit.cluster()).ok_or("the request is for another member")?;
@@ -137,10 +132,8 @@ async fn prepare(
         ),
         (None, None) => return Err("the request names no data".into()),
     };
-    let urls = facts.config.peer_urls(facts.ordinal).join(",");
-    let member = Member::restored(&facts.name(), permit.initial_cluster.clone(), urls, permit.token.clone());
     let draft = Volume::new(&scratch.join("member"));
-    outcome.restore(&tools, &draft.data(), &member).await?;
+    outcome.restore(&tools, &draft.data(), &restored_member(facts, permit)).await?;
     if draft.observe() != (Data::Log { member: id, cluster }) {
         return Err(format!("etcdutl has created another member than {id} of cluster {cluster}").into());
     }
