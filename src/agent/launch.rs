@@ -1,6 +1,7 @@
 //! Starts etcd with a configuration file, if its version is compatible with the cluster.
 
 use std::io;
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
@@ -43,7 +44,7 @@ impl Agent {
         }
         record.starts += 1;
         record.release = Some(binary.release.to_string());
-        let file = match self.write_settings(facts, begin) {
+        let file = match self.write_settings(facts, begin, binary.release) {
             Ok(file) => file,
             Err(blocked) => return Ok(blocked.into()),
         };
@@ -54,26 +55,22 @@ impl Agent {
         let child = match Child::start_hiding(&binary, &file, hidden_levels(&self.settings)) {
             Ok(child) => child,
             Err(error) => {
-                return Ok(
-                    Blocked::new(WaitReason::Configuration, format!("can't start etcd: {error}")).into()
-                );
+                let message = format!("can't start etcd: {error}");
+                return Ok(Blocked::new(WaitReason::Configuration, message).into());
             }
         };
         self.context.local.set_switching(facts.config.endpoints.peer_scheme != self.peer_scheme);
         self.context.local.runs(Some((&facts.config, facts.ordinal)));
-        let joins = self.joins(facts, &record);
-        let (promotion, v2, started) = (PromotionCheck::default(), Watched::default(), Instant::now());
-        let applied = Applied::default();
         let run = Run {
             child,
-            promotion,
+            joins: self.joins(facts, &record),
             record,
             authorities,
-            started,
-            joins,
+            started: Instant::now(),
+            promotion: PromotionCheck::default(),
             promoted: None,
-            v2,
-            applied,
+            v2: Watched::default(),
+            applied: Applied::default(),
             meter: Meter::default(),
             task: None,
             is_unconfirmed: facts.controller_view.is_err(),
@@ -123,9 +120,8 @@ impl Agent {
         joins.then(|| (id, Stall::new(self.context.patience + private)))
     }
 
-    fn write_settings(&self, facts: &Facts, begin: &StartMode) -> Result<std::path::PathBuf, Blocked> {
+    fn write_settings(&self, facts: &Facts, begin: &StartMode, release: Release) -> Result<PathBuf, Blocked> {
         let unusable = |fault: String| Blocked::new(WaitReason::Configuration, fault);
-        let release = self.context.binary.as_ref().map_err(|fault| unusable(fault.clone()))?.release;
         let mounted = &self.context.mounted;
         let paths = (mounted.paths(&TlsFiles::CLIENT), mounted.paths(&TlsFiles::PEER));
         let settings = Settings {

@@ -7,18 +7,18 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{Config, Scheme, WaitReason};
+use crate::member::{Config, MemberId, Scheme, WaitReason};
 
 use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::source::explained;
-use crate::agent::membership::reach;
+use crate::agent::membership::{join, leave, reach};
 use crate::agent::process::settings::StartMode;
 use crate::agent::report::api::OwnPod;
 use crate::agent::report::reporter::Reporter;
 pub use crate::agent::state::{Agent, Context};
-use crate::agent::state::{Next, Observation, SOONEST, pace};
+use crate::agent::state::{FirstStart, Next, Observation, SOONEST, pace};
 use crate::agent::volume::record::{MembershipState, RecordState};
 use crate::agent::volume::succession::{held, next_move};
 
@@ -60,10 +60,7 @@ impl Agent {
             if let Some(blocked) = blocked {
                 self.report_wait(Some(&blocked)).await;
             }
-            tokio::select! {
-                () = sleep(wait) => {}
-                () = shutdown.cancelled() => {}
-            }
+            shutdown.run_until_cancelled(sleep(wait)).await;
         }
         Ok(())
     }
@@ -168,10 +165,7 @@ impl Agent {
             self.observer.belongs_to(record.membership.cluster());
         }
         let (config, seen) = tokio::join!(self.context.api.config(), self.observer.observe());
-        let last_config = match &stored {
-            RecordState::Record(record) => record.config.clone(),
-            RecordState::None | RecordState::Unreadable(_) => None,
-        };
+        let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
             (Err(fault), Some(config)) => (config, Err(fault.to_string())),
@@ -257,9 +251,7 @@ impl Agent {
         report.alarms.clear();
         report.holds_v2 = None;
         report.etcd_version = self.context.binary.as_ref().ok().map(|binary| binary.release.to_string());
-        if let Some(token) =
-            facts.controller_view().and_then(|controller_view| controller_view.used_permit.clone())
-        {
+        if let Some(token) = facts.controller_view().and_then(|view| view.used_permit.clone()) {
             report.used_permit = Some(token);
         }
     }
@@ -285,10 +277,10 @@ impl Agent {
             Step::Forget => self.forget(&facts),
             Step::Start => self.start(&facts, seen, shutdown).await,
             Step::Bootstrap(permit) => self.form(&facts, permit, shutdown).await,
-            Step::StartExisting(id) => self.join(&facts, id, shutdown).await,
+            Step::StartExisting(id) => self.join(&facts, FirstStart { id, tries: 0 }, shutdown).await,
             // These steps are decided only if there is a member list. `Leave` is the exception, and checks for it.
             Step::RemoveOwn(id) => self.remove_own(&facts, seen, id).await,
-            Step::RemoveStray(id) => Ok(crate::agent::membership::join::remove(seen, id).await),
+            Step::RemoveStray(id) => Ok(join::remove(seen, id).await),
             Step::Leave(id) => self.leave_while_stopped(&facts, seen, id).await,
             Step::Add => self.add(&facts, seen).await,
         }
@@ -321,7 +313,7 @@ impl Agent {
         &mut self,
         facts: &Facts,
         seen: Option<Seen>,
-        id: crate::member::MemberId,
+        id: MemberId,
     ) -> io::Result<Next> {
         let Some(seen) = seen else {
             let unseen = facts.cluster.as_ref().err().map(|unseen| (unseen.why, unseen.message.clone()));
@@ -329,7 +321,7 @@ impl Agent {
             return Ok(Blocked::new(why, format!("is to leave; {message}")).into());
         };
         let cluster = seen.live.cluster;
-        if let Err(blocked) = crate::agent::membership::leave::out(&seen, id).await {
+        if let Err(blocked) = leave::out(&seen, id).await {
             return Ok(blocked.into());
         }
         let record = facts.next_record(MembershipState::Left { id, cluster });

@@ -8,7 +8,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::agent::background::Running;
 use crate::agent::decide::Blocked;
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{Data, Facts, Live};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::peer;
 use crate::agent::etcd::tls::Authorities;
@@ -507,8 +507,7 @@ impl Agent {
     /// reports it.
     async fn promote(&self, run: &mut Run, status: &StatusResponse, seen: &Seen) -> Option<Blocked> {
         let own = MemberId(status.header.as_ref()?.member_id);
-        let voters =
-            seen.live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
+        let voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
         let view = View {
             own,
             live: &seen.live,
@@ -649,7 +648,7 @@ fn explain_no_answer(facts: &Facts, run: &Run, fault: &str) -> Blocked {
         return Blocked::new(WaitReason::Unreachable, message);
     }
     let late = run.joins.is_some() && run.started.elapsed() > REACHED_WITHIN;
-    let voters = facts.live().into_iter().flat_map(|live| &live.members).filter(|member| !member.learner);
+    let voters = facts.live().into_iter().flat_map(Live::voters);
     let unreached = if late { run.child.unreached(voters) } else { Vec::new() };
     let message = format!("etcd has been started, and does not answer yet: {fault}");
     match not_reached(&unreached, run.child.rejected().as_deref()) {

@@ -89,10 +89,9 @@ impl Agent {
 
 /// Whether a voter's restart keeps the quorum, and its Service has another member. The repair of an alarm doesn't wait.
 pub(crate) fn can_withdraw(live: &Live, config: &Config, own: MemberId) -> bool {
-    let voters = || live.members.iter().filter(|member| !member.learner);
-    let others = || voters().filter(|voter| voter.id != own);
+    let others = || live.voters().filter(|voter| voter.id != own);
     live.alarms.is_empty()
-        && voters().any(|voter| voter.id == own)
+        && live.voters().any(|voter| voter.id == own)
         && others().count() >= 2
         && others().all(|voter| voter.healthy_for.is_some())
         && others().any(|voter| is_sibling(config, voter))

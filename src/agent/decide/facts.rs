@@ -124,6 +124,11 @@ pub struct Member {
 }
 
 impl Live {
+    /// Returns the members that have a vote.
+    pub(crate) fn voters(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().filter(|member| !member.learner)
+    }
+
     /// Whether the member with this id is a learner of the cluster.
     pub fn is_learner(&self, id: MemberId) -> bool {
         self.members.iter().any(|member| member.id == id && member.learner)
@@ -170,10 +175,7 @@ impl Facts {
 
     /// Returns the volume's record, or `None` if there is none or it can't be read.
     pub fn record(&self) -> Option<&Record> {
-        match &self.record {
-            RecordState::Record(record) => Some(record),
-            RecordState::None | RecordState::Unreadable(_) => None,
-        }
+        self.record.readable()
     }
 
     /// Returns the volume's record if this pod wrote it. Another pod's record came with that pod's volume.

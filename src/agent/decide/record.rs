@@ -119,3 +119,13 @@ pub enum RecordState {
     /// There is a record, but it can't be read. The text explains why.
     Unreadable(String),
 }
+
+impl RecordState {
+    /// Returns the record, or `None` if there is none or it can't be read.
+    pub(in crate::agent) fn readable(&self) -> Option<&Record> {
+        match self {
+            Self::Record(record) => Some(record),
+            Self::None | Self::Unreadable(_) => None,
+        }
+    }
+}

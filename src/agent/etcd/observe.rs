@@ -101,8 +101,7 @@ impl Seen {
 
     /// Returns the voters whose client URLs are private, or don't answer.
     pub fn private(&self) -> Vec<String> {
-        let voters = self.live.members.iter().filter(|member| !member.learner);
-        voters.filter(|voter| !self.statuses.contains_key(&voter.id)).map(Member::title).collect()
+        self.live.voters().filter(|voter| !self.statuses.contains_key(&voter.id)).map(Member::title).collect()
     }
 }
 
@@ -200,9 +199,8 @@ impl Observer {
     /// Returns the endpoints that answered and the first member list, if all of them lead to the same cluster.
     async fn answers(&self) -> Result<(Vec<Endpoint>, List), Unseen> {
         let answers = join_all(self.endpoints.iter().map(|url| self.ask(url))).await;
-        let (found, faults): (Vec<_>, Vec<_>) = answers.into_iter().partition(Result::is_ok);
-        let mut found: Vec<Answer> = found.into_iter().flatten().collect();
-        let faults: Vec<Fault> = faults.into_iter().filter_map(Result::err).collect();
+        let faults: Vec<Fault> = answers.iter().filter_map(|answer| answer.as_ref().err().cloned()).collect();
+        let mut found: Vec<Answer> = answers.into_iter().flatten().collect();
         let is_known = |answer: &Answer| Some(answer.list.cluster) == self.cluster;
         if found.iter().any(is_known) {
             found.retain(is_known);

@@ -18,20 +18,20 @@ pub(in crate::agent) fn another_cluster(config: &Config, live: &Live) -> Option<
     let is_named = |member: &Member| !urls(&member.peer_urls).is_disjoint(&named);
     // If a member of this Etcd has joined the cluster, it is the right one.
     let is_it = live.members.iter().any(|member| is_named(member) || is_sibling(config, member));
+    if is_it || named.is_empty() || live.members.is_empty() {
+        return None;
+    }
     let has: Vec<String> = live.members.iter().map(Member::title).collect();
     let spec: Vec<String> =
         source.members.iter().map(|(name, urls)| format!("{name} ({})", urls.join(" "))).collect();
-    let message = || {
-        format!(
-            "the client endpoints lead to another cluster, {}, which has none of the spec's members: it has {}, and the spec \
-             {}: correct clientEndpoints, or, if that is the cluster to be joined, the members{AGAIN}",
-            live.cluster,
-            has.join(", "),
-            spec.join(", ")
-        )
-    };
-    (!named.is_empty() && !has.is_empty() && !is_it)
-        .then(|| Blocked::new(WaitReason::SourceMismatch, message()))
+    let message = format!(
+        "the client endpoints lead to another cluster, {}, which has none of the spec's members: it has {}, and the spec \
+         {}: correct clientEndpoints, or, if that is the cluster to be joined, the members{AGAIN}",
+        live.cluster,
+        has.join(", "),
+        spec.join(", ")
+    );
+    Some(Blocked::new(WaitReason::SourceMismatch, message))
 }
 
 /// Adds the likeliest mistake to the reason why no endpoint answers: the spec has a peer port instead of a client port.

@@ -5,7 +5,7 @@ use std::io;
 
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{BootstrapPermit, MemberId, WaitReason};
+use crate::member::{BootstrapPermit, WaitReason};
 
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Facts};
@@ -85,15 +85,6 @@ impl Agent {
     pub(in crate::agent) async fn join(
         &mut self,
         facts: &Facts,
-        id: MemberId,
-        shutdown: &CancellationToken,
-    ) -> io::Result<Next> {
-        self.start_joiner(facts, FirstStart { id, tries: 0 }, shutdown).await
-    }
-
-    async fn start_joiner(
-        &mut self,
-        facts: &Facts,
         first: FirstStart,
         shutdown: &CancellationToken,
     ) -> io::Result<Next> {
@@ -123,7 +114,7 @@ impl Agent {
     ) -> io::Result<Option<Next>> {
         let Some(first) = self.first_start.take() else { return Ok(None) };
         match first.is_repeated(&observation.facts) {
-            Ok(true) => self.start_joiner(&observation.facts, first, shutdown).await.map(Some),
+            Ok(true) => self.join(&observation.facts, first, shutdown).await.map(Some),
             Ok(false) => Ok(None),
             Err(blocked) => {
                 self.first_start = Some(first);

@@ -52,8 +52,7 @@ fn blocked_by(fault: &Fault) -> Blocked {
 /// quorum.
 pub fn blocker_of_leave(live: &Live, id: MemberId) -> Option<Blocked> {
     let own = live.members.iter().find(|member| member.id == id).filter(|own| !own.learner)?;
-    let rest: Vec<&Member> =
-        live.members.iter().filter(|member| !member.learner && member.id != own.id).collect();
+    let rest: Vec<&Member> = live.voters().filter(|voter| voter.id != own.id).collect();
     let healthy = rest.iter().filter(|voter| voter.healthy_for.is_some()).count();
     if rest.is_empty() {
         let message = "is to leave, and is the only voter: the cluster would end with it";

@@ -33,16 +33,16 @@ pub fn blocker(config: &Config, live: &Live, own: Release, room: Room) -> Option
 /// since the admission rules reject an image of an earlier minor, even if no member runs yet.
 fn too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     let oldest = live.members.iter().filter_map(|member| member.release).min()?;
-    let is_too_new = config.source.is_some() && !own.fits(oldest) && own > oldest;
-    is_too_new.then(|| {
-        let Blocked { why, message } = misfit_with_oldest(own, oldest);
-        let message = format!(
-            "{message} in an Etcd that is created again, since no image goes back to an earlier minor; or update the source \
-             to {} first",
-            own.minor.previous()
-        );
-        Blocked { why, message }
-    })
+    if config.source.is_none() || own.fits(oldest) || own <= oldest {
+        return None;
+    }
+    let Blocked { why, message } = misfit_with_oldest(own, oldest);
+    let message = format!(
+        "{message} in an Etcd that is created again, since no image goes back to an earlier minor; or update the source \
+         to {} first",
+        own.minor.previous()
+    );
+    Some(Blocked { why, message })
 }
 
 /// Returns why etcd of this release can't run together with the members of a cluster, or `None`. Members whose release
@@ -57,7 +57,7 @@ pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
         .filter(|(_, release)| release.loses_promotions())
         .map(|(member, release)| format!("{} runs etcd {release}", member.title()))
         .collect();
-    losing_promotions(&losing.join(", ")).or_else(|| own_release(own))
+    if losing.is_empty() { own_release(own) } else { Some(losing_promotions(&losing.join(", "))) }
 }
 
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
@@ -79,17 +79,15 @@ pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<R
 
 /// Returns why this release must not be used at all, or `None`.
 pub fn own_release(own: Release) -> Option<Blocked> {
-    losing_promotions(&own.loses_promotions().then(|| format!("this image has etcd {own}"))?)
+    own.loses_promotions().then(|| losing_promotions(&format!("this image has etcd {own}")))
 }
 
-fn losing_promotions(who: &str) -> Option<Blocked> {
-    let message = || {
-        format!(
-            "{who}: releases before 3.5.20 don't store promotions, and the cluster would not start with 3.6: update to \
-             3.5.26 or newer first"
-        )
-    };
-    (!who.is_empty()).then(|| Blocked::new(WaitReason::Version, message()))
+fn losing_promotions(who: &str) -> Blocked {
+    let message = format!(
+        "{who}: releases before 3.5.20 don't store promotions, and the cluster would not start with 3.6: update to \
+         3.5.26 or newer first"
+    );
+    Blocked::new(WaitReason::Version, message)
 }
 
 fn misfit_with_oldest(own: Release, oldest: Release) -> Blocked {

@@ -35,7 +35,7 @@ pub struct View<'a> {
 /// Remembers since when all conditions have been met.
 #[derive(Debug, Default)]
 pub struct PromotionCheck {
-    since: Option<(Instant, u64)>,
+    since: Option<Instant>,
 }
 
 impl PromotionCheck {
@@ -45,8 +45,7 @@ impl PromotionCheck {
             self.since = None;
             return Some(blocked);
         }
-        let applied = view.learner.raft_applied_index;
-        let (since, _) = *self.since.get_or_insert((now, applied));
+        let since = *self.since.get_or_insert(now);
         let settled = now.duration_since(since) >= HELD;
         (!settled).then(|| {
             Blocked::new(
@@ -98,7 +97,7 @@ fn caught_up(view: &View<'_>) -> Option<Blocked> {
 /// Checks that the promotion doesn't cost availability: the healthy voters must be a quorum of the cluster with one
 /// more voter. A single voter can't be one, so that the learner counts there too.
 fn enough_voters(view: &View<'_>) -> Option<Blocked> {
-    let voters: Vec<&Member> = view.live.members.iter().filter(|member| !member.learner).collect();
+    let voters: Vec<&Member> = view.live.voters().collect();
     let healthy = voters.iter().filter(|voter| voter.healthy_for.is_some()).count();
     let joiner = usize::from(voters.len() == 1);
     let needed = quorum(voters.len() + 1);

@@ -24,7 +24,7 @@ pub async fn blocker(mounted: &Mounted, facts: &Facts, live: &Live, own: Release
     if let Some(blocked) = own_certificate(mounted, facts) {
         return Some(blocked);
     }
-    let voters: Vec<&Member> = live.members.iter().filter(|member| !member.learner).collect();
+    let voters: Vec<&Member> = live.voters().collect();
     let asked =
         voters.iter().map(|voter| join_all(voter.peer_urls.iter().map(|url| peer::ask(mounted, url))));
     let answers: Vec<Answers> = join_all(asked).await;

@@ -21,16 +21,17 @@ pub struct Lines {
     part: Vec<u8>,
 }
 
+// Remedies that several lines share.
+const OTHER_IMAGE: &str = "use an image of the cluster's minor, or one above";
+const HOST_NAMES: &str = "put the member's host names into its peer certificate";
+const CHANGED: &str = "the membership changed in between; tried again";
+
 /// What lines of etcd 3.4 to 3.7 mean. The most telling ones come first.
 const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("permanently removed from the cluster", WaitReason::Removed, "the member was removed"),
-    (
-        "incompatible with current running cluster",
-        WaitReason::Version,
-        "use an image of the cluster's minor, or one above",
-    ),
-    ("is not compatible; too high", WaitReason::Version, "use an image of the cluster's minor, or one above"),
-    ("invalid downgrade", WaitReason::Version, "use an image of the cluster's minor, or one above"),
+    ("incompatible with current running cluster", WaitReason::Version, OTHER_IMAGE),
+    ("is not compatible; too high", WaitReason::Version, OTHER_IMAGE),
+    ("invalid downgrade", WaitReason::Version, OTHER_IMAGE),
     // etcd 3.7 can't read entries of the v2 API any more, in which 3.5 stores its members' attributes (tried with
     // 3.7.3).
     (
@@ -40,21 +41,9 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
          writes",
     ),
     ("unknown authority", WaitReason::Certificate, "compare the peer CA of both sides"),
-    (
-        "does not match any of DNSNames",
-        WaitReason::Certificate,
-        "put the member's host names into its peer certificate",
-    ),
-    (
-        "certificate is valid for",
-        WaitReason::Certificate,
-        "put the member's host names into its peer certificate",
-    ),
-    (
-        "doesn't contain any IP SANs",
-        WaitReason::Certificate,
-        "put the member's host names into its peer certificate",
-    ),
+    ("does not match any of DNSNames", WaitReason::Certificate, HOST_NAMES),
+    ("certificate is valid for", WaitReason::Certificate, HOST_NAMES),
+    ("doesn't contain any IP SANs", WaitReason::Certificate, HOST_NAMES),
     (
         "incompatible key usage",
         WaitReason::Certificate,
@@ -78,12 +67,8 @@ const MEANINGS: &[(&str, WaitReason, &str)] = &[
     ("crc mismatch", WaitReason::DataLost, "the log is damaged"),
     ("invalid database", WaitReason::DataLost, "the database is damaged"),
     ("no space left on device", WaitReason::Space, "enlarge the volume"),
-    ("member count is unequal", WaitReason::SourceMismatch, "the membership changed in between; tried again"),
-    (
-        "no match found for existing member",
-        WaitReason::SourceMismatch,
-        "the membership changed in between; tried again",
-    ),
+    ("member count is unequal", WaitReason::SourceMismatch, CHANGED),
+    ("no match found for existing member", WaitReason::SourceMismatch, CHANGED),
     ("address already in use", WaitReason::Configuration, "another process listens on that port"),
     ("couldn't find local name", WaitReason::Configuration, "the bootstrap permit does not name this member"),
     ("failed to verify flags", WaitReason::Configuration, "correct the setting that is named"),

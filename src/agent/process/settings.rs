@@ -1,6 +1,5 @@
 //! Creates etcd's configuration file from the member's configuration, with the keys that the binary knows.
 
-use std::fmt::Write as _;
 use std::path::Path;
 
 use serde_json::{Map, Value, json};
@@ -86,8 +85,16 @@ impl Settings<'_> {
         set("auto-compaction-mode", json!(etcd.auto_compaction_mode));
         set("auto-compaction-retention", json!(etcd.auto_compaction_retention));
         set("backend-bbolt-freelist-type", json!(etcd.freelist_type));
-        for (key, value) in self.initial_keys() {
-            set(key, json!(value));
+        let (state, initial_cluster) = match self.begin {
+            // etcd requires its own name in the value, even if it has a log and ignores the value.
+            StartMode::Again => ("existing", self.config.initial_cluster()),
+            StartMode::New { initial_cluster, .. } => ("new", initial_cluster.clone()),
+            StartMode::Existing { initial_cluster } => ("existing", initial_cluster.clone()),
+        };
+        set("initial-cluster", json!(initial_cluster));
+        set("initial-cluster-state", json!(state));
+        if let StartMode::New { token, .. } = self.begin {
+            set("initial-cluster-token", json!(token));
         }
         let (client, peer) = self.tls;
         if endpoints.client_scheme == Scheme::Https {
@@ -139,22 +146,6 @@ impl Settings<'_> {
         Ok(Value::Object(file))
     }
 
-    fn initial_keys(&self) -> Vec<(&'static str, String)> {
-        // etcd requires its own name in the value, even if it has a log and ignores the value.
-        let own = || self.config.initial_cluster();
-        let (state, initial_cluster) = match self.begin {
-            StartMode::Again => ("existing", own()),
-            StartMode::New { initial_cluster, .. } => ("new", initial_cluster.clone()),
-            StartMode::Existing { initial_cluster } => ("existing", initial_cluster.clone()),
-        };
-        let mut keys =
-            vec![("initial-cluster", initial_cluster), ("initial-cluster-state", state.to_owned())];
-        if let StartMode::New { token, .. } = self.begin {
-            keys.push(("initial-cluster-token", token.clone()));
-        }
-        keys
-    }
-
     fn peer_extras(&self) -> Result<Map<String, Value>, Unknown> {
         if !self.config.endpoints.skip_client_san_verification {
             return Ok(Map::new());
@@ -204,7 +195,7 @@ fn transport(paths: &Paths, mut section: Map<String, Value>) -> Value {
 pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
     let (id, name) = own;
     let mut taken = std::collections::BTreeSet::from([name.to_owned()]);
-    let mut text = String::new();
+    let mut entries = Vec::new();
     for member in members {
         let title = if member.id == id {
             name.to_owned()
@@ -213,13 +204,9 @@ pub fn initial_cluster(own: (MemberId, &str), members: &[Member]) -> String {
         } else {
             format!("member-{}", member.id)
         };
-        for url in &member.peer_urls {
-            let separator = if text.is_empty() { "" } else { "," };
-            // Writing to a string can't fail.
-            let _ = write!(text, "{separator}{title}={url}");
-        }
+        entries.extend(member.peer_urls.iter().map(|url| format!("{title}={url}")));
     }
-    text
+    entries.join(",")
 }
 
 #[cfg(test)]

@@ -19,15 +19,12 @@ use crate::agent::etcd::local::Local;
 pub async fn serve(address: IpAddr, port: oneshot::Receiver<u16>, local: Arc<Local>) -> io::Result<()> {
     // The agent has ended before it knew the port.
     let Ok(port) = port.await else { return std::future::pending().await };
-    let listener = bind(SocketAddr::new(address, port)).await?;
-    let router = Router::new().route("/livez", get(alive)).route("/readyz", get(ready)).with_state(local);
-    axum::serve(listener, router).await
-}
-
-async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    let address = SocketAddr::new(address, port);
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("can't listen on {address}: {error}"));
-    TcpListener::bind(address).await.map_err(named)
+    let listener = TcpListener::bind(address).await.map_err(named)?;
+    let router = Router::new().route("/livez", get(alive)).route("/readyz", get(ready)).with_state(local);
+    axum::serve(listener, router).await
 }
 
 async fn alive() -> &'static str {

@@ -128,12 +128,10 @@ impl Reporter {
 
     /// Writes the report if it has changed.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
+        let is_written = |(written, at): &(Report, Instant)| !is_news(written, &self.report, at.elapsed());
         if self.security == self.written_security
             && !self.usage.is_news(&self.written_usage)
-            && self
-                .written
-                .as_ref()
-                .is_some_and(|(written, at)| !is_news(written, &self.report, at.elapsed()))
+            && self.written.as_ref().is_some_and(is_written)
         {
             return Ok(());
         }
@@ -211,10 +209,7 @@ impl From<&Member> for Listed {
 pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &RecordState, begins: bool) {
     report.volume = volume_of(data, noted, begins);
     // If the volume belonged to another pod before, that pod's record says nothing about this member.
-    let own = match noted {
-        RecordState::Record(record) => Some(&record.membership).filter(|_| record.pod == pod),
-        RecordState::None | RecordState::Unreadable(_) => None,
-    };
+    let own = noted.readable().filter(|record| record.pod == pod).map(|record| &record.membership);
     report.left = matches!(own, Some(MembershipState::Left { .. }));
     let ids = match data {
         Data::Log { member, cluster } => Some((*member, *cluster)),
@@ -227,10 +222,7 @@ pub fn describe_volume(report: &mut Report, pod: &str, data: &Data, noted: &Reco
 }
 
 fn volume_of(data: &Data, noted: &RecordState, begins: bool) -> member::Volume {
-    let starts = match noted {
-        RecordState::Record(record) => record.starts,
-        RecordState::None | RecordState::Unreadable(_) => 0,
-    };
+    let starts = noted.readable().map_or(0, |record| record.starts);
     match (data, noted) {
         (Data::Log { member, cluster }, _) => {
             member::Volume::Data { member: *member, cluster: *cluster, starts }

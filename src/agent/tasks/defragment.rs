@@ -93,8 +93,7 @@ const fn is_worthwhile(size: i64, used: i64, is_full: bool) -> bool {
 /// Whether every voter that runs has a database well below the quota. One whose size isn't seen may be full. One that is down may
 /// wait for this very alarm to clear, and raises it again if it returns with a full database.
 fn have_room(seen: &Seen, quota: u64) -> bool {
-    let mut voters =
-        seen.live.members.iter().filter(|member| !member.learner && member.healthy_for.is_some());
+    let mut voters = seen.live.voters().filter(|voter| voter.healthy_for.is_some());
     voters.all(|voter| {
         let size = seen.statuses.get(&voter.id).map(|status| status.db_size.unsigned_abs());
         size.is_some_and(|size| size.saturating_mul(100) < quota.saturating_mul(ROOM_FROM))

@@ -12,7 +12,7 @@ use crate::agent::volume::Volume;
 use crate::data_dir::wal;
 use crate::data_dir::wal::{ENTRY, ENTRY_MAX, SNAPSHOT, WalError};
 use crate::etcd::{Minor, Release};
-use crate::pb::walpb::{Entry, Record, Snapshot, V2Request};
+use crate::pb::walpb::{Entry, Snapshot, V2Request};
 
 /// Time after which a log with such requests is read again. It is also read again with each snapshot, but that isn't
 /// enough: the snapshot's file exists a moment before the log refers to it.
@@ -22,36 +22,24 @@ const SELDOM: Duration = Duration::from_hours(1);
 
 /// Whether the log in a data directory has a request of the v2 API after its newest snapshot.
 pub fn holds_v2(data: &Path) -> Result<bool, WalError> {
-    let mut latest = Latest::default();
+    // The highest indices of a snapshot and of a v2 request.
+    let (mut last_snapshot, mut last_request) = (0, 0);
     for file in wal::files(data)?.unwrap_or_default() {
         let mut reader = BufReader::new(wal::open(&file)?);
         // A file ends in zeros, or in a record that is being written.
         while let Ok(record) = wal::record(&mut reader, ENTRY_MAX) {
-            latest.note(&record);
+            let (kind, data) = (record.r#type, record.data.as_slice());
+            if let (SNAPSHOT, Ok(snapshot)) = (kind, Snapshot::decode(data)) {
+                last_snapshot = snapshot.index.max(last_snapshot);
+            }
+            if let (ENTRY, Ok(entry)) = (kind, Entry::decode(data))
+                && is_v2(&entry)
+            {
+                last_request = entry.index.max(last_request);
+            }
         }
     }
-    Ok(latest.request > latest.snapshot)
-}
-
-/// The highest indices of a snapshot and of a v2 request in a log.
-#[derive(Default)]
-struct Latest {
-    snapshot: u64,
-    request: u64,
-}
-
-impl Latest {
-    fn note(&mut self, record: &Record) {
-        let (kind, data) = (record.r#type, record.data.as_slice());
-        if let (SNAPSHOT, Ok(snapshot)) = (kind, Snapshot::decode(data)) {
-            self.snapshot = self.snapshot.max(snapshot.index);
-        }
-        if let (ENTRY, Ok(entry)) = (kind, Entry::decode(data))
-            && is_v2(&entry)
-        {
-            self.request = self.request.max(entry.index);
-        }
-    }
+    Ok(last_request > last_snapshot)
 }
 
 fn is_v2(entry: &Entry) -> bool {
@@ -112,6 +100,7 @@ impl Watched {
 mod tests {
     use super::*;
     use crate::data_dir::wal::framed;
+    use crate::pb::walpb::Record;
 
     fn entry(index: u64, data: Vec<u8>) -> Record {
         let entry = Entry { r#type: 0, term: 2, index, data };
