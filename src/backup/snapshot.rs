@@ -17,7 +17,7 @@ use super::object::Full;
 use super::request::V2_WARNING;
 use super::store::{Store, StoreError, Upload};
 use crate::etcd_client::endpoint::{KeyHash, Snapshot};
-use crate::etcd_client::{Endpoint, Fault, Kind};
+use crate::etcd_client::{Endpoint, Fault};
 use crate::member::{ClusterId, MemberId};
 use crate::pb::walpb::Entry;
 use crate::text::{hexadecimal, sha256};
@@ -139,7 +139,7 @@ pub(super) async fn upload(
     store: &Store,
     stop: &CancellationToken,
 ) -> Result<Taken, SnapshotError> {
-    confirm_quorum(endpoint).await?;
+    endpoint.confirm_quorum().await?;
     let lacks_v2 = Box::pin(endpoint.has_v2_keys()).await;
     if lacks_v2 {
         tracing::warn!("{V2_WARNING}");
@@ -178,15 +178,6 @@ pub(super) async fn upload(
     let member = MemberId(header.member_id);
     let description = Description { version: VERSION, etcd: before.version, member, size, sha256, check };
     Ok(Taken { cluster: ClusterId(header.cluster_id), full, description, lacks_v2 })
-}
-
-/// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum.
-pub(super) async fn confirm_quorum(endpoint: &Endpoint) -> Result<(), Fault> {
-    match endpoint.read().await {
-        // etcd checks the user after it has waited.
-        Err(fault) if fault.kind == Kind::Authentication => Ok(()),
-        read => read,
-    }
 }
 
 /// Returns the current time in seconds, rounded up: what the snapshot contains was there at that time.

@@ -188,6 +188,15 @@ impl Endpoint {
         self.call(time, request, send).await
     }
 
+    /// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum, but not
+    /// without a user: etcd checks the user only after a quorum has confirmed the read.
+    pub(crate) async fn confirm_quorum(&self) -> Result<(), Fault> {
+        match self.read().await {
+            Err(fault) if fault.kind == Kind::Authentication => Ok(()),
+            read => read,
+        }
+    }
+
     /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and also works in a full database.
     pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
         let key = b"\0etcd-warden/write-check";

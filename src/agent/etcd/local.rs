@@ -113,7 +113,7 @@ impl Local {
         if self.is_switching.load(Ordering::Relaxed) {
             return Err("its peer URL gets another scheme".to_owned());
         }
-        linearizable(endpoint.read().await).map_err(|fault| fault.to_string())
+        endpoint.confirm_quorum().await.map_err(|fault| fault.to_string())
     }
 
     /// Checks that it serves, and commits a write if that is wanted.
@@ -123,9 +123,11 @@ impl Local {
         }
         self.serves().await?;
         let Some(Ok(endpoint)) = self.checks_writes.then(|| self.endpoint()).flatten() else { return Ok(()) };
-        match linearizable(endpoint.write_nothing().await).map_err(|fault| fault.to_string()) {
+        match endpoint.write_nothing().await {
+            // An agent without a user can't check writes.
+            Err(fault) if fault.kind == Kind::Authentication => Ok(()),
             // An alarm rejects the writes of all members. If none were ready, it couldn't be repaired.
-            Err(fault) if fault.contains("corrupt cluster") => Ok(()),
+            Err(fault) if fault.says("corrupt cluster") => Ok(()),
             written => written.map_err(|fault| format!("the write check fails: {fault}")),
         }
     }
@@ -148,7 +150,8 @@ impl Local {
     pub async fn list_without_user(&self) -> Result<List, Fault> {
         let gone = || Fault::odd("the own member", "etcd does not run");
         let url = self.running().ok_or_else(gone)?.peer_url;
-        linearizable(self.endpoint().ok_or_else(gone)??.read().await)?;
+        let Some(endpoint) = self.endpoint() else { return Err(gone()) };
+        endpoint?.confirm_quorum().await?;
         let found = peer::ask(&self.mounted, &url).await?;
         let members = found.members.into_iter().map(|member| Member {
             id: member.id,
@@ -158,15 +161,6 @@ impl Local {
             is_learner: member.learner,
         });
         Ok(List { cluster: found.cluster, members: members.collect() })
-    }
-}
-
-/// Accepts the error that a user is missing. etcd checks the user only after a quorum has confirmed the read, so that
-/// this error proves a quorum too.
-fn linearizable(read: Result<(), Fault>) -> Result<(), Fault> {
-    match read {
-        Err(fault) if fault.kind == Kind::Authentication => Ok(()),
-        read => read,
     }
 }
 

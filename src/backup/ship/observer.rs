@@ -12,7 +12,6 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::backup::marks::LATENCY;
-use crate::backup::snapshot::confirm_quorum;
 use crate::etcd_client::{Endpoint, Fault};
 use crate::pb::backuppb::Mark;
 use crate::pb::etcdserverpb::{ResponseHeader, StatusResponse};
@@ -135,7 +134,7 @@ impl Handle {
     async fn observe(self, endpoints: watch::Receiver<Endpoint>) {
         loop {
             let (began, endpoint) = (Instant::now(), endpoints.borrow().clone());
-            let quorum = confirm_quorum(&endpoint).await;
+            let quorum = endpoint.confirm_quorum().await;
             let status = endpoint.status().await;
             let time = Timestamp::now().as_millisecond();
             self.record(Look { began, status, quorum, era: 0 }, time);
