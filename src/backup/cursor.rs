@@ -14,7 +14,7 @@ use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
 use super::replica::Replica;
 use super::request::{is_compaction, is_replayed, is_v2_write};
 use super::snapshot::Fingerprint;
-use super::store::{Prefetch, Store};
+use super::store::{AHEAD, Prefetch, Store};
 use super::timeline::Target;
 use super::tools::Tools;
 use crate::data_dir::database;
@@ -22,9 +22,6 @@ use crate::etcd_client::endpoint::KeyHash;
 use crate::pb::backuppb::Mark;
 use crate::pb::backuppb::record::Content;
 use crate::pb::walpb::Entry;
-
-/// How much of the WAL is fetched ahead, in bytes as it is stored.
-pub(super) const AHEAD: u64 = 16 * 1024 * 1024;
 
 /// A database in the scratch directory. etcd runs on it from the first request on.
 pub(super) struct Database<'r> {
@@ -110,7 +107,7 @@ pub(crate) fn prefetch<'p>(
 ) -> Prefetch {
     // A part of unknown size is fetched alone.
     let size = |part: &Part| history.sizes.get(part).copied().unwrap_or(AHEAD);
-    Prefetch::start(store, parts.into_iter().map(|part| (part.name(history.directory()), size(part))), AHEAD)
+    Prefetch::start(store, parts.into_iter().map(|part| (part.name(history.directory()), size(part))))
 }
 
 /// Returns the parts with the entries from after a snapshot up to `last`.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use super::base::read_description;
 use super::catalog::Catalog;
-use super::cursor::{AHEAD, Cursor, Database, Wal, parts_until};
+use super::cursor::{Cursor, Database, Wal, parts_until};
 use super::druid::{self, ChangesError};
 use super::error::RecoveryError;
 use super::history::History;
@@ -15,7 +15,7 @@ use super::moment::Moment;
 use super::object::{Full, Part};
 use super::plan::{Plan, Refusal, has_deltas, outside, plan};
 use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
-use super::store::{Prefetch, Store, StoreError};
+use super::store::{AHEAD, Prefetch, Store, StoreError};
 use super::timeline::{Period, Target, Timeline, Unrecoverable};
 use super::tools::Tools;
 use crate::etcd::Minor;
@@ -204,12 +204,8 @@ impl Prepared {
         // The recovery has its own way with an object that can't be read.
         let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.description.etcd);
         let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
-        first.max(
-            read_part(store, directory, &part)
-                .await
-                .ok()
-                .and_then(|content| Minor::of_version(&content.header.etcd)),
-        )
+        let Ok(content) = read_part(store, directory, &part).await else { return first };
+        first.max(Minor::of_version(&content.header.etcd))
     }
 
     /// Recovers the moment in `scratch`, an empty directory.
@@ -390,7 +386,7 @@ async fn recover_of_druid(
     target: Target,
 ) -> Result<(Recovered, Period), RecoveryError> {
     let names = chain.changes.iter().map(|delta| delta.name.clone());
-    let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()), AHEAD);
+    let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
     let base = recovery.download(&chain.full.name).await?;
     let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
     let at = |time: Timestamp| Period { from: time, until: time };

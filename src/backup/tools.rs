@@ -105,7 +105,8 @@ impl Etcd {
 
     /// Returns an error with what it said last.
     pub fn failed(&self, what: &str) -> ToolsError {
-        etcd_failed(&self.log, what)
+        let said = std::fs::read_to_string(&self.log).unwrap_or_default();
+        ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
     }
 
     /// Ends it. What it has written is complete: its database can be read at any time.
@@ -113,12 +114,6 @@ impl Etcd {
         let killed = self.process.kill().await;
         killed.map_err(|error| self.failed(&error.to_string()))
     }
-}
-
-/// Returns an error with what an etcd wrote last to its log file.
-fn etcd_failed(log: &Path, what: &str) -> ToolsError {
-    let said = std::fs::read_to_string(log).unwrap_or_default();
-    ToolsError::Etcd { what: what.to_owned(), said: reason(&said) }
 }
 
 /// A member to create from a database.
@@ -162,8 +157,8 @@ impl Tools {
     /// Finds the programs in a list of directories as in `PATH`.
     pub async fn find(search: &OsStr) -> Result<Self, ToolsError> {
         let find = |name: &'static str| {
-            let paths = std::env::split_paths(search).map(|directory| directory.join(name));
-            paths.into_iter().find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
+            let mut paths = std::env::split_paths(search).map(|directory| directory.join(name));
+            paths.find(|path| path.is_file()).ok_or(ToolsError::Missing(name))
         };
         let (etcd, etcdutl) = (find("etcd")?, find("etcdutl")?);
         let said = output(command(&etcd).arg("--version"), &etcd).await?.1;

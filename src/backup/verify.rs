@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::base::read_description;
@@ -123,11 +124,8 @@ impl Verified {
             last.ok_or(Refusal::NoSnapshot(history.id))?;
         let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
         for gap in &unmarked {
-            if let Err(error) = recovery
-                .store
-                .create(&Label::Unmarked(*gap).name(recovery.cluster), [].as_slice().into())
-                .await
-            {
+            let name = Label::Unmarked(*gap).name(recovery.cluster);
+            if let Err(error) = recovery.store.create(&name, Bytes::new()).await {
                 tracing::warn!(%error, "backup list goes on showing a time that can't be recovered");
             }
         }

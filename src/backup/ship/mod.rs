@@ -194,6 +194,7 @@ impl Default for Options {
 }
 
 /// What a backup process keeps across interruptions.
+#[derive(Default)]
 pub(crate) struct Session {
     options: Options,
     observer: Observer,
@@ -216,21 +217,12 @@ pub async fn run(
     state: &watch::Sender<State>,
     stop: &CancellationToken,
 ) {
-    Session::new(Options::default()).run(connect, state, stop).await;
+    Session::default().run(connect, state, stop).await;
 }
 
 impl Session {
     pub(crate) fn new(options: Options) -> Self {
-        let observer = Observer::default();
-        Self {
-            options,
-            observer,
-            timeline: None,
-            gap_after: None,
-            started_over: None,
-            store_failed: false,
-            has_seen_v2: false,
-        }
+        Self { options, ..Self::default() }
     }
 
     /// Does what [`run`] describes.
@@ -279,7 +271,7 @@ impl Session {
 impl Shipper {
     /// Backs up until `stop` is cancelled, the credentials change, or something fails.
     pub async fn back_up(&self, stop: &CancellationToken) -> Result<(), ShipError> {
-        Session::new(Options::default()).back_up(self, stop).await
+        Session::default().back_up(self, stop).await
     }
 }
 

@@ -16,7 +16,9 @@ const RESUMES: u32 = 3;
 /// How much of a local file is read at once, in bytes.
 const PIECE: u64 = 1024 * 1024;
 /// Number of objects that are fetched at the same time.
-const AHEAD: usize = 128;
+const AT_ONCE: usize = 128;
+/// How much is fetched ahead, in bytes as it is stored.
+pub(crate) const AHEAD: u64 = 16 * 1024 * 1024;
 
 type Pieces = BoxStream<'static, object_store::Result<Bytes>>;
 
@@ -85,11 +87,7 @@ impl Store {
     /// Reads a small object.
     pub async fn read(&self, name: &str) -> Result<Bytes, StoreError> {
         let (_, pieces) = self.stream(name).await?;
-        let content = pieces.try_fold(BytesMut::new(), async |mut content, piece| {
-            content.extend_from_slice(&piece);
-            Ok(content)
-        });
-        content.await.map(BytesMut::freeze)
+        pieces.try_collect().await.map(BytesMut::freeze)
     }
 
     /// Reads an object piece by piece. Returns its size, too.
@@ -122,28 +120,22 @@ pub(crate) struct Prefetch {
     /// Names and sizes of the objects that aren't requested yet.
     later: VecDeque<(String, u64)>,
     requested: VecDeque<(u64, AbortOnDropHandle<Result<Bytes, StoreError>>)>,
-    /// How many bytes may be requested at a time.
-    budget: u64,
 }
 
 impl Prefetch {
     /// Starts to read objects with these names and sizes.
-    pub(crate) fn start(
-        store: &Store,
-        objects: impl IntoIterator<Item = (String, u64)>,
-        budget: u64,
-    ) -> Self {
+    pub(crate) fn start(store: &Store, objects: impl IntoIterator<Item = (String, u64)>) -> Self {
         let later = objects.into_iter().collect();
-        let mut prefetch = Self { store: store.clone(), later, requested: VecDeque::new(), budget };
+        let mut prefetch = Self { store: store.clone(), later, requested: VecDeque::new() };
         prefetch.request();
         prefetch
     }
 
     fn request(&mut self) {
         let mut used: u64 = self.requested.iter().map(|(size, _)| size).sum();
-        while self.requested.len() < AHEAD
+        while self.requested.len() < AT_ONCE
             && let Some((name, size)) =
-                self.later.pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= self.budget)
+                self.later.pop_front_if(|(_, size)| used == 0 || used.saturating_add(*size) <= AHEAD)
         {
             let store = self.store.clone();
             let task = tokio::spawn(async move { store.read(&name).await });

@@ -19,7 +19,7 @@ use object_store::local::LocalFileSystem;
 use object_store::path::Path as ObjectPath;
 use object_store::{ObjectStore, RetryConfig};
 
-pub(crate) use self::download::Prefetch;
+pub(crate) use self::download::{AHEAD, Prefetch};
 use self::providers::{azure, google, s3};
 pub use self::upload::Upload;
 use super::cipher::{CipherError, Keys, NoKey};
