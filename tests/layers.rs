@@ -1,4 +1,4 @@
-//! Tests that the modules depend on each other as the table in `src/lib.rs` says, and so in no cycle.
+//! Tests that the modules depend on each other as the table in `src/lib.rs` says, and that no files import each other in a cycle.
 
 #[cfg(test)]
 mod tests {
@@ -8,9 +8,122 @@ mod tests {
 
     use walkdir::WalkDir;
 
+    /// Modules whose files may still import each other in a cycle.
+    const EXEMPT: &[&str] = &["etcd", "rules", "controller::render"];
+
+    /// Modules that only tests use.
+    const FOR_TESTS: &[&str] = &["tests", "testing", "invariants", "sample", "simulation"];
+
+    /// The parts of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
+    type Parts = Vec<String>;
+
+    fn parts(path: &str) -> Parts {
+        path.split("::").map(str::to_owned).collect()
+    }
+
+    /// What a file names, apart from comments and tests.
+    #[derive(Default)]
+    struct File {
+        /// The paths that it imports or re-exports, by the names that they get.
+        uses: BTreeMap<String, Parts>,
+        /// All paths in it.
+        paths: Vec<Parts>,
+    }
+
+    impl File {
+        fn read(text: &str) -> Self {
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let mut lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
+            let mut file = Self::default();
+            while let Some(line) = lines.next() {
+                let restricted = line.strip_prefix("pub(").and_then(|rest| Some(rest.split_once(") ")?.1));
+                let line = restricted.or_else(|| line.strip_prefix("pub ")).unwrap_or(line);
+                if let Some(tree) = line.strip_prefix("use ") {
+                    let mut tree = tree.to_owned();
+                    while !tree.ends_with(';') {
+                        tree += lines.next().unwrap();
+                    }
+                    file.add_uses(&tree);
+                } else {
+                    let words = line.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
+                    file.paths.extend(words.filter(|word| word.contains("::")).map(parts));
+                }
+            }
+            file
+        }
+
+        /// Adds each path of a tree such as `a::{self, b::{c, d as e}};`.
+        fn add_uses(&mut self, tree: &str) {
+            let mut groups = Vec::new();
+            for piece in tree.split_inclusive(['{', '}', ',', ';']).map(str::trim) {
+                let (item, end) = piece.split_at(piece.len() - 1);
+                if end == "{" {
+                    groups.push(item);
+                } else if !item.is_empty() {
+                    let (item, alias) = item.split_once(" as ").map_or((item, None), |(a, b)| (a, Some(b)));
+                    let path = parts((groups.concat() + item).trim_end_matches("::self"));
+                    self.uses.insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
+                    self.paths.push(path);
+                }
+                if end == "}" {
+                    groups.pop();
+                }
+            }
+        }
+    }
+
+    /// The files of the library, by their modules.
+    struct Source(BTreeMap<Parts, File>);
+
+    impl Source {
+        fn read() -> Self {
+            let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+            let mut files = BTreeMap::new();
+            for file in WalkDir::new(&root).into_iter().map(Result::unwrap) {
+                let path = file.path().strip_prefix(&root).unwrap().to_str().unwrap();
+                let Some(path) = path.strip_suffix(".rs") else { continue };
+                let module = parts(&path.trim_end_matches("/mod").replace('/', "::"));
+                if !["lib", "main"].contains(&path) && !module.iter().any(|part| FOR_TESTS.contains(&&**part))
+                {
+                    files.insert(module, File::read(&fs::read_to_string(file.path()).unwrap()));
+                }
+            }
+            Self(files)
+        }
+
+        /// Returns the module that defines what a path names within `module`.
+        fn resolve(&self, module: &[String], path: &[String], follows_exports: bool) -> Parts {
+            let Some((first, rest)) = path.split_first() else { return module.to_vec() };
+            let child = [module, &path[..1]].concat();
+            let used = self.0.get(module).and_then(|file| file.uses.get(first));
+            match (first.as_str(), used) {
+                ("crate", _) => self.resolve(&[], rest, follows_exports),
+                ("self", _) => self.resolve(module, rest, follows_exports),
+                ("super", _) => self.resolve(&module[..module.len() - 1], rest, follows_exports),
+                _ if self.0.contains_key(&child) => self.resolve(&child, rest, follows_exports),
+                // A path such as `serde_json::json` or `walkdir::{self}` leaves the crate.
+                (_, Some(used)) if follows_exports && used[0] != *first => {
+                    self.resolve(module, &[used, rest].concat(), follows_exports)
+                }
+                _ => module.to_vec(),
+            }
+        }
+
+        /// Lists each file with each file that it imports from.
+        fn imports(&self, follows_exports: bool) -> BTreeSet<(&Parts, Parts)> {
+            let paths =
+                self.0.iter().flat_map(|(module, file)| file.paths.iter().map(move |path| (module, path)));
+            paths.map(|(module, path)| (module, self.resolve(module, path, follows_exports))).collect()
+        }
+    }
+
+    /// Returns the names in a cell of a table.
+    fn names(cell: &str) -> impl Iterator<Item = &str> {
+        cell.split('`').skip(1).step_by(2)
+    }
+
     /// Returns the rows of the table: each module, with those that it depends on.
     fn documented() -> Vec<(&'static str, BTreeSet<&'static str>)> {
-        let names = |cell: &'static str| cell.split('`').skip(1).step_by(2);
         let rows = include_str!("../src/lib.rs").lines().filter_map(|line| line.strip_prefix("//! |"));
         let row = |row: &'static str| {
             let cells: Vec<&str> = row.split('|').collect();
@@ -19,111 +132,15 @@ mod tests {
         rows.filter_map(row).collect()
     }
 
-    /// Returns the modules that each module names, apart from comments and tests.
-    fn used() -> BTreeMap<String, BTreeSet<String>> {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-        let mut used: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for file in WalkDir::new(&source).into_iter().map(Result::unwrap) {
-            let path = file.path().strip_prefix(&source).unwrap().to_str().unwrap();
-            let Some(path) = path.strip_suffix(".rs") else { continue };
-            let module = path.split('/').next().unwrap();
-            if ["lib", "main"].contains(&module) || path.split('/').any(|part| part == "tests") {
-                continue;
-            }
-            let text = fs::read_to_string(file.path()).unwrap();
-            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            let lines = code.lines().filter(|line| !line.trim_start().starts_with("//"));
-            let named = lines.flat_map(|line| line.split("crate::").skip(1)).map(|rest| {
-                rest.chars().take_while(|c| c.is_ascii_lowercase() || *c == '_').collect::<String>()
-            });
-            let others = named.filter(|other| other != module && other != "text");
-            used.entry(module.to_owned()).or_default().extend(others);
-        }
-        used
-    }
-
     #[test]
     fn modules_depend_on_those_that_the_table_names() {
-        let (rows, used) = (documented(), used());
-        assert_eq!(rows.len(), used.len(), "{:?}", used.keys());
+        let (rows, source) = (documented(), Source::read());
+        assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
+        let imports = source.imports(false);
         for (module, named) in rows.iter().filter(|(module, _)| *module != "cli") {
-            let found: BTreeSet<&str> = used[*module].iter().map(String::as_str).collect();
-            assert_eq!(&found, named, "{module}");
-        }
-    }
-
-    #[test]
-    fn parts_of_the_controller_import_only_those_above_them() {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/controller");
-        let rows = include_str!("../src/controller/mod.rs")
-            .lines()
-            .filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
-        let order: Vec<&str> = rows.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
-        let mut upward = Vec::new();
-        for file in WalkDir::new(&root).into_iter().map(Result::unwrap) {
-            let Some(path) = file.path().strip_prefix(&root).unwrap().to_str().unwrap().strip_suffix(".rs")
-            else {
-                continue;
-            };
-            let parts: Vec<&str> = path.split('/').filter(|part| *part != "mod").collect();
-            if parts.is_empty() || parts.contains(&"tests") || parts == ["sample"] {
-                continue;
-            }
-            let allowed = &order[..=order.iter().position(|module| *module == parts[0]).expect(path)];
-            let text = fs::read_to_string(file.path()).unwrap();
-            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-            let code = code.replace(&"super::".repeat(parts.len()), "crate::controller::");
-            let named = code
-                .split("crate::controller::")
-                .skip(1)
-                .filter_map(|rest| rest.split([':', ';', ')']).next());
-            upward.extend(
-                named.filter(|module| !allowed.contains(module)).map(|module| format!("{path}: {module}")),
-            );
-        }
-        assert!(upward.is_empty(), "{upward:#?}");
-    }
-
-    /// Returns the parts of a module that each of its parts imports.
-    fn imports_within(module: &str) -> BTreeMap<String, BTreeSet<String>> {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src").join(module);
-        let own = format!("crate::{module}::");
-        let mut imports: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-        for file in
-            WalkDir::new(&root).into_iter().map(Result::unwrap).filter(|file| file.file_type().is_file())
-        {
-            let path = file.path().strip_prefix(&root).unwrap().to_str().unwrap().trim_end_matches(".rs");
-            let parts: Vec<&str> = path.split('/').filter(|part| *part != "mod").collect();
-            if parts.last().is_none_or(|last| ["tests", "testing", "invariants"].contains(last)) {
-                continue;
-            }
-            let text = fs::read_to_string(file.path()).unwrap();
-            let code = text
-                .split("#[cfg(test)]\nmod tests {")
-                .next()
-                .unwrap()
-                .replace(&"super::".repeat(parts.len()), &own);
-            let named = code.split(&own).skip(1).filter_map(|rest| rest.split([':', ';', ')']).next());
-            imports
-                .entry(parts[0].to_owned())
-                .or_default()
-                .extend(named.filter(|part| *part != parts[0]).map(str::to_owned));
-        }
-        imports
-    }
-
-    #[test]
-    fn parts_of_agent_and_backup_import_in_no_cycle() {
-        for module in ["agent", "backup"] {
-            let mut left = imports_within(module);
-            assert!(left.values().flatten().count() > 20);
-            while let Some(leaf) =
-                left.iter().find(|(_, named)| named.iter().all(|part| !left.contains_key(part)))
-            {
-                let name = leaf.0.clone();
-                left.remove(&name);
-            }
-            assert!(left.is_empty(), "{module}: {left:#?}");
+            let used = imports.iter().filter(|(from, _)| from[0] == *module).filter_map(|(_, to)| to.first());
+            let found = used.map(String::as_str).filter(|other| other != module && *other != "text");
+            assert_eq!(&found.collect::<BTreeSet<_>>(), named, "{module}");
         }
     }
 
@@ -134,5 +151,63 @@ mod tests {
             assert!(named.is_subset(&above), "{module} depends on {:?}", named.difference(&above));
             above.insert(module);
         }
+    }
+
+    #[test]
+    fn parts_of_the_controller_import_only_those_above_them() {
+        let rows = include_str!("../src/controller/mod.rs").lines();
+        let cells = rows.filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
+        let order: Vec<&str> = cells.flat_map(names).collect();
+        let rank = |module: &[String]| match module {
+            [top, part, ..] if top == "controller" => {
+                Some(order.iter().position(|name| name == part).expect(part))
+            }
+            _ => None,
+        };
+        let source = Source::read();
+        let mut upward = source.imports(true);
+        upward.retain(|(from, to)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
+        assert!(upward.is_empty(), "{upward:?}");
+    }
+
+    /// A directory counts as one with all that is in it, so a cycle that passes through it is found too. Imports between a
+    /// module and its own parts don't count: `mod.rs` has what its parts share, and it puts them together.
+    #[test]
+    fn no_files_import_each_other_in_a_cycle() {
+        let source = Source::read();
+        let mut left = BTreeMap::new();
+        for (from, to) in source.imports(true) {
+            let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else { continue };
+            let parent = from[..shared].join("::") + "::";
+            if !EXEMPT.iter().any(|exempt| parent.starts_with(&format!("{exempt}::"))) {
+                let import = format!("{} imports {}", from.join("::"), to.join("::"));
+                left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
+            }
+        }
+        assert!(left.len() > 1000, "only {} imports were found", left.len());
+        // An import is in no cycle if nothing leads to it, or nothing leads on from it.
+        loop {
+            let (importing, imported): (BTreeSet<_>, BTreeSet<_>) = left.keys().cloned().unzip();
+            let before = left.len();
+            left.retain(|(from, to), _| imported.contains(from) && importing.contains(to));
+            if left.len() == before {
+                break;
+            }
+        }
+        assert!(left.is_empty(), "{:#?}", left.values());
+    }
+
+    #[test]
+    fn imports_are_followed_through_groups_and_exports() {
+        let files = [
+            ("a", "mod b;\npub(crate) use self::b::B as Renamed;"),
+            ("a::b", "use serde_json::{self, json};\nfn f() { super::super::c::d::f(); }"),
+            ("c", "// crate::a::f()\n#[cfg(test)]\nmod tests {\nuse crate::a::f;"),
+            ("c::d", "use crate::{\n    a::{Renamed},\n    c::{self},\n};"),
+        ];
+        let source = Source(files.map(|(module, text)| (parts(module), File::read(text))).into());
+        let imports = source.imports(true).into_iter().filter(|(from, to)| *from != to);
+        let imports: Vec<String> = imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();
+        assert_eq!(imports, ["a ab", "ab cd", "cd ab", "cd c"]);
     }
 }

@@ -8,8 +8,9 @@ use super::manifest::Manifests;
 use super::mutate::{Mutation, mutate};
 use super::policy::{Audited, Enforcement, Options, Policy};
 use super::review::{NoReview, Request};
-use super::stored::{find_other_backups, look_up, validate_scale};
+use super::stored::{look_up, validate_scale};
 use crate::audit::{Decision, Record, Stage, User};
+use crate::etcd::Operator;
 use crate::rules::{self, Findings, NOT_VALIDATED, Settings, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
 use std::cell::OnceCell;
@@ -366,4 +367,15 @@ impl About<'_> {
             user: logged(&self.user.name),
         }
     }
+}
+
+/// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
+/// warning if etcd-druid would confuse them with those of one nearby.
+fn find_other_backups(new: &mut View<'_>, old: Option<&View<'_>>, policy: &Policy<'_>) -> Option<Warning> {
+    let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
+    new.backup_place_of = stored.with_backups_at(&place, own);
+    if policy.settings.operator() == Operator::Warden {
+        return None;
+    }
+    stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))
 }

@@ -4,12 +4,10 @@ use std::fmt::Debug;
 use std::sync::Arc;
 
 use super::case::Change;
-use super::policy::Policy;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
-use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{self, Findings, Request, View, Violation, Warning};
+use crate::rules::{Findings, Request, View, Violation};
 
 /// The field that a Scale changes.
 const REPLICAS: &str = "spec.replicas";
@@ -49,21 +47,6 @@ pub enum Lookup {
     Found(Arc<str>),
     /// The Etcd isn't known yet, and why.
     NotYet(String),
-}
-
-/// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
-/// warning if etcd-druid would confuse them with those of one nearby.
-pub(super) fn find_other_backups(
-    new: &mut View<'_>,
-    old: Option<&View<'_>>,
-    policy: &Policy<'_>,
-) -> Option<Warning> {
-    let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
-    new.backup_place_of = stored.with_backups_at(&place, own);
-    if policy.settings.operator() == Operator::Warden {
-        return None;
-    }
-    stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))
 }
 
 /// Validates the update of a Scale as an update of the stored Etcd in which only `spec.replicas` changes. Returns an

@@ -6,7 +6,7 @@ use tokio::time::{Instant, timeout};
 
 use super::report::api::ApiServer;
 use crate::etcd_client::Endpoint;
-use crate::member::users::Logins;
+use crate::member::security::Logins;
 
 /// A rejected password is tried again after this time: its Secret may have been changed back before the controller noticed.
 const RETRY: Duration = Duration::from_mins(1);

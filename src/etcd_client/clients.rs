@@ -8,21 +8,8 @@ use arc_swap::ArcSwapOption;
 use zeroize::Zeroizing;
 
 use super::login::{Login, TokenKey, User};
-use super::tls::Files;
+use super::tls::Trust;
 use super::{Endpoint, Fault};
-
-/// Which certificate a client accepts at an `https` URL.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Trust<'a> {
-    /// None.
-    Nobody,
-    /// One of these CAs. With a name, it must be valid for that instead of the URL's host.
-    Authorities(&'a Files, Option<&'a str>),
-    /// Any: members with etcd's automatic TLS sign their own.
-    Anybody,
-    /// Any, and the client shows its own certificate.
-    Unverified(&'a Files),
-}
 
 /// Creates clients. Its clones share their logins.
 #[derive(Clone, Debug, Default)]

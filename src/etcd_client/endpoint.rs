@@ -18,7 +18,7 @@ use crate::etcd::Release;
 use crate::etcd_client::fault::NO_USER;
 use crate::etcd_client::login::{Login, TokenKey};
 use crate::etcd_client::tls::{AnyCertificate, Files};
-use crate::etcd_client::{Clients, Fault, Kind, Trust};
+use crate::etcd_client::{Fault, Kind, Trust};
 use crate::pb::etcdserverpb::auth_client::AuthClient;
 use crate::pb::etcdserverpb::cluster_client::ClusterClient;
 use crate::pb::etcdserverpb::kv_client::KvClient;
@@ -102,11 +102,7 @@ impl Endpoint {
     /// Creates a client that connects with its first request. With `name`, the server's certificate must be valid for
     /// that name instead of the URL's host.
     pub fn new(url: &str, tls: Option<&Files>, name: Option<&str>) -> Result<Self, Fault> {
-        Clients::default().connect(
-            url,
-            tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)),
-            false,
-        )
+        Self::connect(url, tls.map_or(Trust::Nobody, |files| Trust::Authorities(files, name)), None, None)
     }
 
     pub(super) fn connect(

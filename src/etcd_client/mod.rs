@@ -21,7 +21,8 @@ pub mod tls;
 mod users;
 pub(crate) mod watch;
 
-pub(crate) use clients::{Clients, Trust};
+pub(crate) use clients::Clients;
 pub use endpoint::{Endpoint, List};
 pub use fault::{Fault, Kind};
 pub(crate) use login::User;
+pub(crate) use tls::Trust;

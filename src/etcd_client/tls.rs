@@ -85,6 +85,19 @@ impl Files {
     }
 }
 
+/// Which certificate a client accepts at an `https` URL.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Trust<'a> {
+    /// None.
+    Nobody,
+    /// One of these CAs. With a name, it must be valid for that instead of the URL's host.
+    Authorities(&'a Files, Option<&'a str>),
+    /// Any: members with etcd's automatic TLS sign their own.
+    Anybody,
+    /// Any, and the client shows its own certificate.
+    Unverified(&'a Files),
+}
+
 /// Accepts what a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
 #[derive(Debug)]
 pub(crate) struct Trusted {

@@ -1,7 +1,7 @@
 //! The fields of single kinds that decide whether an object can safely return. The numbers are those of Kubernetes' `generated.proto`.
 
 use super::encoding::Node;
-use super::object::{CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES};
+use super::names::{CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES};
 
 /// What matters of an object, next to its metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

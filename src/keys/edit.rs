@@ -4,9 +4,8 @@ use jiff::Timestamp;
 
 use super::encoding::Replacement::{Encoded, Nothing, Number};
 use super::encoding::{Field, Node, Replacement};
-use super::object::{
-    CLAIMS, METADATA, NAMESPACES, NODES, OWNERS, Object, PROTOBUF, RAW, SERVICES, STATUS, VOLUMES, unwrap,
-};
+use super::names::{CLAIMS, METADATA, NAMESPACES, NODES, OWNERS, SERVICES, STATUS, VOLUMES};
+use super::object::{Object, PROTOBUF, RAW, unwrap};
 
 const GENERATION: Field = (7, "generation");
 const MANAGED_FIELDS: Field = (17, "managedFields");

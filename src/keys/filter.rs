@@ -2,7 +2,8 @@
 
 use super::details::Details;
 use super::kinds::{is_built_in, split};
-use super::object::{NAMESPACES, Object};
+use super::names::NAMESPACES;
+use super::object::Object;
 use super::state::{Keys, Version};
 
 /// Selects the keys that meet all of its conditions. An empty list is no condition.

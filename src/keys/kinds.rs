@@ -1,6 +1,7 @@
 //! The names by which kubectl knows a kind.
 
-use super::object::{CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, Object, SERVICES, VOLUMES};
+use super::names::{CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, SERVICES, VOLUMES};
+use super::object::Object;
 
 /// Built-in resources as their keys name them, with their short names, categories and irregular names.
 const BUILT_IN: &[(&str, &[&str])] = &[

@@ -3,6 +3,7 @@
 //! | file | contents | pure |
 //! |---|---|---|
 //! | `encoding` | reads and replaces fields in protobuf and JSON, without a schema | yes |
+//! | `names` | the names of resources in keys, and the fields that all objects have | yes |
 //! | `object`, `details` | what the key and the value of a Kubernetes object say | yes |
 //! | `kinds` | the names by which kubectl knows a kind | yes |
 //! | `edit` | the changes that an undo makes to a stored object | yes |
@@ -24,6 +25,7 @@ pub(crate) mod filter;
 mod fuzz;
 mod kinds;
 pub(crate) mod live;
+mod names;
 pub(crate) mod object;
 pub(crate) mod plan;
 pub(crate) mod state;

@@ -2,6 +2,7 @@
 
 use super::details::Details;
 use super::encoding::{Field, Node};
+use super::names::{DEFINITIONS, METADATA, NAMESPACES, OWNERS, SERVICES};
 
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,22 +40,9 @@ pub(super) struct Owner {
     pub(super) is_controller: bool,
 }
 
-pub(super) const NAMESPACES: &str = "namespaces";
-pub(super) const NODES: &str = "minions";
-pub(super) const SERVICES: &str = "services/specs";
-pub(super) const ENDPOINTS: &str = "services/endpoints";
-pub(super) const ADDRESSES: &str = "ipaddresses";
-pub(super) const VOLUMES: &str = "persistentvolumes";
-pub(super) const CLAIMS: &str = "persistentvolumeclaims";
-pub(super) const REPLICA_SETS: &str = "replicasets";
-pub(super) const DEFINITIONS: &str = "apiextensions.k8s.io/customresourcedefinitions";
-
 /// The start of a value in protobuf. A `runtime.Unknown` follows, which has the object in its field `RAW`.
 pub(super) const PROTOBUF: &[u8] = b"k8s\0";
 pub(super) const RAW: Field = (2, "raw");
-pub(super) const METADATA: Field = (1, "metadata");
-pub(super) const OWNERS: Field = (13, "ownerReferences");
-pub(super) const STATUS: Field = (3, "status");
 
 /// Returns the object in a value.
 pub(super) fn unwrap(value: &[u8]) -> Node<'_> {

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::path::Path;
 
-use super::object::{NAMESPACES, REPLICA_SETS};
+use super::names::{NAMESPACES, REPLICA_SETS};
 use super::state::{Keys, KeysError, Reader, State, Version};
 use crate::data_dir::database;
 

@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::edit::{as_update, scheduled_at, without_owners};
 use super::live::Running;
-use super::object::NAMESPACES;
+use super::names::NAMESPACES;
 use super::plan::{Need, Plan, Role, Step, Verdict};
 use super::state::{Keys, KeysError, Values, Version};
 use crate::etcd_client::kv::{Condition, KeyValue, Write};

@@ -7,8 +7,8 @@ use std::time::Duration;
 use kube::{Client, Config};
 
 use super::causes;
-use super::proxy::FORMS;
-use super::{kubeconfig, oidc};
+use super::kubeconfig::{self, ConnectError};
+use super::oidc;
 use crate::crypto::with_any_version;
 
 /// Where the kubelet mounts the service account token.
@@ -28,46 +28,6 @@ pub struct Cluster {
     pub address: String,
     /// The user of the pod's own token; `None` with a kubeconfig, which doesn't show the user.
     pub user: Option<String>,
-}
-
-/// Why there is no client. Every message says what to do.
-#[derive(Debug, thiserror::Error)]
-pub enum ConnectError {
-    /// The kubeconfig can't be used.
-    #[error("can't use the kubeconfig {path}: {cause}: correct it, or give another with --kubeconfig", path = .path.display())]
-    Kubeconfig {
-        /// The file.
-        path: PathBuf,
-        /// What is wrong with it.
-        cause: String,
-    },
-    /// None of the kubeconfigs in `KUBECONFIG` exists.
-    #[error(
-        "can't use the kubeconfig {files}, which KUBECONFIG names: {cause}: correct KUBECONFIG, or give --kubeconfig"
-    )]
-    Named {
-        /// The files.
-        files: String,
-        /// Why the first file can't be read.
-        cause: String,
-    },
-    /// The cluster's `proxy-url` is invalid. The message omits it, since it can contain a password.
-    #[error("the kubeconfig {path} has an invalid proxy-url: {FORMS}", path = .path.display())]
-    Proxy {
-        /// The file.
-        path: PathBuf,
-    },
-    /// A service account token is mounted, but the pod's other settings for the API server are missing.
-    #[error(
-        "a service account token is mounted, but the API server can't be found: {0}: give --kubeconfig, or set automountServiceAccountToken: false to run without a cluster"
-    )]
-    InCluster(String),
-    /// There is no kubeconfig in the default places.
-    #[error("no cluster is named: give --kubeconfig, or set KUBECONFIG; there is no ~/.kube/config")]
-    NoCluster,
-    /// The client can't be created.
-    #[error("can't make a client for the API server: {0}")]
-    Client(String),
 }
 
 /// Whether a service account token is mounted.

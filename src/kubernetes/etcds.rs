@@ -2,7 +2,7 @@
 //!
 //! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use kube::runtime::watcher::Event;
@@ -10,7 +10,6 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
-use super::findings::Counts;
 use super::watched::Watched;
 use crate::admission::{Asked, Lookup, Neighbours, Scanner, Stored};
 use crate::etcd::{BackupPlace, BackupPlaces};
@@ -125,6 +124,15 @@ impl Entry {
     fn bytes(&self) -> usize {
         self.json.as_deref().map_or(0, str::len) + self.broken.as_deref().map_or(0, size_of_val)
     }
+}
+
+/// Numbers of stored Etcds.
+#[derive(Debug, Default)]
+pub(super) struct Counts {
+    /// Those that break a rule, or get a warning.
+    pub(super) by_rule: BTreeMap<(&'static str, Level), i64>,
+    /// Those that are too large, or too many, to be checked.
+    pub(super) unchecked: i64,
 }
 
 impl Etcds {

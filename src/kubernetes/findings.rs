@@ -1,6 +1,5 @@
 //! The gauges of the stored Etcds that break each rule. They are counted from the cache when Prometheus asks.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -10,16 +9,6 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 
 use super::etcds::Etcds;
-use crate::rules::Level;
-
-/// Numbers of stored Etcds.
-#[derive(Debug, Default)]
-pub(super) struct Counts {
-    /// Those that break a rule, or get a warning.
-    pub(super) by_rule: BTreeMap<(&'static str, Level), i64>,
-    /// Those that are too large, or too many, to be checked.
-    pub(super) unchecked: i64,
-}
 
 /// Exports the counts. There are no series before the Etcds are listed, since a zero would say that all is well.
 #[derive(Debug)]

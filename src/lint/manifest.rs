@@ -1,12 +1,13 @@
 //! Validates an Etcd in a manifest as a cluster would.
 
+use super::select::described;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::{mutate, validate_write};
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::Operator;
 use crate::etcd::crd::{self, TYPE_RULE};
-use crate::etcd::{BackupPlace, BackupPlaces, Etcd, KIND};
+use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
 use crate::manifest::Part;
 use crate::rules::{self, Findings, Settings, Verdict, View, Violation, bare_keys, overlapping_prefix};
 use serde_json::Value;
@@ -220,19 +221,6 @@ fn detail<'m>(message: &'m str, value: &str) -> &'m str {
 
 /// The help for a value that should be a string.
 const WRITE_A_STRING: &str = "write a string";
-
-/// Describes an object, such as `Etcd prod/main`. `namespace` is its namespace if it names none.
-pub(super) fn described(part: Part<'_>, namespace: Option<&str>) -> String {
-    let metadata = part.field("metadata");
-    let text = |field| metadata.and_then(|metadata| metadata.field(field)).and_then(|field| field.text());
-    let name = text("name").map(str::to_owned);
-    let name = name.or_else(|| text("generateName").map(|name| format!("{name}…")));
-    match (text("namespace").or(namespace), name) {
-        (Some(namespace), Some(name)) => format!("{KIND} {namespace}/{name}"),
-        (None, Some(name)) => format!("{KIND} {name}"),
-        (_, None) => format!("{KIND} without a name"),
-    }
-}
 
 #[cfg(test)]
 mod tests {

@@ -278,7 +278,7 @@ impl<'l> Run<'l> {
         let own = fields::unknown(part).into_iter();
         let own = own.chain(own::duplicate_keys(document, part, source));
         let own = own.chain(own::replaced_bytes(document, part));
-        let object = Some(manifest::described(part, self.lint.namespace.as_deref()));
+        let object = Some(select::described(part, self.lint.namespace.as_deref()));
         found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
         advice::merge_mistyped(&mut found);
         advice::merge_variables(&mut found);

@@ -1,9 +1,8 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
-use super::manifest::described;
 use super::placeholder;
+use super::select::described;
 use super::select::{Foreign, narrow};
-use super::stored::Ambiguous;
 use crate::diagnostics::{Finding, Level, Sentence, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
@@ -296,6 +295,15 @@ fn no_text(part: Part<'_>, field: &str, object: &str) -> String {
         Some(Value::Null | Value::String(_)) => "empty",
     };
     format!("{field} of {object} is {what}, where a text should be: it isn't validated")
+}
+
+/// Why it isn't clear which object a manifest replaces.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Ambiguous<'s> {
+    /// It has no namespace, and its name fits several stored objects. Contains their namespaces, sorted.
+    Namespaces(Vec<&'s str>),
+    /// It may have moved from one of these files.
+    Files(&'s [String]),
 }
 
 /// Reports that a manifest may replace one of several stored objects.

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use super::manifest::described;
+use super::select::described;
 use super::select::{self, Subject};
 use super::stored::{Key, Stored, hiding_placeholder, key, shown};
 use super::{Counts, Lint, Linted, own};

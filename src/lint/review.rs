@@ -1,6 +1,6 @@
 //! Validates an AdmissionReview as the server would.
 
-use super::manifest::described;
+use super::select::described;
 use super::{Lint, Validated};
 use crate::admission::check_review;
 use crate::diagnostics::{Finding, Level, Sentence};

@@ -185,3 +185,16 @@ fn listed<'d>(part: Part<'d>, kind: Option<&str>) -> Option<Part<'d>> {
     let is_meant = kind.is_none_or(|kind| kind.eq_ignore_ascii_case("List"));
     part.field("items").filter(|items| is_meant && items.is_list())
 }
+
+/// Describes an object, such as `Etcd prod/main`. `namespace` is its namespace if it names none.
+pub(super) fn described(part: Part<'_>, namespace: Option<&str>) -> String {
+    let metadata = part.field("metadata");
+    let text = |field| metadata.and_then(|metadata| metadata.field(field)).and_then(|field| field.text());
+    let name = text("name").map(str::to_owned);
+    let name = name.or_else(|| text("generateName").map(|name| format!("{name}…")));
+    match (text("namespace").or(namespace), name) {
+        (Some(namespace), Some(name)) => format!("{KIND} {namespace}/{name}"),
+        (None, Some(name)) => format!("{KIND} {name}"),
+        (_, None) => format!("{KIND} without a name"),
+    }
+}

@@ -1,5 +1,6 @@
 //! Finds the stored objects that manifests replace.
 
+use super::own::Ambiguous;
 use super::placeholder::{self, may_equal};
 use super::select::{self, Manifest, Subject};
 use super::{Counts, Lint, Linted, own};
@@ -25,15 +26,6 @@ pub struct Stored {
     namespaces: OnceLock<HashMap<String, Vec<String>>>,
     /// The keys with a placeholder, from the first lookup on.
     unknown: OnceLock<Vec<Key>>,
-}
-
-/// Why it isn't clear which object a manifest replaces.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Ambiguous<'s> {
-    /// It has no namespace, and its name fits several stored objects. Contains their namespaces, sorted.
-    Namespaces(Vec<&'s str>),
-    /// It may have moved from one of these files.
-    Files(&'s [String]),
 }
 
 impl Stored {

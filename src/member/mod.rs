@@ -40,12 +40,12 @@ pub use report::{
     Waiting,
 };
 pub use requests::{
-    Action, ActionRequest, BootstrapPermit, EvictionRequest, RemovalRequest, RestoreRequest, SnapshotRequest,
-    Task, TaskRequest,
+    Action, ActionRequest, BootstrapPermit, EvictionRequest, Preparation, RemovalRequest, RestoreRequest,
+    SnapshotRequest, Task, TaskRequest,
 };
 pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};
-pub use succession::{FORMER_CLUSTERS, LastEntry, Preparation};
+pub use succession::{FORMER_CLUSTERS, LastEntry};
 pub use usage::Usage;
 
 /// Returns how many votes are a quorum of this many voters.

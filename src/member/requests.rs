@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::PasswordRef;
-use crate::member::succession::Preparation;
 
 /// Allows a pod to bootstrap a cluster. Each attempt has one permit. The controller grants it to all pods, and each pod
 /// uses it once.
@@ -233,6 +232,17 @@ pub struct SnapshotRequest {
     pub occasion: String,
     /// Whether it is a full one. Otherwise, the process uploads the changes that the store doesn't contain yet.
     pub full: bool,
+}
+
+/// Asks a member to create the data of a new cluster, next to its own. It runs on them once that cluster is recorded.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Preparation {
+    /// The new cluster, which has this member alone. Its keys come from the backup in it, if there is one.
+    pub permit: BootstrapPermit,
+    /// Otherwise they come from what the volume has of this cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<ClusterId>,
 }
 
 #[cfg(test)]

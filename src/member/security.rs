@@ -4,7 +4,6 @@ use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
 use super::format::{decode, known};
-use super::users::Logins;
 
 /// etcd's user and role with all permissions.
 pub(crate) const ROOT: &str = "root";
@@ -99,6 +98,19 @@ impl SecurityReport {
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
+}
+
+/// What an agent has found when it logged in with each password.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Logins {
+    /// That of the wanted users. It is empty before the first check.
+    pub(crate) revision: String,
+    /// etcd's count of the changes to users and roles.
+    pub(crate) auth_revision: u64,
+    /// The first user that etcd has rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) rejected: Option<String>,
 }
 
 #[cfg(test)]

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
-
 use crate::member::id::ClusterId;
-use crate::member::requests::BootstrapPermit;
 
 /// Key in the cluster's record, with the ids of the clusters that it has succeeded. Members set the data of these aside.
 pub const FORMER_CLUSTERS: &str = "former-cluster-ids";
@@ -21,17 +18,6 @@ pub(crate) fn write_former(clusters: impl Iterator<Item = ClusterId>) -> String 
 pub(crate) fn read_former(data: Option<&BTreeMap<String, String>>) -> Vec<ClusterId> {
     let text = data.and_then(|data| data.get(FORMER_CLUSTERS)).map_or("", String::as_str);
     text.split_whitespace().filter_map(|id| id.parse().ok()).collect()
-}
-
-/// Asks a member to create the data of a new cluster, next to its own. It runs on them once that cluster is recorded.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Preparation {
-    /// The new cluster, which has this member alone. Its keys come from the backup in it, if there is one.
-    pub permit: BootstrapPermit,
-    /// Otherwise they come from what the volume has of this cluster.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub from: Option<ClusterId>,
 }
 
 /// The last entry of a log. By raft's rule, the greater one belongs to the newer log. Its text is the result of a task.

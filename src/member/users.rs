@@ -1,4 +1,4 @@
-//! Defines the users that a cluster is to have, and the result of logging in as them.
+//! Defines the users that a cluster is to have.
 
 use serde::{Deserialize, Serialize};
 
@@ -36,17 +36,4 @@ impl Users {
             .into_iter()
             .chain(self.declared.iter().map(|user| (user.name.as_str(), &user.password)))
     }
-}
-
-/// What an agent has found when it logged in with each password.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, rename_all = "camelCase")]
-pub(crate) struct Logins {
-    /// That of the [`Users`]. It is empty before the first check.
-    pub(crate) revision: String,
-    /// etcd's count of the changes to users and roles.
-    pub(crate) auth_revision: u64,
-    /// The first user that etcd has rejected.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) rejected: Option<String>,
 }

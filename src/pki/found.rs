@@ -11,8 +11,8 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
+use super::files::{CertsError, Done, Files, foreign, read, write};
 use super::issue::{self, CA_LIFE, CA_NAME, SERVER_LIFE, SERVER_NAME};
-use super::store::{CertsError, Done, Files, foreign, read, write};
 use super::{Validity, inspect, validity};
 
 /// The four existing files, once it is known that etcd-warden made them.

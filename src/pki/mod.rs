@@ -3,7 +3,8 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `issue` | creates keys and certificates |
-//! | `store` | reads, checks and writes the four files of a directory |
+//! | `files` | reads and writes the four files of a directory |
+//! | `store` | makes sure that they exist and are valid |
 //! | `found` | checks existing files: whether etcd-warden made them, and whether to renew them |
 //! | `inspect` | reads validity and names from a certificate |
 //! | `check` | whether a member can use a certificate |
@@ -12,12 +13,14 @@
 
 pub(crate) mod check;
 pub(crate) mod cluster;
+mod files;
 mod found;
 mod inspect;
 mod issue;
 pub mod managed;
 mod store;
 
+pub use files::{CertsError, Done, Files};
 pub use inspect::{Validity, names, validity};
 pub(crate) use inspect::{is_automatic, issuer};
-pub use store::{CertsError, Done, Files, ensure};
+pub use store::ensure;

@@ -3,7 +3,6 @@
 
 use serde_json::Value;
 
-use super::hibernation::pods_to_stop;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
@@ -95,7 +94,7 @@ fn is_late(observed: &Derived, task: &OpsTask) -> bool {
 impl Change {
     fn of(observed: &Derived, set: &Value) -> Option<Self> {
         if observed.etcd.spec.replicas == 0 {
-            let last = pods_to_stop(observed)? - 1;
+            let last = observed.pods_to_stop()? - 1;
             // Members that are about to leave would be wanted again.
             return observed.config()?.wants(last).then_some(Self::Hibernation);
         }

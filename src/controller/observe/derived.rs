@@ -2,7 +2,8 @@
 
 use std::ops::Deref;
 
-use super::inputs::{Inputs, LiveObject, SEE_STATUS};
+use super::inputs::{Inputs, SEE_STATUS};
+use super::object::LiveObject;
 use super::pod::Pod;
 use super::source_set::SourceSet;
 use super::succession::Succession;

@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::autoscaling::v1::ScaleSpec;
-use kube::core::{DynamicObject, TypeMeta};
-use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::claim::Claim;
 use super::node::Placement;
+use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
 use super::related_etcd::RelatedEtcd;
@@ -20,7 +18,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{BELONGS_TO, Installation, annotation, current_revision};
+use crate::controller::render::{Installation, annotation, current_revision};
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
@@ -28,21 +26,6 @@ use crate::member::{ClusterRecord, Config, MemberId, SeenStarts};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
-
-/// An object that exists in the API server.
-#[derive(Clone, Debug, PartialEq)]
-pub struct LiveObject {
-    /// Its kind.
-    pub kind: Kind,
-    /// Its name.
-    pub name: String,
-    /// Its UID.
-    pub uid: String,
-    /// Whether it is being deleted.
-    pub is_terminating: bool,
-    /// The whole object.
-    pub object: Value,
-}
 
 /// All that a decision depends on: what the API server has about an Etcd, what the administrator has set, and what became of the
 /// last writes.
@@ -210,6 +193,17 @@ impl Inputs {
         self.object(Kind::StatefulSet, &self.etcd.name).filter(|set| set.belongs_to(&self.etcd.uid))
     }
 
+    /// Returns how many pods are kept, although `spec.replicas` is 0 and no operation needs them.
+    pub(in crate::controller) fn pods_to_stop(&self) -> Option<u32> {
+        let is_held = self.succession().and_then(|succession| succession.pods(&self.etcd)).is_some();
+        if self.etcd.spec.replicas > 0 || is_held {
+            return None;
+        }
+        // While the StatefulSet is renewed, its pods run without it.
+        let orphans = || self.pods.iter().filter(|pod| !pod.is_terminating).map(|pod| pod.ordinal + 1).max();
+        self.stateful_set().map_or_else(orphans, |set| Some(set.kept_pods())).filter(|pods| *pods > 0)
+    }
+
     /// Whether the status lists the member of a pod.
     pub(in crate::controller) fn lists(&self, pod: &Pod) -> bool {
         let name = self.etcd.member(pod.ordinal);
@@ -256,37 +250,5 @@ impl Inputs {
             (None, Some(source)) => source.members.len(),
             (None, None) => 0,
         }
-    }
-}
-
-impl LiveObject {
-    pub(in crate::controller) fn read(kind: Kind, object: DynamicObject) -> Self {
-        // The objects in a list don't name their kind.
-        let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
-        let object = DynamicObject { types: Some(types), ..object };
-        Self {
-            kind,
-            name: object.metadata.name.clone().unwrap_or_default(),
-            uid: object.metadata.uid.clone().unwrap_or_default(),
-            is_terminating: object.metadata.deletion_timestamp.is_some(),
-            // What was read can be written.
-            object: serde_json::to_value(object).unwrap_or_default(),
-        }
-    }
-
-    /// Returns `spec.replicas` of a StatefulSet.
-    pub(in crate::controller) fn replicas(&self) -> Option<u32> {
-        // Unlike the whole spec, the part that a Scale has is quick to read.
-        ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
-    }
-
-    /// Returns how many pods a StatefulSet keeps. It is about to delete the others.
-    pub(in crate::controller) fn kept_pods(&self) -> u32 {
-        self.replicas().filter(|_| !self.is_terminating).unwrap_or_default()
-    }
-
-    /// Whether it was created for the Etcd with this UID.
-    pub fn belongs_to(&self, uid: &str) -> bool {
-        annotation(&self.object, BELONGS_TO) == Some(uid)
     }
 }

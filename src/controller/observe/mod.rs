@@ -9,6 +9,7 @@
 //! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
 //! | `resize` | whether a pod can get its CPU and memory while it runs |
+//! | `object` | an object of any kind |
 //! | `misfit` | which PVCs have another class or size than the spec wants |
 //! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
@@ -22,6 +23,7 @@ mod join;
 pub(super) mod membership;
 mod misfit;
 pub(super) mod node;
+mod object;
 mod observed;
 mod pod;
 pub(super) mod quota;
@@ -37,10 +39,11 @@ pub(super) mod trial;
 
 pub(super) use claim::Claim;
 pub(super) use derived::Derived;
+pub use inputs::SEE_STATUS;
 pub(super) use inputs::{Inputs, Inventory};
-pub use inputs::{LiveObject, SEE_STATUS};
 pub(super) use join::Join;
 pub use join::clusters;
+pub use object::LiveObject;
 pub(super) use observed::Observed;
 pub(crate) use pod::Pod;
 pub(super) use pod::REVISION;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::absence::{Absence, of_other_etcd};
-use super::inputs::LiveObject;
+use super::object::LiveObject;
 use super::pod::Pod;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;

@@ -4,7 +4,7 @@ use crate::controller::render::protection::{Level, Protection, Side};
 use crate::etcd::annotations::CLIENT_CA_OVERLAP;
 use crate::etcd::desired::{Certificates, Port};
 use crate::member::Authentication;
-use crate::member::users::Logins;
+use crate::member::security::Logins;
 
 /// What follows from the facts about TLS and authentication.
 #[derive(Clone, Debug, Default)]

@@ -4,7 +4,8 @@
 
 use serde_json::{Value, json};
 
-use super::inputs::{Inputs, LiveObject};
+use super::inputs::Inputs;
+use super::object::LiveObject;
 use super::quota::{Demand, Room, quantity, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};

@@ -4,7 +4,8 @@ use super::needs::Cluster;
 use super::{Later, Step};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
-use crate::keys::object::{CLAIMS, DEFINITIONS, NAMESPACES, NODES, Object, SERVICES, VOLUMES};
+use crate::keys::names::{CLAIMS, DEFINITIONS, NAMESPACES, NODES, SERVICES, VOLUMES};
+use crate::keys::object::Object;
 use crate::keys::state::{Keys, Version};
 use crate::text::{escaped, printable};
 

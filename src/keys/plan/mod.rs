@@ -17,12 +17,13 @@ mod values;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::harm::TooLate;
-use self::needs::{Cluster, companions};
+use self::needs::{Cluster, DERIVED, companions, is_replaceable};
 pub(super) use self::needs::{Need, Role};
 pub(crate) use self::values::{Later, choose_values};
 use super::details::Details;
 use super::filter::{Change, Filter};
-use super::object::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, Object, SERVICES, VOLUMES};
+use super::names::{ADDRESSES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, SERVICES, VOLUMES};
+use super::object::Object;
 use super::state::{Keys, Version};
 use super::trail::Trail;
 
@@ -147,7 +148,7 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
     let is_omitted = |(key, last): &(&Vec<u8>, &Version)| {
         [from, to, live].iter().all(|keys| !keys.contains_key(*key))
             && filter.takes(key, last)
-            && !last.object.as_deref().is_some_and(skipped::is_replaceable)
+            && !last.object.as_deref().is_some_and(is_replaceable)
             && cluster.left_out(&Change { key, before: Some(last), after: None }).is_none()
     };
     let omitted = deleted.iter().filter(is_omitted).map(|(key, _)| key.as_slice()).collect();
@@ -171,8 +172,8 @@ impl<'k> Step<'k> {
 
     /// Returns the verdict for a key that another client has written or deleted.
     pub(super) fn overtaken(&self, how: &str) -> Verdict {
-        if self.object().is_some_and(skipped::is_replaceable) {
-            Verdict::LeftOut(skipped::DERIVED)
+        if self.object().is_some_and(is_replaceable) {
+            Verdict::LeftOut(DERIVED)
         } else {
             Verdict::Conflict(how.to_owned())
         }
@@ -186,7 +187,7 @@ impl<'k> Step<'k> {
 
     /// Whether it writes an older value than the last one, and that matters.
     pub(crate) fn is_outdated(&self) -> bool {
-        matches!(self.later, Later::Written(_)) && !self.object().is_some_and(skipped::is_replaceable)
+        matches!(self.later, Later::Written(_)) && !self.object().is_some_and(is_replaceable)
     }
 
     /// Says what a person wouldn't expect of its write.

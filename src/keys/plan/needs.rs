@@ -3,15 +3,24 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use super::skipped::{DERIVED, is_replaceable};
 use super::{Options, States, Steps, Verdict};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
-use crate::keys::object::{
-    ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, Object, Owner, REPLICA_SETS, SERVICES, VOLUMES,
-};
+use crate::keys::names::{ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, REPLICA_SETS, SERVICES, VOLUMES};
+use crate::keys::object::{Object, Owner};
 use crate::keys::state::{Keys, Version};
 use crate::text::printable;
+
+pub(super) const DERIVED: &str = "its controller maintains it";
+
+/// Whether an object returns, although Kubernetes would create an equivalent one.
+pub(super) fn is_replaceable(object: &Object) -> bool {
+    match object.resource.as_str() {
+        REPLICA_SETS | "controllerrevisions" => object.controller().is_some(),
+        "configmaps" => object.name == "kube-root-ca.crt",
+        other => other == ADDRESSES,
+    }
+}
 
 pub(super) const RETAIN: &str =
     "Kubernetes could delete its disk. To keep that, create the PV yourself with the reclaim policy Retain";

@@ -1,12 +1,11 @@
 //! Decides which keys are left to expire, or to Kubernetes. Its controllers rely on being the only writer of what they derive.
 
-use super::needs::Cluster;
+use super::needs::{Cluster, DERIVED};
 use crate::keys::details::Details;
 use crate::keys::filter::Change;
-use crate::keys::object::{ADDRESSES, ENDPOINTS, Object, REPLICA_SETS, SERVICES};
+use crate::keys::names::{ENDPOINTS, REPLICA_SETS, SERVICES};
+use crate::keys::object::Object;
 use crate::keys::state::Version;
-
-pub(super) const DERIVED: &str = "its controller maintains it";
 
 /// Returns what an object of a resource is, if it is written all the time.
 pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
@@ -14,15 +13,6 @@ pub(super) fn short_lived(resource: &str) -> Option<&'static str> {
         "events" => Some("an Event"),
         "leases" | "masterleases" | "peerserverleases" => Some("a Lease"),
         _ => None,
-    }
-}
-
-/// Whether an object returns, although Kubernetes would create an equivalent one.
-pub(super) fn is_replaceable(object: &Object) -> bool {
-    match object.resource.as_str() {
-        REPLICA_SETS | "controllerrevisions" => object.controller().is_some(),
-        "configmaps" => object.name == "kube-root-ca.crt",
-        other => other == ADDRESSES,
     }
 }
 

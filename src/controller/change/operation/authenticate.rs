@@ -11,8 +11,9 @@ use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{Stage, State};
+use crate::member::security::Logins;
 use crate::member::security::PASSWORD;
-use crate::member::users::{Logins, Users};
+use crate::member::users::Users;
 use crate::member::{Action, Authentication, PasswordRef};
 
 pub(in crate::controller) const NAME: &str = "syncAuthentication";

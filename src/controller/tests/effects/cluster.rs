@@ -7,7 +7,8 @@ use super::issuers;
 use crate::controller::render::image;
 use crate::etcd::operation::Stage;
 use crate::member::format::decode;
-use crate::member::users::{DeclaredUser, Logins, Users};
+use crate::member::security::Logins;
+use crate::member::users::{DeclaredUser, Users};
 use crate::member::{Action, ActionRequest, Authentication, BackupReport, PasswordRef, TaskResult};
 
 #[derive(Clone)]

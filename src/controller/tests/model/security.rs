@@ -11,7 +11,8 @@ use super::world::{BEGIN, World};
 use crate::controller::Secret;
 use crate::controller::tests::effects::issuers::signed;
 use crate::member::format::decode;
-use crate::member::users::{Logins, Users};
+use crate::member::security::Logins;
+use crate::member::users::Users;
 use crate::member::{Authentication, ClusterId, Config, SecurityReport};
 use crate::pki::check::{Flaw, Pair};
 

@@ -1,0 +1,56 @@
+//! An object that exists in the API server.
+
+use k8s_openapi::api::autoscaling::v1::ScaleSpec;
+use kube::core::{DynamicObject, TypeMeta};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use crate::controller::kind::Kind;
+use crate::controller::render::{BELONGS_TO, annotation};
+
+/// An object that exists in the API server.
+#[derive(Clone, Debug, PartialEq)]
+pub struct LiveObject {
+    /// Its kind.
+    pub kind: Kind,
+    /// Its name.
+    pub name: String,
+    /// Its UID.
+    pub uid: String,
+    /// Whether it is being deleted.
+    pub is_terminating: bool,
+    /// The whole object.
+    pub object: Value,
+}
+
+impl LiveObject {
+    pub(in crate::controller) fn read(kind: Kind, object: DynamicObject) -> Self {
+        // The objects in a list don't name their kind.
+        let types = TypeMeta { api_version: kind.api_version().to_owned(), kind: kind.name().to_owned() };
+        let object = DynamicObject { types: Some(types), ..object };
+        Self {
+            kind,
+            name: object.metadata.name.clone().unwrap_or_default(),
+            uid: object.metadata.uid.clone().unwrap_or_default(),
+            is_terminating: object.metadata.deletion_timestamp.is_some(),
+            // What was read can be written.
+            object: serde_json::to_value(object).unwrap_or_default(),
+        }
+    }
+
+    /// Returns `spec.replicas` of a StatefulSet.
+    pub(in crate::controller) fn replicas(&self) -> Option<u32> {
+        // Unlike the whole spec, the part that a Scale has is quick to read.
+        ScaleSpec::deserialize(self.object.get("spec")?).ok()?.replicas?.try_into().ok()
+    }
+
+    /// Returns how many pods a StatefulSet keeps. It is about to delete the others.
+    pub(in crate::controller) fn kept_pods(&self) -> u32 {
+        self.replicas().filter(|_| !self.is_terminating).unwrap_or_default()
+    }
+
+    /// Whether it was created for the Etcd with this UID.
+    pub fn belongs_to(&self, uid: &str) -> bool {
+        annotation(&self.object, BELONGS_TO) == Some(uid)
+    }
+}
