@@ -26,8 +26,12 @@ pub(super) trait Environment {
     fn decide(&mut self, inputs: Inputs) -> Outcome;
     /// Finds out whether a pod could be created and started.
     async fn try_pod(&mut self, pod: &Value) -> Trial;
-    /// Waits until no other Etcd takes a voter away.
+    /// Waits until no other Etcd of the cluster takes a voter away.
     async fn lock(&mut self) -> Self::Lock;
+    /// Whether the lock is for all that the decisions have seen of the cluster. A fresh read can show more.
+    fn covers(&self, _lock: &Self::Lock) -> bool {
+        true
+    }
     /// Returns the problem if a part of the status wasn't kept.
     async fn write_status(
         &mut self,
@@ -77,16 +81,19 @@ pub(super) async fn reconcile<E: Environment>(
     for (template, pod) in std::mem::take(&mut outcome.untried) {
         trials.push((template, environment.try_pod(&pod).await));
     }
-    // One voter is taken away at a time, in all Etcds: the next reconciliation sees what became of it.
+    // One voter is taken away at a time, in all Etcds of a cluster: the next reconciliation sees what became of it.
     let mut lock = None;
     let mut is_provisional = outcome.risk > Risk::Reversible || !trials.is_empty();
     while is_provisional {
         if outcome.risk == Risk::Disruptive {
+            // A lock that covers too little is given up first, or it would be waited for.
+            drop(lock.take());
             lock = Some(environment.lock().await);
         }
         let Some(inputs) = environment.read(true).await? else { return Ok(Again::Never) };
         outcome = environment.decide(Inputs { trials: trials.clone(), ..memory.recall(inputs) });
-        is_provisional = outcome.risk == Risk::Disruptive && lock.is_none();
+        is_provisional =
+            outcome.risk == Risk::Disruptive && !lock.as_ref().is_some_and(|lock| environment.covers(lock));
     }
     if !outcome.untried.is_empty() {
         return Ok(Again::After(Duration::ZERO));
@@ -98,11 +105,13 @@ pub(super) async fn reconcile<E: Environment>(
     let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
     let urgent = memory.failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
     let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();
-    Ok(match () {
-        // A new failure, and the end of one, are written into the status at once.
-        () if *memory != before || has_new_secrets => Again::After(Duration::ZERO),
-        () if !urgent.is_empty() => Again::WithBackoff(urgent.join("; ")),
-        () => Again::After(outcome.again),
+    // A new failure, and the end of one, are written into the status at once.
+    Ok(if *memory != before || has_new_secrets {
+        Again::After(Duration::ZERO)
+    } else if urgent.is_empty() {
+        Again::After(outcome.again)
+    } else {
+        Again::WithBackoff(urgent.join("; "))
     })
 }
 

@@ -4,6 +4,7 @@ use kube::core::DynamicObject;
 use serde_json::Value;
 
 use super::cache::Key;
+use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
 use crate::etcd::MemberUrl;
 use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
@@ -15,6 +16,13 @@ pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
     let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
     let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
     urls.filter_map(Value::as_str).map(source).collect()
+}
+
+/// Does the same for an Etcd that was read.
+pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = Key> {
+    let spec = etcd.spec.source().into_iter().flat_map(|source| &source.members);
+    let joined = etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
+    spec.chain(joined).flat_map(|member| &member.peer_urls).map(|url| source(url))
 }
 
 pub(super) fn source(url: &str) -> Key {

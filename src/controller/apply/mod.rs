@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `reconciler` | the environment of a reconciliation |
 //! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
+//! | `locks` | which clusters are losing a voter right now |
 //! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
 //! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
 //! | `requests`, `client` | writes, as requests |
@@ -21,6 +22,7 @@ mod collect;
 mod etcd_metrics;
 mod health;
 mod index;
+mod locks;
 mod ops_tasks;
 mod phase_metrics;
 mod reconciler;

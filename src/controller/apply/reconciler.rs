@@ -8,12 +8,12 @@ use kube::Client;
 use kube::core::DynamicObject;
 use kube::runtime::controller::Action;
 use serde_json::Value;
-use tokio::sync::Mutex as AsyncMutex;
 
 use super::cache::{Name, name_of};
 use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::Health;
+use super::locks::{Lock, Locks, Scope, scope};
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
 use super::watches::Watches;
@@ -64,7 +64,7 @@ pub(super) struct Reconciler {
     /// By namespace and name of the Etcd.
     memory: Mutex<HashMap<Name, (Backoff, Memory)>>,
     /// Held while a voter is taken away, for a while or for good.
-    disruption: Arc<AsyncMutex<()>>,
+    locks: Locks,
     upgrades: Turns,
 }
 
@@ -76,8 +76,8 @@ impl Reconciler {
         health: Arc<Health>,
         watches: Watches,
     ) -> Self {
-        let (memory, disruption, upgrades) = Default::default();
-        Self { client, installation, recorder, health, watches, memory, disruption, upgrades }
+        let (memory, locks, upgrades) = Default::default();
+        Self { client, installation, recorder, health, watches, memory, locks, upgrades }
     }
 
     /// Reconciles one Etcd.
@@ -87,7 +87,8 @@ impl Reconciler {
         let name = name_of(named);
         let mut memory = self.remember(&name, |_, memory| memory.clone());
         let api = Namespaced { client: &self.client, namespace: &name.0 };
-        let mut session = Session { reconciler: self, api, name: &name, is_released: false };
+        let mut session =
+            Session { reconciler: self, api, name: &name, scope: Scope::new(), is_released: false };
         let again = reconcile(&mut session, &mut memory).await?;
         self.remember(&name, |_, stored| *stored = memory);
         match again {
@@ -153,13 +154,15 @@ struct Session<'a> {
     reconciler: &'a Reconciler,
     api: Namespaced<'a>,
     name: &'a Name,
+    /// What its reads have shown of its cluster.
+    scope: Scope,
     /// Whether the finalizer was removed, after which no reconciliation may follow.
     is_released: bool,
 }
 
 impl Environment for Session<'_> {
     type Error = ReconcileError;
-    type Lock = tokio::sync::OwnedMutexGuard<()>;
+    type Lock = Lock;
 
     async fn read(&mut self, is_fresh: bool) -> Result<Option<Inputs>, ReconcileError> {
         let (Reconciler { watches, installation, .. }, (namespace, name)) = (self.reconciler, self.name);
@@ -182,6 +185,7 @@ impl Environment for Session<'_> {
         if let Some(most) = installation.concurrent_upgrades.filter(|_| is_queued) {
             inputs.upgrade_waits = upgrades.take(&watches.etcds, self.name.clone(), most).err();
         }
+        self.scope.extend(scope(&inputs));
         let outcome = decide(inputs);
         if matches!(Turn::of(outcome.status.upgrade.as_ref()), None | Some(Turn::Waiting)) {
             upgrades.give_back(self.name);
@@ -193,8 +197,12 @@ impl Environment for Session<'_> {
         self.api.try_pod(pod).await
     }
 
-    async fn lock(&mut self) -> Self::Lock {
-        Arc::clone(&self.reconciler.disruption).lock_owned().await
+    async fn lock(&mut self) -> Lock {
+        self.reconciler.locks.lock(self.scope.clone()).await
+    }
+
+    fn covers(&self, lock: &Lock) -> bool {
+        self.scope.is_subset(&lock.scope)
     }
 
     async fn write_status(
@@ -220,13 +228,116 @@ impl Environment for Session<'_> {
         self.reconciler.health.metrics.writes.inc();
         let answer = Box::pin(self.api.write(etcd, write)).await;
         self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
-        answer.map_err(|error| match () {
-            // An apply conflicts with another owner, which lasts.
-            () if error.is_conflict() && !matches!(write, Write::Apply { .. } | Write::ApplyJob(..)) => {
+        // An apply conflicts with another owner, which lasts.
+        let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
+        answer.map_err(|error| {
+            if error.is_conflict() && !is_apply {
                 WriteError::Outrun
+            } else if error.is_final() {
+                WriteError::Unsupported(error.to_string())
+            } else {
+                WriteError::Failed(error.to_string())
             }
-            () if error.is_final() => WriteError::Unsupported(error.to_string()),
-            () => WriteError::Failed(error.to_string()),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+    use kube::runtime::events::Reporter;
+    use serde_json::json;
+
+    use super::*;
+    use crate::controller::apply::{Metrics, watches};
+    use crate::controller::kind::Kind;
+    use crate::controller::observe::{LiveObject, Pod, RelatedEtcd};
+    use crate::controller::render::{self, Target};
+    use crate::member::{ClusterRecord, Config};
+
+    /// Returns a reconciler that must send no request.
+    fn reconciler() -> Reconciler {
+        let client = watches::unconnected_client();
+        let recorder = EventRecorder::new(client.clone(), Reporter::from("test"));
+        let health = Arc::new(Health::new(Metrics::default()));
+        Reconciler::new(client, Installation::default(), recorder, health, watches::unconnected())
+    }
+
+    fn session<'a>(reconciler: &'a Reconciler, name: &'a Name) -> Session<'a> {
+        let api = Namespaced { client: &reconciler.client, namespace: &name.0 };
+        Session { reconciler, api, name, scope: Scope::new(), is_released: false }
+    }
+
+    /// Returns an Etcd with one pod, which may have recorded a cluster and may join the member at a URL.
+    fn inputs(name: &str, cluster: Option<&str>, joins: Option<&str>) -> Inputs {
+        let source =
+            joins.map(|url| json!({"members": [{"name": "s", "peerUrls": [url]}], "clientEndpoints": [url]}));
+        let further =
+            json!([{"memberName": format!("{name}-0"), "urls": [format!("http://{name}.example:2380")]}]);
+        let etcd = json!({
+            "apiVersion": "v", "kind": "Etcd", "metadata": {"name": name, "namespace": "shop", "uid": name},
+            "spec": {"replicas": 1, "etcd": {"bootstrapWithExistingCluster": source, "additionalAdvertisePeerURLs": further}},
+        });
+        let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
+        let map = |name: String, key: &str, text: &str| {
+            let object = json!({"metadata": {"name": name}, "data": {key: text}});
+            LiveObject::read(Kind::ConfigMap, serde_json::from_value(object).unwrap())
+        };
+        let config = render::config(&etcd, &Target::of(&etcd)).unwrap().text();
+        let mut objects = vec![map(Config::name(name), Config::KEY, &config)];
+        objects.extend(cluster.map(|id| map(ClusterRecord::name(name), ClusterRecord::KEY, id)));
+        let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": "set", "controller": true});
+        let pod = json!({"metadata": {"name": format!("{name}-0"), "uid": "u", "resourceVersion": "1", "ownerReferences": [owner]}});
+        Inputs { pods: vec![Pod::read(pod, &etcd, "set").unwrap()], etcd, objects, ..Inputs::default() }
+    }
+
+    /// Whether the second Etcd waits while the first one holds the lock.
+    fn waits(first: Inputs, second: Inputs) -> bool {
+        let (reconciler, names) = (reconciler(), (first.etcd.key(), second.etcd.key()));
+        let (mut one, mut two) = (session(&reconciler, &names.0), session(&reconciler, &names.1));
+        one.decide(first);
+        two.decide(second);
+        let held = one.lock().now_or_never().unwrap();
+        let mut wanted = Box::pin(two.lock());
+        let waits = wanted.as_mut().now_or_never().is_none();
+        drop(held);
+        assert!(!waits || wanted.now_or_never().is_some(), "the lock stays held");
+        waits
+    }
+
+    #[test]
+    fn another_cluster_does_not_wait_for_the_lock() {
+        assert!(!waits(inputs("one", Some("7"), None), inputs("two", Some("8"), None)));
+        let joining = |name, url| inputs(name, None, Some(url));
+        assert!(!waits(joining("one", "http://a:2380"), joining("two", "http://b:2380")));
+    }
+
+    #[test]
+    fn etcds_of_one_cluster_exclude_each_other() {
+        let one = || inputs("one", Some("7"), Some("http://src:2380"));
+        let related = vec![RelatedEtcd { etcd: "shop/one".to_owned(), ..RelatedEtcd::default() }];
+        for (case, two) in [
+            ("same id", inputs("two", Some("7"), None)),
+            ("same source", inputs("two", None, Some("http://SRC.:2380"))),
+            (
+                "begins to join",
+                inputs("two", None, Some("http://one-0.one-peer.shop.svc.cluster.local:2380")),
+            ),
+            ("by a further URL", inputs("two", None, Some("http://one.example:2380"))),
+            ("related", Inputs { related_etcds: related, ..inputs("two", None, None) }),
+        ] {
+            assert!(waits(one(), two.clone()) && waits(two, one()), "{case}");
+        }
+    }
+
+    #[test]
+    fn lock_does_not_cover_a_cluster_that_only_the_fresh_read_shows() {
+        let (reconciler, name) = (reconciler(), ("shop".to_owned(), "one".to_owned()));
+        let mut session = session(&reconciler, &name);
+        session.decide(inputs("one", None, None));
+        let lock = session.lock().now_or_never().unwrap();
+        assert!(session.covers(&lock));
+        session.decide(inputs("one", Some("7"), None));
+        assert!(!session.covers(&lock));
     }
 }

@@ -6,7 +6,7 @@ use kube::core::DynamicObject;
 use serde_json::Value;
 
 use super::cache::{Key, Name};
-use super::index::source;
+use super::index::own_sources;
 use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
@@ -31,11 +31,7 @@ impl Watches {
                 self.pods.find(&key).iter().chain(&self.find(Kind::ConfigMap, &key)).filter_map(belongs_to),
             );
         }
-        let spec = etcd.spec.source().into_iter().flat_map(|source| &source.members);
-        let joined = etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
-        for url in spec.chain(joined).flat_map(|member| &member.peer_urls) {
-            names.append(&mut self.etcds.names(&source(url)));
-        }
+        names.extend(own_sources(etcd).flat_map(|place| self.etcds.names(&place)));
         names.remove(&etcd.key());
         names
     }

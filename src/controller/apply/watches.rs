@@ -258,8 +258,13 @@ fn logged<K: Send + 'static>(
 /// Returns watches that stay empty until a test fills them.
 #[cfg(test)]
 pub(super) fn unconnected() -> Watches {
+    start(&unconnected_client(), &Arc::new(Health::new(super::Metrics::default()))).0
+}
+
+#[cfg(test)]
+pub(super) fn unconnected_client() -> Client {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let client = runtime
         .block_on(async { Client::try_from(kube::Config::new("http://127.0.0.1:1".parse().unwrap())) });
-    start(&client.unwrap(), &Arc::new(Health::new(super::Metrics::default()))).0
+    client.unwrap()
 }

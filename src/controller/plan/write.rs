@@ -105,7 +105,7 @@ pub(in crate::controller) enum Risk {
     Reversible,
     /// It must be decided by a fresh read of everything.
     Irreversible,
-    /// It may take a voter away, or let an eviction do so. It must also be the only such one, in all Etcds.
+    /// It may take a voter away, or let an eviction do so. It must also be the only such one, in all Etcds of the cluster.
     Disruptive,
 }
 

@@ -1,0 +1,72 @@
+//! Lets one Etcd of a cluster at a time take a voter away. Other clusters don't wait for it.
+
+use std::collections::HashSet;
+
+use tokio::sync::watch::Sender;
+
+use super::cache::Key;
+use super::index::{own_sources, source};
+use crate::controller::observe::source_set::place;
+use crate::controller::observe::{Inputs, Pod, clusters};
+use crate::member::ClusterRecord;
+
+/// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
+pub(super) type Scope = HashSet<Key>;
+
+/// Returns the scope of an Etcd. A join that only begins has no cluster id yet, but it names the places of the source's members.
+pub(super) fn scope(inputs: &Inputs) -> Scope {
+    let mut scope = Scope::from([Key::Etcd(inputs.etcd.key())]);
+    let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
+    scope.extend(related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))));
+
+    let reported = inputs.pods.iter().filter_map(Pod::report).flat_map(clusters);
+    scope.extend(reported.map(|id| Key::Cluster(id.to_string())));
+    let recorded =
+        inputs.cluster_record().and_then(|record| record.object["data"][ClusterRecord::KEY].as_str());
+    scope.extend(recorded.map(|id| Key::Cluster(id.to_owned())));
+
+    scope.extend(own_sources(&inputs.etcd));
+    // A source that is an Etcd has the name of its StatefulSet, however its hosts are spelled.
+    let sources = inputs.etcd.spec.source().into_iter().flat_map(|source| &source.members);
+    scope.extend(sources.filter_map(place).map(|(namespace, set, _)| Key::Etcd((namespace, set))));
+    if let Some(config) = inputs.config() {
+        let urls = inputs.pods.iter().flat_map(|pod| config.peer_urls(pod.ordinal));
+        scope.extend(urls.map(|url| source(&url)));
+    }
+    scope
+}
+
+/// The keys of all scopes that are locked.
+#[derive(Default)]
+pub(super) struct Locks(Sender<Scope>);
+
+/// Holds a scope until it is dropped.
+pub(super) struct Lock {
+    held: Sender<Scope>,
+    pub(super) scope: Scope,
+}
+
+impl Locks {
+    /// Takes all keys at once, so that no two Etcds can wait for each other.
+    pub(super) async fn lock(&self, scope: Scope) -> Lock {
+        let take = |held: &mut Scope| {
+            let is_free = held.is_disjoint(&scope);
+            if is_free {
+                held.extend(scope.iter().cloned());
+            }
+            is_free
+        };
+        let mut changes = self.0.subscribe();
+        while !self.0.send_if_modified(take) {
+            // It fails only without a sender.
+            let _ = changes.changed().await;
+        }
+        Lock { held: self.0.clone(), scope }
+    }
+}
+
+impl Drop for Lock {
+    fn drop(&mut self) {
+        self.held.send_modify(|held| held.retain(|key| !self.scope.contains(key)));
+    }
+}
