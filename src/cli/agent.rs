@@ -24,7 +24,7 @@ use crate::member::security::{PASSWORD, ROOT};
 use crate::member::{PasswordRef, Scheme};
 use crate::telemetry::{self, Format};
 
-use super::Failure;
+use super::{Failure, failed, run_until_done};
 use crate::signals::Signals;
 
 /// The flags of `agent`.
@@ -122,26 +122,16 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     }
     telemetry::init(args.log_format, &args.log_level)
         .map_err(|error| Failure::Usage(format!("--log-level {:?}: {error}", args.log_level)))?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| failed(format!("can't start threads: {error}")))?;
-    let done = runtime.block_on(agent(args));
-    runtime.shutdown_background();
-    done
-}
-
-fn failed(message: String) -> Failure {
-    Failure::Failed(message)
+    run_until_done(agent(args))
 }
 
 async fn agent(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(|error| failed(format!("can't listen for signals: {error}")))?;
-    let cluster = Cluster::connect(args.kubeconfig.as_deref()).await;
-    let cluster = cluster.map_err(|error| failed(error.to_string()))?.ok_or_else(|| {
-        failed(
-            "an agent needs its pod's service account token: set automountServiceAccountToken: true"
-                .to_owned(),
-        )
-    })?;
+    let Some(cluster) = Cluster::connect(args.kubeconfig.as_deref()).await.map_err(failed)? else {
+        return Err(failed(
+            "an agent needs its pod's service account token: set automountServiceAccountToken: true",
+        ));
+    };
     let address = args.listen.unwrap_or_else(all_addresses);
     let stop = CancellationToken::new();
     let (tell_port, port) = oneshot::channel();
@@ -156,7 +146,7 @@ async fn agent(args: Args) -> Result<(), Failure> {
         ended = probes => Err(io::Error::other(format!("the probes ended: {ended:?}"))),
         ended = reaper => Err(io::Error::other(format!("reaping ended: {ended:?}"))),
     };
-    done.map_err(|error| failed(error.to_string()))
+    done.map_err(failed)
 }
 
 async fn context(args: Args, cluster: Cluster, address: IpAddr, tell_port: oneshot::Sender<u16>) -> Context {

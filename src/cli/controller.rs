@@ -7,7 +7,7 @@ use crate::server::ProbeServer;
 use super::cluster::{BackgroundTasks, ClusterArgs, ControllerArgs};
 use super::logs::LogArgs;
 use super::values::address;
-use super::{Failure, NAME, environment, run_until_done};
+use super::{Failure, NAME, environment, failed, run_until_done, usage};
 use crate::signals::Signals;
 
 /// The flags of `controller`.
@@ -33,28 +33,23 @@ pub(super) struct Args {
 
 /// Runs the controller until a shutdown signal.
 pub(super) fn run(args: Args) -> Result<(), Failure> {
-    let checked = args.controller.check(&args.cluster);
-    checked.map_err(|contradiction| Failure::Usage(contradiction.to_string()))?;
+    args.controller.check(&args.cluster).map_err(usage)?;
     args.logs.start()?;
     environment::warn_of_unknown(&<Args as clap::Args>::augment_args(clap::Command::new(NAME)));
     run_until_done(control(args))
 }
 
 async fn control(args: Args) -> Result<(), Failure> {
-    let failed = |error: &dyn std::error::Error| Failure::Failed(error.to_string());
-    let signals = Signals::listen().map_err(|error| failed(&error))?;
-    let background = BackgroundTasks::controlling(&args.cluster, &args.controller)
-        .await
-        .map_err(|error| failed(&error))?;
-    let mut server =
-        ProbeServer::bind(args.probes_listen, &background.attached).map_err(|error| failed(&error))?;
+    let signals = Signals::listen().map_err(failed)?;
+    let background = BackgroundTasks::controlling(&args.cluster, &args.controller).await.map_err(failed)?;
+    let mut server = ProbeServer::bind(args.probes_listen, &background.attached).map_err(failed)?;
     let shutdown = server.shutdown();
     for (name, task) in background.tasks(&shutdown) {
         server.attach(name, task);
     }
     tracing::info!(probes = %server.address(), version = env!("CARGO_PKG_VERSION"), "listening");
     tokio::select! {
-        ended = server.run() => ended.map_err(|error| failed(&error)),
+        ended = server.run() => ended.map_err(failed),
         number = signals.end(|| shutdown.drain()) => Err(Failure::Signal(number)),
     }
 }

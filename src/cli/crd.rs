@@ -1,7 +1,7 @@
 //! `crd`: prints the custom resource definition.
 
-use super::Failure;
 use super::output::print_as_is;
+use super::{Failure, failed};
 use crate::etcd::crd::{self, Strength};
 use clap::ValueEnum;
 
@@ -33,19 +33,19 @@ enum Validation {
 /// Prints the definition on standard output, as YAML, or the JSON Schema.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.json_schema {
-        let schema = crd::json_schema().map_err(|error| Failure::Failed(error.to_string()))?;
+        let schema = crd::json_schema().map_err(failed)?;
         return print_as_is(format!("{schema:#}\n").as_bytes());
     }
-    print_as_is(yaml(args).map_err(Failure::Failed)?.as_bytes())
+    print_as_is(yaml(args)?.as_bytes())
 }
 
-fn yaml(args: &Args) -> Result<String, String> {
+fn yaml(args: &Args) -> Result<String, Failure> {
     let strength = match args.validation {
         Validation::Full => Strength::Full,
         Validation::Structural => Strength::Structural,
     };
-    let crd = crd::definition(strength, !args.without_cel).map_err(|error| error.to_string())?;
-    serde_saphyr::to_string(&crd).map_err(|error| error.to_string())
+    let crd = crd::definition(strength, !args.without_cel).map_err(failed)?;
+    serde_saphyr::to_string(&crd).map_err(failed)
 }
 
 #[cfg(test)]

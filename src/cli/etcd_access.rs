@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 use zeroize::Zeroizing;
 
-use super::Failure;
 use super::values::duration;
+use super::{Failure, usage};
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
 use crate::import::discover;
@@ -81,28 +81,27 @@ impl EtcdAccess {
             self.endpoints.iter().map(|url| url.trim().trim_end_matches('/')).filter(|url| !url.is_empty());
         let mut given: Vec<&str> = given.collect();
         let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
-        let urls = match &self.discovery_srv {
-            Some(_) if !given.is_empty() => {
-                return Err(Failure::Usage(
-                    "--endpoints and --discovery-srv are both set, perhaps by variables: give one".to_owned(),
-                ));
-            }
-            Some(domain) => {
-                discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
-            }
-            None => {
-                given.extend(given.is_empty().then_some("127.0.0.1:2379"));
-                let scheme = if has_tls { "https" } else { "http" };
-                given
-                    .iter()
-                    .map(
-                        |url| {
+        let urls =
+            match &self.discovery_srv {
+                Some(_) if !given.is_empty() => {
+                    return Err(usage(
+                        "--endpoints and --discovery-srv are both set, perhaps by variables: give one",
+                    ));
+                }
+                Some(domain) => {
+                    discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
+                }
+                None => {
+                    given.extend(given.is_empty().then_some("127.0.0.1:2379"));
+                    let scheme = if has_tls { "https" } else { "http" };
+                    given
+                        .iter()
+                        .map(|url| {
                             if url.contains("://") { (*url).to_owned() } else { format!("{scheme}://{url}") }
-                        },
-                    )
-                    .collect()
-            }
-        };
+                        })
+                        .collect()
+                }
+            };
         match urls.iter().find(|url| url.starts_with("https:")) {
             Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => Err(Failure::Usage(
                 format!("{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"),
@@ -117,14 +116,13 @@ impl EtcdAccess {
                 .map_err(|error| Failure::Unreadable(format!("can't read {}: {error}", path.display()))),
             None => Ok(Vec::new()),
         };
-        let user =
-            match (&self.user, &self.password) {
-                (None, _) => None,
-                (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
-                (Some(both), None) => Some(both.split_once(':').ok_or_else(|| {
-                    Failure::Usage("--user has no password: set ETCDCTL_PASSWORD".to_owned())
-                })?),
-            };
+        let user = match (&self.user, &self.password) {
+            (None, _) => None,
+            (Some(name), Some(password)) => Some((name.as_str(), password.as_str())),
+            (Some(both), None) => Some(
+                both.split_once(':').ok_or_else(|| usage("--user has no password: set ETCDCTL_PASSWORD"))?,
+            ),
+        };
         let user = user.map(|(name, password)| {
             let password = Zeroizing::new(password.to_owned());
             User { name: name.to_owned(), password: Box::new(move || ready(Ok(password.clone())).boxed()) }

@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::Command;
 
 use super::which::EtcdArgs;
-use super::{Failure, run_until_done};
+use super::{Failure, failed, run_until_done, usage};
 use crate::agent::etcd::tls::Mounted;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::controller::Etcd;
@@ -82,9 +82,7 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
 
 /// Returns etcdctl with the settings of this pod's etcd. They are variables, since other processes can read arguments.
 async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
-    let variable = |name| {
-        std::env::var(name).map_err(|_| Failure::Usage("--in-pod only works in a member's pod".to_owned()))
-    };
+    let variable = |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
     let identity = Identity {
         etcd: etcd.to_owned(),
         namespace: variable("POD_NAMESPACE")?,
@@ -116,9 +114,9 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     if let [secret, key] = password
         && !std::env::args().any(|argument| argument.starts_with("--user"))
     {
-        let cluster = Cluster::connect(None).await.map_err(|error| Failure::Failed(error.to_string()))?;
-        let cluster =
-            cluster.ok_or_else(|| Failure::Failed("the pod has no service account token".to_owned()))?;
+        let Some(cluster) = Cluster::connect(None).await.map_err(failed)? else {
+            return Err(failed("the pod has no service account token"));
+        };
         let password = ApiServer::new(cluster.client, identity)
             .password(&PasswordRef::new(secret, key))
             .await

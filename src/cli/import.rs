@@ -44,18 +44,15 @@ pub(super) struct Args {
     access: EtcdAccess,
 }
 
-fn patch(text: &str) -> Result<Value, String> {
+fn patch(text: &str) -> Result<Value, &'static str> {
     let file = manifest::read(text);
-    let value =
-        file.documents.first().filter(|_| file.errors.is_empty()).map(|document| document.root(text).value());
-    let is_manifest = |value: &Value| {
-        value
-            .as_object()
-            .is_some_and(|fields| fields.keys().all(|key| ["metadata", "spec"].contains(&key.as_str())))
-    };
-    value.filter(is_manifest).ok_or_else(|| {
-        "write an object with spec or metadata, such as '{spec: {storageClass: fast}}'".to_owned()
-    })
+    let document = file.documents.first().filter(|_| file.errors.is_empty());
+    let value = document.map(|document| document.root(text).value());
+    let is_known = |key: &String| key == "metadata" || key == "spec";
+    let is_manifest = |value: &Value| value.as_object().is_some_and(|fields| fields.keys().all(is_known));
+    value
+        .filter(is_manifest)
+        .ok_or("write an object with spec or metadata, such as '{spec: {storageClass: fast}}'")
 }
 
 pub(super) fn run(args: Args) -> Result<(), Failure> {

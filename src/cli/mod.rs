@@ -37,6 +37,7 @@ mod version;
 mod which;
 
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
@@ -154,6 +155,16 @@ impl Failure {
             Self::Signal(number) => 128 + number,
         }
     }
+}
+
+/// Returns the failure of a command, with this error or message.
+fn failed(why: impl Display) -> Failure {
+    Failure::Failed(why.to_string())
+}
+
+/// Returns the failure for invalid flags, with this error or message.
+fn usage(why: impl Display) -> Failure {
+    Failure::Usage(why.to_string())
 }
 
 /// Runs the command that the arguments name, and returns the exit status. The first argument is the program's name.

@@ -6,7 +6,7 @@ use anstream::{AutoStream, ColorChoice};
 use clap::ValueEnum;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use super::{Failure, HELP_WIDTH};
+use super::{Failure, HELP_WIDTH, failed, usage};
 use crate::diagnostics::text::Style;
 
 /// The flag of every command that prints in colours.
@@ -60,13 +60,13 @@ pub(super) fn print_as_is(bytes: &[u8]) -> Result<(), Failure> {
 /// Asks the person to type a word.
 pub(super) fn confirm(name: &str) -> Result<(), Failure> {
     if !io::stdin().is_terminal() {
-        return Err(Failure::Usage("there is no terminal to ask at: add --yes to go on".to_owned()));
+        return Err(usage("there is no terminal to ask at: add --yes to go on"));
     }
     print_as_is(format!("Type {name} to go on: ").as_bytes())?;
     let mut answer = String::new();
     let read = io::stdin().read_line(&mut answer);
     read.map_err(|error| Failure::Failed(format!("can't read the answer: {error}")))?;
-    if answer.trim() == name { Ok(()) } else { Err(Failure::Failed("nothing was changed".to_owned())) }
+    if answer.trim() == name { Ok(()) } else { Err(failed("nothing was changed")) }
 }
 
 /// Converts the result of a write on standard output. A closed pipe becomes `Failure::ReaderGone`.

@@ -11,7 +11,7 @@ use super::format::Output;
 use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
-use super::{Failure, run_until_done};
+use super::{Failure, run_until_done, usage};
 use crate::admission::{Options, Scanned, Scanner, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::kubernetes::{CallError, Watched, has_own_crd, list};
@@ -78,7 +78,7 @@ struct Finding {
 
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     if names_nothing(&args.allowed_images) {
-        return Err(Failure::Usage(NamesNothing("--allowed-images").to_string()));
+        return Err(usage(NamesNothing("--allowed-images")));
     }
     let options = Options { allowances: args.allowed.allowances(), levels: args.levels.levels()? };
     run_until_done(async move {

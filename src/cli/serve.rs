@@ -21,7 +21,7 @@ use super::cluster::{
 use super::logs::LogArgs;
 use super::rules::{NamesNothing, RULES, RulesArgs, given, names_nothing};
 use super::values::{address, at_least_one, bytes, duration, website};
-use super::{Failure, NAME, banner, environment, run_until_done, stored};
+use super::{Failure, NAME, banner, environment, failed, run_until_done, stored, usage};
 use crate::signals::Signals;
 use crate::telemetry;
 
@@ -227,7 +227,7 @@ impl Output {
 
 /// Runs the server until a shutdown signal.
 pub(super) fn run(mut args: Args) -> Result<(), Failure> {
-    check(&args).map_err(|contradiction| Failure::Usage(contradiction.to_string()))?;
+    check(&args).map_err(usage)?;
     if args.prints_audit_log() && Output::of(&args) == Output::Terminal {
         args.logs.omit("etcd_warden::server::log");
     }
@@ -237,22 +237,21 @@ pub(super) fn run(mut args: Args) -> Result<(), Failure> {
 }
 
 async fn serve(args: Args) -> Result<(), Failure> {
-    let failed = |error: &dyn std::error::Error| Failure::Failed(error.to_string());
-    let signals = Signals::listen().map_err(|error| failed(&error))?;
+    let signals = Signals::listen().map_err(failed)?;
     let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
     let options =
         Options { allowances: args.controlling.allowed.allowances(), levels: args.rules.levels.levels()? };
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
     let mut background =
-        BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(|error| failed(&error))?;
+        BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
     let output = Output::of(&args);
     let scanner = Scanner { settings: args.rules.settings(background.controller_user.clone()), options };
     background.keep_etcds(scanner.clone(), of_file);
     log_levels(&scanner);
     let levels = scanner.options.levels.clone();
-    let plan = plan(args, output, &background, scanner).map_err(|error| failed(&error))?;
-    let mut server = Server::bind_with_levels(plan.config, &levels).map_err(|error| failed(&error))?;
+    let plan = plan(args, output, &background, scanner).map_err(failed)?;
+    let mut server = Server::bind_with_levels(plan.config, &levels).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
@@ -265,7 +264,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     }
     let shutdown = server.shutdown();
     tokio::select! {
-        ended = server.run() => ended.map_err(|error| failed(&error)),
+        ended = server.run() => ended.map_err(failed),
         number = signals.end(|| shutdown.drain()) => Err(Failure::Signal(number)),
     }
 }

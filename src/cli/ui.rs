@@ -9,8 +9,9 @@ use tokio::net::TcpListener;
 use super::backup::{StoreAccess, StoreName};
 use super::output::print_as_is;
 use super::which::ClusterAccess;
-use super::{Failure, run_until_done};
+use super::{Failure, failed, run_until_done, usage};
 use crate::signals::Signals;
+use crate::telemetry::warn;
 use crate::text::hexadecimal;
 use crate::ui::{Backups, Fleet, FollowError, Rejected, Sources, serve};
 
@@ -48,7 +49,6 @@ pub(super) struct Args {
 
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     run_until_done(async {
-        let failed = |error: std::io::Error| Failure::Failed(error.to_string());
         let (sources, mut signals) = (args.open().await?, Signals::listen().map_err(failed)?);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, args.port)).await;
         let listener = listener.map_err(|error| {
@@ -70,7 +70,7 @@ impl Args {
     async fn open(&self) -> Result<Sources, Failure> {
         let store = match &self.store {
             Some(StoreName::At(location)) => {
-                let store = self.access.open(location).map_err(|error| Failure::Failed(error.to_string()))?;
+                let store = self.access.open(location).map_err(failed)?;
                 Some((store, [vec![location.to_string()], self.access.flags()].concat()))
             }
             Some(StoreName::Of(name)) => {
@@ -83,14 +83,12 @@ impl Args {
         let rejected = (!self.audit_log.is_empty()).then(|| Rejected::follow(&self.audit_log)).transpose();
         let rejected = rejected.map_err(|error| match error {
             FollowError::Log(_) => Failure::Unreadable(error.to_string()),
-            FollowError::Thread(_) => Failure::Failed(error.to_string()),
+            FollowError::Thread(_) => failed(error),
         })?;
         let has_others = store.is_some() || rejected.is_some();
         let cluster = match (self.no_cluster, has_others) {
             (true, false) => {
-                return Err(Failure::Usage(
-                    "--no-cluster leaves nothing to show: add --store or --audit-log".to_owned(),
-                ));
+                return Err(usage("--no-cluster leaves nothing to show: add --store or --audit-log"));
             }
             (true, true) => None,
             _ => match self.cluster.connect("").await {
@@ -99,9 +97,7 @@ impl Args {
                         && self.cluster.flags().is_empty()
                         && self.cluster.namespace().is_none() =>
                 {
-                    crate::telemetry::write(
-                        format!("warning: the page shows no Etcds: {error}\n").as_bytes(),
-                    );
+                    warn(&format!("the page shows no Etcds: {error}"));
                     None
                 }
                 connected => Some(connected?),
@@ -113,7 +109,7 @@ impl Args {
         });
         let mut token = [0; 16];
         aws_lc_rs::rand::fill(&mut token)
-            .map_err(|_| Failure::Failed("the system has no random bytes for a token".to_owned()))?;
+            .map_err(|_| failed("the system has no random bytes for a token"))?;
         Ok(Sources {
             token: hexadecimal(&token),
             cluster,

@@ -11,11 +11,10 @@ use crate::server::go_duration;
 const WEBSITE_MAX: usize = 120;
 
 /// Parses an IP address with a port, such as `127.0.0.1:9443` or `[::]:9443`.
-pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+pub(super) fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| {
         "write an IP address and a port, such as 127.0.0.1:9443, or [::]:9443 for every address of this machine; \
          names aren't looked up"
-            .to_owned()
     })
 }
 

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::process::Command;
 
-use super::Failure;
+use super::{Failure, failed};
 use crate::kubernetes::{CallError, Cluster};
 use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
@@ -120,15 +120,16 @@ impl ClusterAccess {
     /// Connects, as the person, for the Etcd of this name.
     pub(super) async fn connect(&self, name: &str) -> Result<Named, Failure> {
         let cluster = Cluster::of_person(self.kubeconfig.as_deref(), self.context.as_deref()).await;
-        let cluster = cluster.map_err(|error| Failure::Failed(error.to_string()))?;
+        let cluster = cluster.map_err(failed)?;
         let namespace = self.namespace.clone().unwrap_or_else(|| cluster.namespace.clone());
         Ok(Named { cluster, namespace, name: name.to_owned() })
     }
 }
 
-/// Returns the error of a request, for the person.
-pub(super) fn failed(error: CallError) -> Failure {
-    RemoteError::from(error).into()
+impl From<CallError> for Failure {
+    fn from(error: CallError) -> Self {
+        RemoteError::from(error).into()
+    }
 }
 
 impl From<RemoteError> for Failure {

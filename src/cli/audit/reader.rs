@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Skipped, Window};
-use crate::cli::Failure;
+use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
 use crate::text::{in_shell, quoted};
 
@@ -30,21 +30,19 @@ impl Logs {
         let none_named = "no log is named: give its file, or - to read what comes in (kubectl logs ... | etcd-warden \
                           audit ... -)";
         if self.logs.is_empty() {
-            return Err(Failure::Usage(none_named.to_owned()));
+            return Err(usage(none_named));
         }
         if follow && self.logs.len() > 1 {
-            return Err(Failure::Usage("--follow takes one log: give each its own command".to_owned()));
+            return Err(usage("--follow takes one log: give each its own command"));
         }
-        let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>();
-        let logs = logs.map_err(|error| unreadable(&error))?;
+        let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut others: Vec<PathBuf> = logs.iter().flat_map(Log::passed_over).collect();
         let logs = each_once(logs);
         let logs = logs.into_iter().map(|log| if follow { log.follow() } else { log });
         let merged = Merged::new(logs.collect());
         if merged.reads_stdout() {
-            return Err(Failure::Usage(
-                "standard output is a log that is read: the answer would be in the log; write it to another file"
-                    .to_owned(),
+            return Err(usage(
+                "standard output is a log that is read: the answer would be in the log; write it to another file",
             ));
         }
         others.retain(|path| !merged.reads(path));
@@ -69,8 +67,10 @@ fn each_once(logs: Vec<Log>) -> Vec<Log> {
     kept
 }
 
-fn unreadable(error: &LogError) -> Failure {
-    Failure::Unreadable(error.to_string())
+impl From<LogError> for Failure {
+    fn from(error: LogError) -> Self {
+        Self::Unreadable(error.to_string())
+    }
 }
 
 /// Reads the selected records, one by one.
@@ -115,12 +115,8 @@ impl Reader {
     /// Returns the next selected record, or `None` at the end. If the log is followed, more may come later. Names
     /// skipped lines on standard error.
     pub(super) fn next_record(&mut self) -> Result<Option<Recorded>, Failure> {
-        let skipped = &mut self.skipped;
         loop {
-            let next = self
-                .merged
-                .next_record(&mut |line| report_skipped(&line, skipped))
-                .map_err(|error| unreadable(&error))?;
+            let next = self.merged.next_record(&mut |line| report_skipped(&line, &mut self.skipped))?;
             let Some(recorded) = next else { return Ok(None) };
             self.read += 1;
             if !recorded.prefix().is_empty() {

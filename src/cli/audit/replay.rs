@@ -10,11 +10,11 @@ use serde::Serialize;
 use crate::admission::{Missing, Options, Replayed, ValueRemoved, decide_again, recorded_decision};
 use crate::audit::Decision;
 use crate::audit::query::{Entry, Recorded};
-use crate::cli::Failure;
 use crate::cli::cluster::AllowanceArgs;
 use crate::cli::format::{yaml, yaml_item};
 use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
+use crate::cli::{Failure, usage};
 use crate::renamed::WithFormerKeys;
 
 use super::OUTPUT;
@@ -113,7 +113,7 @@ struct Difference<'e> {
 
 /// Validates the records again, and prints the verdicts that changed.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    args.rules.check().map_err(|error| Failure::Usage(error.to_string()))?;
+    args.rules.check().map_err(usage)?;
     let options = Options { allowances: args.allowed.allowances(), levels: args.rules.levels.levels()? };
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);

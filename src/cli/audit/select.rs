@@ -70,14 +70,13 @@ impl From<Decided> for Decision {
     }
 }
 
-fn time(text: &str) -> Result<Timestamp, String> {
+fn time(text: &str) -> Result<Timestamp, &'static str> {
     // All flags use the same current time: in `--since 2h --until 2h`, both times are equal.
     static NOW: LazyLock<Timestamp> = LazyLock::new(Timestamp::now);
-    moment(text, *NOW).ok_or_else(|| {
+    moment(text, *NOW).ok_or(
         "write how long ago (90s, 2h, 7d), or a time (2026-11-29T16:00:00Z, 2026-11-29T16:00 or 2026-11-29, which are \
-         UTC; up to 9999-12-30)"
-            .to_owned()
-    })
+         UTC; up to 9999-12-30)",
+    )
 }
 
 impl Selection {

@@ -7,8 +7,8 @@ use clap::ValueEnum;
 
 use crate::audit::Before;
 use crate::audit::query::{Entry, Evidence, Found, Newest, Recorded};
-use crate::cli::Failure;
 use crate::cli::output::{ColorArgs, written};
+use crate::cli::{Failure, usage};
 use crate::diagnostics::text::{Style, annotated};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest;
@@ -53,9 +53,7 @@ enum Output {
 /// Shows the record.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.uid.is_empty() {
-        return Err(Failure::Usage(
-            "UID is empty: write the beginning of a review's uid, as audit list shows it".to_owned(),
-        ));
+        return Err(usage("UID is empty: write the beginning of a review's uid, as audit list shows it"));
     }
     let mut filter = Selection::default().filter()?;
     filter.uids = vec![args.uid.clone()];

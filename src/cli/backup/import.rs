@@ -6,9 +6,9 @@ use super::source::open_file;
 use super::{STORE, StoreArgs, StoreName, failed};
 use crate::backup;
 use crate::backup::scratch::Scratch;
-use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
+use crate::cli::{Failure, usage};
 use crate::text::in_shell;
 
 /// The flags of `backup import`.
@@ -32,8 +32,8 @@ pub(super) struct Args {
 
 pub(super) async fn import(args: Args) -> Result<(), Failure> {
     if args.store.file().is_some() {
-        return Err(Failure::Usage(
-            "the second argument is a file or a data directory: give the snapshot file first, and then the store or the Etcd".to_owned(),
+        return Err(usage(
+            "the second argument is a file or a data directory: give the snapshot file first, and then the store or the Etcd",
         ));
     }
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;

@@ -28,7 +28,7 @@ use self::process::{until_signal, until_signal_with};
 pub(super) use self::recover::describe_plan;
 use super::progress::{end_progress, show_progress};
 use super::which::ClusterAccess;
-use super::{Failure, run_until_done};
+use super::{Failure, failed, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
 use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
@@ -232,16 +232,11 @@ impl StoreAccess {
     }
 }
 
-fn failed(error: impl std::error::Error) -> Failure {
-    Failure::Failed(error.to_string())
-}
-
-fn time(text: &str) -> Result<Timestamp, String> {
-    crate::time::parse_any(text, Timestamp::now()).ok_or_else(|| {
+fn time(text: &str) -> Result<Timestamp, &'static str> {
+    crate::time::parse_any(text, Timestamp::now()).ok_or(
         "write a time of day (14:05 or 14:05:30), a date and time (2026-11-29T16:00), or how long ago (90s, 2h, 7d); \
-         times are UTC unless they have an offset, such as +01:00"
-            .to_owned()
-    })
+         times are UTC unless they have an offset, such as +01:00",
+    )
 }
 
 /// Returns a timeline for people. Most clusters have only one.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 
 use super::{STORE, time};
-use crate::cli::Failure;
+use crate::cli::{Failure, usage};
 use crate::member::ClusterId;
 use crate::moment::{Moment, TIMELINES_MAX, Target, TimelineId};
 
@@ -90,9 +90,9 @@ impl IntervalArgs {
 
 fn one_cluster(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Option<ClusterId>, Failure> {
     match (moment.and_then(|moment| moment.cluster), other) {
-        (Some(one), Some(other)) if one != other => Err(Failure::Usage(
-            "the flags name two clusters or timelines: name one, and only once".to_owned(),
-        )),
+        (Some(one), Some(other)) if one != other => {
+            Err(usage("the flags name two clusters or timelines: name one, and only once"))
+        }
         (one, other) => Ok(one.or(other)),
     }
 }

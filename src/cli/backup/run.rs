@@ -18,7 +18,7 @@ use crate::backup::store::{Location, Mounted, StoreError};
 use crate::backup::supervisor::earlier_fault;
 use crate::cli::logs::LogArgs;
 use crate::cli::values::duration;
-use crate::cli::{Failure, run_until_done};
+use crate::cli::{Failure, run_until_done, usage};
 use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
@@ -127,10 +127,8 @@ struct PodArgs {
     pod_uid: Option<String>,
 }
 
-fn schedule(text: &str) -> Result<Schedule, String> {
-    let schedule = Schedule::read(text);
-    schedule
-        .ok_or_else(|| "write five fields of cron, such as \"0 2 * * *\" for every night at two".to_owned())
+fn schedule(text: &str) -> Result<Schedule, &'static str> {
+    Schedule::read(text).ok_or("write five fields of cron, such as \"0 2 * * *\" for every night at two")
 }
 
 fn fulls(text: &str) -> Result<Fulls, String> {
@@ -154,7 +152,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     if pod.is_none() {
         // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
         // out of service.
-        args.location().map_err(|error| Failure::Usage(error.to_string()))?;
+        args.location().map_err(usage)?;
         args.check_member(&connect().map_err(failed)?).await?;
     }
     let hash_every = Some(args.hash_every).filter(|every| !every.is_zero());
@@ -233,9 +231,8 @@ impl Args {
     async fn check_member(&self, shipper: &Shipper) -> Result<(), Failure> {
         let has_tls = self.endpoint.starts_with("https:");
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
-            return Err(Failure::Usage(
-                "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate"
-                    .to_owned(),
+            return Err(usage(
+                "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate",
             ));
         }
         if let Err(fault) = shipper.endpoint.status().await {

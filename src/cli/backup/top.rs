@@ -24,7 +24,7 @@ use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};
 use crate::cli::format::Output;
 use crate::cli::values::duration;
-use crate::cli::{Failure, run_until_done};
+use crate::cli::{Failure, run_until_done, usage};
 use crate::controller::render::backup_store;
 use crate::data_dir::database::Revisions;
 use crate::keys::state::KeysError;
@@ -103,13 +103,11 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(until_signal(async move {
         let found = args.read(&args.source.scratch()?).await?;
         if args.sort_by == Column::Writes && found.period.is_none() {
-            return Err(Failure::Usage(
-                "only a store with a WAL has writes: try --sort-by history".to_owned(),
-            ));
+            return Err(usage("only a store with a WAL has writes: try --sort-by history"));
         }
         let mut groups = found.tally.groups(args.grouping());
         if groups.is_empty() && args.prefix.is_some() {
-            return Err(Failure::Failed("no key has that prefix: --by prefix lists the prefixes".to_owned()));
+            return Err(failed("no key has that prefix: --by prefix lists the prefixes"));
         }
         groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.of(usage)));
         match args.output.document(&found.to_json(&groups))? {
@@ -156,9 +154,7 @@ impl Args {
             return Ok(found);
         }
         if access.namespace().is_some() {
-            return Err(Failure::Usage(
-                "--namespace is that of an Etcd: to see namespaces, write --by namespace".to_owned(),
-            ));
+            return Err(usage("--namespace is that of an Etcd: to see namespaces, write --by namespace"));
         }
         let store = match self.source.open(scratch).await? {
             Source::File(file) => {

@@ -3,11 +3,11 @@
 mod before;
 mod output;
 
-use super::Failure;
 use super::cluster::AllowanceArgs;
 use super::ids::IdParser;
 use super::output::ColorArgs;
 use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
+use super::{Failure, usage};
 use crate::admission::Options;
 use crate::diagnostics::Source;
 use crate::etcd::is_rfc1123_label;
@@ -121,7 +121,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
     let uses_stdin = |path: &Path| path == Path::new(files::STDIN);
     if args.old.as_deref().is_some_and(uses_stdin) && paths.iter().any(|path| uses_stdin(path)) {
-        return Err(Failure::Usage("standard input can be read once: --old or PATH is a file".to_owned()));
+        return Err(usage("standard input can be read once: --old or PATH is a file"));
     }
     let lint = lint(args)?;
     let before = Before::read(args, &lint, &inputs).or_else(|failure| {
@@ -162,19 +162,18 @@ impl Found {
 }
 
 /// Parses the name of a namespace. Rejects a name that no namespace can have.
-fn namespace(text: &str) -> Result<String, String> {
+fn namespace(text: &str) -> Result<String, &'static str> {
     match text {
-        "" => Err("names no namespace: write one, or leave the flag out (is a variable empty?)".to_owned()),
+        "" => Err("names no namespace: write one, or leave the flag out (is a variable empty?)"),
         name if is_rfc1123_label(name) => Ok(name.to_owned()),
-        _ => Err("write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit"
-            .to_owned()),
+        _ => Err("write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit"),
     }
 }
 
 fn lint(args: &Args) -> Result<Lint, Failure> {
     let filter = Filter::new(&args.rule, &args.skip);
     if names_nothing(&args.allowed_images) {
-        return Err(Failure::Usage(NamesNothing("--allowed-images").to_string()));
+        return Err(usage(NamesNothing("--allowed-images")));
     }
     let settings = Settings {
         allowed_images: given(args.allowed_images.clone()),

@@ -1,9 +1,9 @@
 //! Prints the findings in the requested format.
 
 use super::{Args, Format, Found};
-use crate::cli::Failure;
 use crate::cli::format::printable_yaml;
 use crate::cli::output::print_as_is;
+use crate::cli::{Failure, failed};
 use crate::diagnostics::text::{self, Style};
 use crate::diagnostics::{Level, Report, github, json, sarif};
 use crate::lint::{Counts, Linted, entries};
@@ -93,7 +93,7 @@ fn lines(found: &Found) -> String {
 
 fn as_json(document: &impl Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string_pretty(document);
-    text.map(|text| text + "\n").map_err(|error| Failure::Failed(error.to_string()))
+    text.map(|text| text + "\n").map_err(failed)
 }
 
 fn document(found: &Found) -> Document<'_> {

@@ -1,12 +1,12 @@
 //! `cancel`: takes the request for an operation back, which is its `EtcdOpsTask` or its annotation.
 
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::api::{DeleteParams, Preconditions};
 use serde_json::json;
 
-use super::WaitArgs;
 use super::watch::{watch, with_all_operations};
+use super::{WaitArgs, patch};
 use crate::cli::Failure;
-use crate::cli::which::{EtcdArgs, failed};
+use crate::cli::which::EtcdArgs;
 use crate::controller::operation::{annotation_of, check_cancellable};
 use crate::controller::{Etcd, TASKS};
 use crate::etcd::Operation;
@@ -74,13 +74,11 @@ async fn withdraw(named: &Named, operation: &Operation) -> Result<Result<(), Str
         let params = DeleteParams { preconditions, ..DeleteParams::default() };
         let target = Target::in_namespace("delete", TASKS, &named.namespace, task);
         match target.call(named.tasks().delete(task, &params)).await {
-            Err(error) if !error.is_not_found() => return Err(failed(error)),
+            Err(error) if !error.is_not_found() => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
     } else if let Some(annotation) = annotation {
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {annotation: null}}}));
-        let (api, params) = (named.api(), PatchParams::default());
-        named.request("patch").call(api.patch(&named.name, &params, &patch)).await.map_err(failed)?;
+        patch(named, &json!({"metadata": {"annotations": {annotation: null}}}), false).await?;
     } else if operation.is_from(Source::Schedule) {
         return Ok(Err("it stops if you remove spec.etcd.defragmentationSchedule".to_owned()));
     } else if operation.is_from(Source::Spec) {

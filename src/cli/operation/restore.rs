@@ -7,8 +7,8 @@ use super::succession::{STOPS, request, with_member};
 use crate::backup::moment::Moment;
 use crate::backup::recover::Prepared;
 use crate::backup::timeline::Target as Wanted;
-use crate::cli::Failure;
 use crate::cli::backup::{MomentArgs, describe_plan};
+use crate::cli::{Failure, usage};
 use crate::controller::Etcd;
 use crate::controller::operation::Request;
 use crate::etcd::Minor;
@@ -43,9 +43,8 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
         let cluster = history.map(|history| history.id.directory()).filter(|_| moment.cluster.is_none());
         let cluster = cluster.or(moment.cluster);
         moment.cluster = Some(cluster.ok_or_else(|| {
-            Failure::Usage(
-                "--before and --revision need the --cluster that status or backup log shows, since the store isn't checked"
-                    .to_owned(),
+            usage(
+                "--before and --revision need the --cluster that status or backup log shows, since the store isn't checked",
             )
         })?);
     }

@@ -1,17 +1,16 @@
 //! Requests an operation: by an `EtcdOpsTask`, or by an annotation where no such task can be created.
 
 use jiff::Timestamp;
-use kube::api::{Patch, PatchParams, PostParams};
+use kube::api::PostParams;
 use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
 use super::print::DRY_RUN;
 use super::watch::{Submitted, watch, with_all_operations};
-use super::{Common, Confirmed};
-use crate::cli::Failure;
+use super::{Common, Confirmed, patch};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
-use crate::cli::which::failed;
+use crate::cli::{Failure, usage};
 use crate::controller::operation::{NO_MEMBER, Request, annotation_of};
 use crate::controller::{Etcd, OpsTask, TASKS, ops_tasks};
 use crate::etcd::Operation;
@@ -50,9 +49,9 @@ async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submit
                 let remedy = "apply manifests/crd/etcdopstasks.yaml of this release";
                 Err(Failure::Failed(format!("{}: {remedy}", escaped(&error.to_person()))))
             }
-            None => Err(failed(error)),
+            None => Err(error.into()),
         },
-        Err(error) => Err(failed(error)),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -68,9 +67,7 @@ pub(super) async fn submit_confirmed(
     flags.common.wait.say(warning)?;
     if !flags.yes && !flags.common.dry_run {
         if flags.common.wait.output != Output::Text {
-            return Err(Failure::Usage(
-                "--output json and yaml can't ask: add --dry-run or --yes".to_owned(),
-            ));
+            return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
         }
         confirm(&named.name)?;
     }
@@ -167,8 +164,6 @@ async fn annotate(
     let time = format!("{:.0}", Timestamp::now());
     let member = request.parameters.get("member").and_then(|member| member.as_str());
     let value = member.map_or_else(|| time.clone(), |member| format!("{member} {time}"));
-    let patch = Patch::Merge(json!({"metadata": {"annotations": {annotation: value}}}));
-    let (api, params) = (named.api(), PatchParams { dry_run, ..PatchParams::default() });
-    named.request("patch").call(api.patch(&named.name, &params, &patch)).await.map_err(failed)?;
+    patch(named, &json!({"metadata": {"annotations": {annotation: value}}}), dry_run).await?;
     Ok(Submitted::Annotation { name: annotation, time })
 }

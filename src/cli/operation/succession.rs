@@ -12,7 +12,6 @@ use crate::backup::moment::Moment;
 use crate::backup::recover::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
-use crate::cli::which::failed;
 use crate::controller::operation::Request;
 use crate::controller::render::backup_store;
 use crate::controller::{Etcd, how_to_fence, lost_node};
@@ -103,12 +102,10 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
 }
 
 async fn read_pod(named: &Named, ordinal: u32) -> Result<Option<Pod>, Failure> {
-    let (pods, name) = (
-        Api::<Pod>::namespaced(named.cluster.client.clone(), &named.namespace),
-        format!("{}-{ordinal}", named.name),
-    );
+    let pods: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
+    let name = format!("{}-{ordinal}", named.name);
     let target = crate::kubernetes::Target::in_namespace("get", "pods", &named.namespace, &name);
-    target.call(pods.get_opt(&name)).await.map_err(failed)
+    Ok(target.call(pods.get_opt(&name)).await?)
 }
 
 /// Says what a member has, by its last report.

@@ -2,14 +2,12 @@
 
 use std::time::{Duration, Instant};
 
-use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use super::print::{DRY_RUN, Steps};
-use super::{Common, WaitArgs};
-use crate::cli::Failure;
-use crate::cli::which::failed;
+use super::{Common, WaitArgs, patch};
+use crate::cli::{Failure, failed};
 use crate::controller::render::backup_store;
 use crate::controller::takeover::{Check, State, TAKEN_OVER};
 use crate::controller::{Etcd, preview_takeover};
@@ -94,7 +92,7 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
     let mut wanted = etcd.clone();
     wanted.spec.etcd.image = Some(image.clone());
     wanted.annotations.insert(TAKEOVER.to_owned(), cluster.clone().unwrap_or_else(|| "1".to_owned()));
-    let preview = preview_takeover(&named.cluster.client, &wanted).await.map_err(failed)?;
+    let preview = preview_takeover(&named.cluster.client, &wanted).await?;
     let mut checks = preview.forward;
     checks.insert(1, ("its webhook is gone", webhook(named).await?));
     if backup_store(&wanted).is_ok_and(|store| store.secret.is_some()) {
@@ -152,17 +150,7 @@ fn print_checks(common: &Common, checks: &[Check]) -> Result<(), Failure> {
     if checks.iter().all(|(_, fault)| fault.is_none()) {
         return Ok(());
     }
-    Err(Failure::Failed("a check has failed, and nothing was changed".to_owned()))
-}
-
-async fn patch(named: &Named, patch: &Value, dry_run: bool) -> Result<(), Failure> {
-    let (api, params) = (named.api(), PatchParams { dry_run, ..PatchParams::default() });
-    named
-        .request("patch")
-        .call(api.patch(&named.name, &params, &Patch::Merge(patch)))
-        .await
-        .map(drop)
-        .map_err(failed)
+    Err(failed("a check has failed, and nothing was changed"))
 }
 
 /// Stores a request. Returns whether to wait for its end.
@@ -208,9 +196,8 @@ async fn follow(named: &Named, wait: &WaitArgs, is_done: impl Fn(&Etcd) -> bool)
         }
         wait.say(&steps.line(message, true, Instant::now()))?;
         if wait.timeout.is_some_and(|timeout| began.elapsed() >= timeout) {
-            return Err(Failure::Failed(
-                "--timeout is over, and the controller goes on: run the command again to follow it"
-                    .to_owned(),
+            return Err(failed(
+                "--timeout is over, and the controller goes on: run the command again to follow it",
             ));
         }
     }
@@ -220,7 +207,7 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     let (named, etcd) = common.connect().await?;
     let (name, namespace) = (&etcd.name, &etcd.namespace);
     if matches!(State::of(&etcd), None | Some(State::InProgress | State::Complete | State::HandBackWaits)) {
-        let preview = preview_takeover(&named.cluster.client, &etcd).await.map_err(failed)?;
+        let preview = preview_takeover(&named.cluster.client, &etcd).await?;
         let minor = etcd.spec.etcd.image.as_deref().and_then(Minor::of_image);
         let later = (image.is_none() && minor != Some(Minor::new(3, 5))).then(|| {
             "its images have etcd 3.5, with its feature gate UpgradeEtcdVersion, and spec.etcd.image names none: go back to 3.5, or give --image"

@@ -14,7 +14,7 @@ use crate::controller::{Etcd, OpsTask, TASKS};
 use crate::etcd::Operation;
 use crate::etcd::operation::{Source, Stage, State};
 use crate::kubernetes::Target;
-use crate::remote::Named;
+use crate::remote::{Named, RemoteError};
 use crate::text::escaped;
 
 /// Time between two reads of the Etcd.
@@ -93,11 +93,11 @@ pub(super) async fn watch(
                 seen = Instant::now();
                 wait.say(&progress.steps.line(&error.to_person(), true, seen))?;
             }
-            Err(error) => return Err(Failure::Failed(escaped(&error.to_person()))),
+            Err(error) => return Err(error.into()),
             Ok(found) => {
                 let found = found.filter(|found| found.metadata.uid.as_ref() == Some(&etcd.uid));
-                let now = Etcd::read(&found.ok_or_else(|| named.missing())?);
-                let now = now.map_err(|error| Failure::Failed(escaped(&error.to_string())))?;
+                let found = found.ok_or_else(|| named.missing())?;
+                let now = Etcd::read(&found).map_err(RemoteError::from)?;
                 let end = match now.status.operations.iter().find(|operation| is_it(operation)) {
                     Some(operation) => {
                         seen = Instant::now();

@@ -9,11 +9,11 @@ use super::read::{Read, Seen};
 use super::{Common, OUTPUT, Opened, RunningArgs};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
-use crate::cli::Failure;
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
+use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
 use crate::keys::continuity;
 use crate::keys::filter::Filter;
@@ -104,7 +104,7 @@ impl Args {
             Source::File(file) => file,
             Source::Store(_) if self.other.is_some() || self.running.etcd.is_some() => {
                 let why = "a store is compared with itself: choose --from and --to, or save a moment with backup export";
-                return Err(Failure::Usage(why.to_owned()));
+                return Err(usage(why));
             }
             Source::Store(store) => {
                 let cluster = self.interval.cluster()?;

@@ -16,7 +16,7 @@ use crate::backup::scratch::Scratch;
 use crate::backup::timeline::Target;
 use crate::cli::etcd_access::EtcdAccess;
 use crate::cli::format::Output;
-use crate::cli::{Failure, etcdctl};
+use crate::cli::{Failure, etcdctl, usage};
 use crate::etcd_client::Fault;
 use crate::keys::filter::Filter;
 use crate::keys::live::Running;
@@ -57,10 +57,7 @@ impl Opened {
     /// Returns the earlier moment. Only a file has a default.
     fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
         from.or_else(|| matches!(self.source, Source::File(_)).then_some(Target::Latest)).ok_or_else(|| {
-            Failure::Usage(
-                "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one"
-                    .to_owned(),
-            )
+            usage("a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one")
         })
     }
 }

@@ -14,11 +14,11 @@ use crate::backup::recover::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};
-use crate::cli::Failure;
 use crate::cli::backup::recover::describe_time;
 use crate::cli::backup::source::failed_in;
 use crate::cli::backup::{failed, warn};
 use crate::cli::progress::{end_progress, show_items, show_progress};
+use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
 use crate::keys::filter::Filter;
 use crate::keys::live::Running;
@@ -46,7 +46,7 @@ impl Seen {
             Target::Time(_) | Target::Before(_) => {
                 let why =
                     "a snapshot file has no times and no indices: leave the moment out, or give a revision";
-                return Err(Failure::Usage(why.to_owned()));
+                return Err(usage(why));
             }
         };
         let state = reader.state(&file.database, revision).map_err(failed_in(file))?;

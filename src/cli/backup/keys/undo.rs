@@ -16,13 +16,13 @@ use crate::backup::plan::Refusal;
 use crate::backup::recover::Prepared;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
-use crate::cli::Failure;
 use crate::cli::backup::failed;
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, prepare, unprepared};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::progress::{end_progress, show_items};
+use crate::cli::{Failure, usage};
 use crate::keys::continuity::Discontinuity;
 use crate::keys::filter::Filter;
 use crate::keys::live::Running;
@@ -92,7 +92,7 @@ pub(in crate::cli::backup) struct Args {
 pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let is_json = args.common.output != Output::Text;
     if is_json && !args.yes && !args.dry_run {
-        return Err(Failure::Usage("--output json and yaml can't ask: add --dry-run or --yes".to_owned()));
+        return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
     }
     let opened = args.common.open(Some(&args.running)).await?;
     let from = opened.earlier(args.interval.earlier())?;
@@ -168,9 +168,7 @@ impl Args {
         let store = match &opened.source {
             Source::Store(store) => store,
             Source::File(_) if to == Some(from) => {
-                return Err(Failure::Usage(
-                    "--to is the snapshot itself: leave it out, or write --to now".to_owned(),
-                ));
+                return Err(usage("--to is the snapshot itself: leave it out, or write --to now"));
             }
             Source::File(file) => {
                 file.verify().map_err(failed)?;
