@@ -17,13 +17,16 @@ impl Output {
     pub(super) fn document(self, value: &impl serde::Serialize) -> Result<Option<String>, Failure> {
         match self {
             Self::Text => Ok(None),
-            Self::Json => match serde_json::to_string_pretty(value) {
-                Ok(json) => Ok(Some(json + "\n")),
-                Err(error) => Err(Failure::Failed(format!("can't write JSON: {error}"))),
-            },
+            Self::Json => pretty_json(value).map(Some),
             Self::Yaml => printable_yaml(value).map(Some),
         }
     }
+}
+
+/// Returns a document as indented JSON.
+pub(super) fn pretty_json(value: &impl serde::Serialize) -> Result<String, Failure> {
+    let text = serde_json::to_string_pretty(value);
+    text.map(|text| text + "\n").map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))
 }
 
 /// Returns a record or a document as YAML.

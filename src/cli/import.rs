@@ -4,10 +4,11 @@ use futures_util::future::join_all;
 use serde_json::Value;
 
 use super::etcd_access::EtcdAccess;
+use super::format::yaml;
 use super::output::print_as_is;
 use super::{Failure, run_until_done};
 use crate::import::{Import, Survey, Wish, has_automatic_tls, plan};
-use crate::text::{escaped, size};
+use crate::text::{counted, escaped, size};
 use crate::{manifest, telemetry};
 
 const NEW: &str = "The new Etcd";
@@ -87,13 +88,8 @@ async fn is_automatic(urls: impl Iterator<Item = &String>) -> Option<bool> {
 
 fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result<(), Failure> {
     let release = survey.release().map(|release| format!(", etcd {release}")).unwrap_or_default();
-    let found = format!(
-        "cluster {}: {} member{}{release}, {}",
-        survey.cluster,
-        survey.members.len(),
-        if survey.members.len() == 1 { "" } else { "s" },
-        size(survey.size())
-    );
+    let members = counted(survey.members.len(), "member");
+    let found = format!("cluster {}: {members}{release}, {}", survey.cluster, size(survey.size()));
     let (title, lines) = if faults.is_empty() { ("note", notes) } else { ("error", faults) };
     for line in [found].into_iter().chain(lines.iter().map(|line| format!("{title}: {line}"))) {
         telemetry::write(format!("{}\n", escaped(&line)).as_bytes());
@@ -101,7 +97,5 @@ fn print(survey: &Survey, Import { manifest, faults, notes }: &Import) -> Result
     if !faults.is_empty() {
         return Err(Failure::Reported(1));
     }
-    let text = serde_saphyr::to_string(manifest)
-        .map_err(|error| Failure::Failed(format!("can't write YAML: {error}")))?;
-    print_as_is(text.as_bytes())
+    print_as_is(yaml(manifest)?.as_bytes())
 }

@@ -18,7 +18,7 @@ use crate::kubernetes::{CallError, Watched, has_own_crd, list};
 use crate::remote::RemoteError;
 use crate::rules::{Level, Levels, Settings, list_enforcers};
 use crate::telemetry::warn;
-use crate::text::{escaped, quoted};
+use crate::text::{counted, escaped, quoted};
 
 /// The flags of `scan`.
 #[derive(Debug, clap::Args)]
@@ -187,10 +187,10 @@ impl Scan {
             }
         }
         let Self { operator, etcds, rejected, warned, .. } = self;
-        let noun = if *etcds == 1 { "Etcd" } else { "Etcds" };
+        let etcds = counted(*etcds, "Etcd");
         let _ = writeln!(
             text,
-            "{etcds} {noun} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
+            "{etcds} checked for {operator}: {rejected} would be rejected, {warned} more with warnings"
         );
         if *rejected > 0 {
             text.push_str("A stored Etcd keeps running, and stays editable. It is rejected if it is created again, or if such a value changes.\n");

@@ -9,13 +9,14 @@ use clap::ValueEnum;
 use crate::audit::Stage;
 use crate::audit::query::{Entry, Newest, Recorded};
 use crate::cli::Failure;
+use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 
 use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
 use super::reader::{Logs, Reader};
 use super::select::Selection;
 use super::table::{Column, Row, Table};
-use super::{OUTPUT, how_many, printable_yaml};
+use super::{OUTPUT, how_many};
 
 /// Interval at which a followed log is read. `--help` documents it.
 const POLL: Duration = Duration::from_millis(500);

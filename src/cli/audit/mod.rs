@@ -13,7 +13,6 @@ mod table;
 use clap::Subcommand;
 
 use super::Failure;
-use super::format::{printable_yaml, yaml};
 
 /// Help heading of the output flags.
 const OUTPUT: &str = "Output";

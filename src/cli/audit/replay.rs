@@ -21,8 +21,8 @@ use super::OUTPUT;
 use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
 use super::reader::Logs;
 use super::select::Selection;
-use super::summary::records;
 use super::table::{Column, Row, Table};
+use crate::text::counted;
 
 /// Decisions of `/validate`, which are final. What `/mutate` found is in the log before them.
 const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision::Allowed];
@@ -175,7 +175,7 @@ impl Counts {
         let mut text = format!(
             "{} validated again: {} as before, {} would be accepted now, {} would be rejected now, {} rejected by \
              other rules\n",
-            records(self.records - self.not_validated.values().sum::<u64>()),
+            counted(self.records - self.not_validated.values().sum::<u64>(), "record"),
             self.same,
             self.now_accepted,
             self.now_rejected,

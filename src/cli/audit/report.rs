@@ -10,14 +10,15 @@ use jiff::Timestamp;
 
 use crate::audit::query::{Newest, Summary};
 use crate::audit::report::{Report, page};
-use crate::cli::output::written;
+use crate::cli::output::{print_as_is, written};
 use crate::cli::{Failure, VERSION};
 use crate::rules::RULES;
 
 use super::reader::{Logs, Reader};
 use super::select::Selection;
-use super::summary::{records, summarize};
+use super::summary::summarize;
 use super::{OUTPUT, how_many};
+use crate::text::counted;
 
 /// Maximum size of the records in the page, whatever `--limit` allows: they stay in memory until the page is written.
 const BYTES_MAX: usize = 256 * 1024 * 1024;
@@ -125,7 +126,6 @@ fn print_result(args: &Args, summary: &Summary, newest: &Newest) -> Result<(), F
         (all, whole) if all == whole => "all".to_owned(),
         (_, whole) => format!("the newest {whole}"),
     };
-    let text =
-        format!("{}: {} counted, {in_it} in it whole\n", args.html.display(), records(summary.records));
-    written(io::stdout().write_all(text.as_bytes()))
+    let records = counted(summary.records, "record");
+    print_as_is(format!("{}: {records} counted, {in_it} in it whole\n", args.html.display()).as_bytes())
 }

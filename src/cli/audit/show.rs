@@ -7,17 +7,17 @@ use clap::ValueEnum;
 
 use crate::audit::Before;
 use crate::audit::query::{Entry, Evidence, Found, Newest, Recorded};
+use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, written};
 use crate::cli::{Failure, usage};
 use crate::diagnostics::text::{Style, annotated};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest;
-use crate::text::{escaped, quoted};
+use crate::text::{counted, escaped, quoted};
 
 use super::list::{document, stage};
 use super::reader::Logs;
 use super::select::Selection;
-use super::yaml;
 
 /// Maximum number of records that are shown for one uid. A review has one, or two if a log was read twice.
 const SHOWN_MAX: usize = 10;
@@ -117,14 +117,10 @@ fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
         );
     }
     if entry.violations_left_out > 0 {
-        let _ =
-            writeln!(text, "and {} more, which the record leaves out", violations(entry.violations_left_out));
+        let violations = counted(entry.violations_left_out, "violation");
+        let _ = writeln!(text, "and {violations} more, which the record leaves out");
     }
     Ok(text)
-}
-
-fn violations(count: usize) -> String {
-    if count == 1 { "1 violation".to_owned() } else { format!("{count} violations") }
 }
 
 /// Returns the manifest with its violations underlined. Lists the violations before the manifest if that can't be

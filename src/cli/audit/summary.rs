@@ -1,19 +1,19 @@
 //! `audit summary`: counts records.
 
 use std::fmt::Write as _;
-use std::io::{self, Write};
 
 use clap::ValueEnum;
 
 use crate::audit::Decision;
 use crate::audit::query::{Pairs, Recorded, Span, Summary, Tally, Timeline};
 use crate::cli::Failure;
-use crate::cli::output::{terminal_width, written};
-use crate::text::{escaped, shortened};
+use crate::cli::format::{pretty_json, printable_yaml};
+use crate::cli::output::{print_as_is, terminal_width};
+use crate::text::{counted, escaped, shortened};
 
 use super::reader::{Logs, Reader};
 use super::select::Selection;
-use super::{OUTPUT, how_many, printable_yaml};
+use super::{OUTPUT, how_many};
 
 /// Decisions that are always counted by default: the final ones about requests.
 const COUNTED: [Decision; 2] = [Decision::Rejected, Decision::Warned];
@@ -62,11 +62,10 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     reader.warn_of_nothing();
     let text = match args.output {
         Output::Text => text(&summary, args.top, terminal_width()),
-        Output::Json => json(&object)?,
+        Output::Json => pretty_json(&object)?,
         Output::Yaml => printable_yaml(&object)?,
     };
-    let mut out = io::stdout().lock();
-    written(out.write_all(text.as_bytes()).and_then(|()| out.flush()))
+    print_as_is(text.as_bytes())
 }
 
 /// Counts the records, and hands on each that is counted. Also returns their decisions. By default, what `/mutate` has
@@ -102,11 +101,6 @@ pub(super) fn summarize(
     }
 }
 
-fn json(value: &impl serde::Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string_pretty(value);
-    text.map(|text| text + "\n").map_err(|error| Failure::Failed(format!("can't write JSON: {error}")))
-}
-
 fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
     let mut text = opening(summary);
     for (title, tally) in [
@@ -125,7 +119,7 @@ fn text(summary: &Summary, top: usize, terminal: Option<usize>) -> String {
 fn opening(summary: &Summary) -> String {
     let mut text = match (&summary.first, &summary.last) {
         (Some(first), Some(last)) => {
-            format!("{}, {} to {}", records(summary.records), first.text, last.text)
+            format!("{}, {} to {}", counted(summary.records, "record"), first.text, last.text)
         }
         _ => "no records".to_owned(),
     };
@@ -140,10 +134,6 @@ fn opening(summary: &Summary) -> String {
         let _ = writeln!(text, "in the log: {} (--decision says which are counted)", all.join(", "));
     }
     text
-}
-
-pub(super) fn records(count: u64) -> String {
-    if count == 1 { "1 record".to_owned() } else { format!("{count} records") }
 }
 
 fn ranked(tally: &Tally, top: usize, name_max: usize) -> Vec<(String, u64)> {

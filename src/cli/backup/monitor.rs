@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{failed, shown};
 use crate::cli::Failure;
-use crate::cli::format::printable_yaml;
+use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
 use crate::cli::values::duration;
 
@@ -77,11 +77,7 @@ impl MonitorArgs {
                 json.insert("ok".to_owned(), result.is_ok().into());
                 json.insert("error".to_owned(), result.as_ref().err().map(ToString::to_string).into());
                 json.insert("newest".to_owned(), newest.map(|newest| format!("{newest:.0}")).into());
-                if self.output == Output::Yaml {
-                    printable_yaml(&json)?
-                } else {
-                    format!("{:#}\n", Value::Object(json))
-                }
+                if self.output == Output::Yaml { printable_yaml(&json)? } else { pretty_json(&json)? }
             }
             Output::Prometheus => encode_metrics(command, newest, result.is_ok())?,
         };

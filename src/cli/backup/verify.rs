@@ -29,6 +29,7 @@ use crate::backup::timeline::Target;
 use crate::backup::tools::Tools;
 use crate::backup::verify::Verified;
 use crate::cli::Failure;
+use crate::text::counted;
 
 /// The flags of `backup verify`.
 #[derive(Debug, clap::Args)]
@@ -154,9 +155,9 @@ fn describe(history: &History, snapshots: usize, verified: &Verified) -> String 
     if history.is_imported() {
         return format!("Cluster {}: restored the imported snapshot.\n", shown_timeline(history.id));
     }
-    let plural = if snapshots == 1 { "" } else { "s" };
+    let snapshots = counted(snapshots, "snapshot");
     let mut text = format!(
-        "Cluster {}: restored {snapshots} snapshot{plural}, and replayed the WAL until {} UTC.\n",
+        "Cluster {}: restored {snapshots}, and replayed the WAL until {} UTC.\n",
         shown_timeline(history.id),
         shown(verified.until)
     );

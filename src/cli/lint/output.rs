@@ -1,15 +1,15 @@
 //! Prints the findings in the requested format.
 
 use super::{Args, Format, Found};
-use crate::cli::format::printable_yaml;
+use crate::cli::Failure;
+use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::print_as_is;
-use crate::cli::{Failure, failed};
 use crate::diagnostics::text::{self, Style};
-use crate::diagnostics::{Level, Report, github, json, sarif};
+use crate::diagnostics::{Finding, Level, Report, Source, github, json, sarif};
 use crate::lint::{Counts, Linted, entries};
 use crate::renamed::WithFormerKeys;
 use crate::rules::{Entry, Kind};
-use crate::text::escaped;
+use crate::text::{counted, escaped};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -62,38 +62,27 @@ pub(super) fn count(found: &Found, level: Level) -> usize {
 /// Prints the findings and the summary on standard output.
 pub(super) fn print(args: &Args, found: &Found) -> Result<(), Failure> {
     let text = match args.format {
-        Format::Text => as_text(found, args.color.into()),
-        Format::Github => lines(found),
-        Format::Json => as_json(&document(found))?,
+        Format::Text => {
+            let style = Style::from(args.color);
+            as_text(found, |source, finding| text::render(source, finding, style) + "\n")
+        }
+        Format::Github => as_text(found, github::line),
+        Format::Json => pretty_json(&document(found))?,
         Format::Yaml => printable_yaml(&document(found))?,
-        Format::Sarif => as_json(&log(found))?,
+        Format::Sarif => pretty_json(&log(found))?,
     };
     print_as_is(text.as_bytes())
 }
 
-fn as_text(found: &Found, style: Style) -> String {
+/// Returns the text of each finding, and then the summary.
+fn as_text(found: &Found, render: impl Fn(&Source, &Finding) -> String) -> String {
     let mut out = String::new();
     for Linted { report, .. } in found.all() {
         for finding in &report.findings {
-            let _ = writeln!(out, "{}\n", text::render(&report.source, finding, style));
+            let _ = writeln!(out, "{}", render(&report.source, finding));
         }
     }
     out + &sentence(&summary(found))
-}
-
-fn lines(found: &Found) -> String {
-    let mut out = String::new();
-    for Linted { report, .. } in found.all() {
-        for finding in &report.findings {
-            let _ = writeln!(out, "{}", github::line(&report.source, finding));
-        }
-    }
-    out + &sentence(&summary(found))
-}
-
-fn as_json(document: &impl Serialize) -> Result<String, Failure> {
-    let text = serde_json::to_string_pretty(document);
-    text.map(|text| text + "\n").map_err(failed)
 }
 
 fn document(found: &Found) -> Document<'_> {
@@ -212,8 +201,4 @@ fn validated(summary: &Summary) -> String {
         Some(Compared { updates: 0, .. }) => validated + " (no update)",
         Some(Compared { updates, .. }) => format!("{validated} ({})", counted(*updates, "update")),
     }
-}
-
-fn counted(count: usize, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
 }

@@ -12,7 +12,7 @@ use crate::cli::format::{Output, yaml, yaml_item};
 use crate::cli::output::{ignore_closed_output, print_as_is, written};
 use crate::keys::state::{Values, Version};
 use crate::table::aligned;
-use crate::text::{escaped, printable};
+use crate::text::{counted, escaped, printable};
 
 pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result<Value, Failure> {
     let mut json = json!({
@@ -99,5 +99,5 @@ pub(in crate::cli::backup) fn print_line(line: &str) -> Result<(), Failure> {
 }
 
 pub(super) fn count_keys(count: usize) -> String {
-    format!("{count} key{}", if count == 1 { "" } else { "s" })
+    counted(count, "key")
 }
