@@ -66,11 +66,8 @@ impl Collected {
             self.found.extend((0..cut).map(|_| Err((number, Why::Torn))));
         } else {
             let piece = Piece::of_cri(&line).or_else(|| Piece::of_wrapper(wrapper.as_ref()?));
-            self.join(
-                number,
-                piece.unwrap_or(Piece { text: line, is_stderr: false, is_partial: false }),
-                why,
-            );
+            let piece = piece.unwrap_or(Piece { text: line, is_stderr: false, is_partial: false });
+            self.join(number, piece, why);
         }
     }
 

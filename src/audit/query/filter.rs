@@ -76,8 +76,8 @@ impl Pattern {
         let mut pieces: Vec<&str> = pieces.collect();
         let Some(last) = pieces.pop() else { return rest.is_empty() };
         for piece in pieces {
-            let Some(at) = rest.find(piece) else { return false };
-            rest = rest.get(at + piece.len()..).unwrap_or_default();
+            let Some((_, after)) = rest.split_once(piece) else { return false };
+            rest = after;
         }
         rest.ends_with(last)
     }

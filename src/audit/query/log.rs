@@ -180,12 +180,11 @@ impl Log {
                 log.current = Some(Reading::new(path.display().to_string(), Input::File(file), None));
             }
             _ => {
-                let found = series::open(path).or_else(|error| match error.kind() {
+                log.waiting = match series::open(path) {
                     // The folder doesn't exist either.
-                    io::ErrorKind::NotFound => Ok(Vec::new()),
-                    _ => Err(unreadable(error)),
-                });
-                log.waiting = found?.into();
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => VecDeque::new(),
+                    found => found.map_err(unreadable)?.into(),
+                };
                 log.is_stream = false;
             }
         }

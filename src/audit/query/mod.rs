@@ -24,10 +24,7 @@ mod collected;
 mod credentials;
 mod entry;
 mod filter;
-#[cfg(not(test))]
-mod item;
-#[cfg(test)]
-pub(in crate::audit) mod item;
+pub(super) mod item;
 mod lines;
 mod log;
 mod merged;
@@ -52,5 +49,6 @@ pub use newest::Newest;
 pub(crate) use pairs::Pairs;
 pub use summary::{Summary, SummaryJson};
 pub use tally::{Row, Tally};
+pub(crate) use timeline::span_name;
 pub use timeline::{Span, Timeline, UNITS};
 pub use window::Window;

@@ -25,11 +25,6 @@ pub(super) struct Opened {
 pub(super) struct Id(u64, u64, Option<SystemTime>);
 
 impl Id {
-    /// Returns the id of an open file.
-    pub(super) fn of(file: &File) -> io::Result<Self> {
-        file.metadata().map(|metadata| Self::from(&metadata))
-    }
-
     /// Returns the id of the file that `path` leads to now.
     pub(super) fn at(path: &Path) -> io::Result<Self> {
         fs::metadata(path).map(|metadata| Self::from(&metadata))
@@ -85,7 +80,7 @@ fn opened(path: PathBuf) -> io::Result<Option<Opened>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         result => result?,
     };
-    let id = Id::of(&file)?;
+    let id = Id::from(&file.metadata()?);
     Ok(Some(Opened { path, file: Arc::new(file), id }))
 }
 

@@ -80,6 +80,12 @@ impl Timeline {
     }
 }
 
+/// Returns the name of a span's length, such as `hour`, `3 hours`, `day` or `7 days`.
+pub(crate) fn span_name(seconds: i64) -> String {
+    let (length, name) = if seconds % DAY == 0 { (seconds / DAY, "day") } else { (seconds / HOUR, "hour") };
+    if length == 1 { name.to_owned() } else { format!("{length} {name}s") }
+}
+
 /// Returns [`UNITS`], followed by longer spans, each twice as long as the one before.
 fn units() -> impl Iterator<Item = i64> {
     let longer = std::iter::successors(UNITS.last().copied(), |unit| Some(unit * 2));

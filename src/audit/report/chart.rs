@@ -1,6 +1,6 @@
 //! Draws records over time as a column chart.
 
-use crate::audit::query::{Span, Timeline};
+use crate::audit::query::{Span, Timeline, span_name};
 
 use super::html::Html;
 
@@ -30,14 +30,14 @@ pub(super) fn chart(html: &mut Html, times: &Timeline) {
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
     html.markup("<figure><svg height=\"").number(TOP + HEIGHT + BELOW);
     html.markup("\" role=\"img\" aria-labelledby=\"chart-title\"><title id=\"chart-title\">Records in each ");
-    html.text(&unit(seconds)).markup("</title>");
+    html.text(&span_name(seconds)).markup("</title>");
     scale(html, top);
     for (index, span) in spans.iter().enumerate() {
         column(html, &spans, index, *span, top);
     }
     time_axis(html, &spans, seconds);
     html.markup("</svg><figcaption>Records in each ")
-        .text(&unit(seconds))
+        .text(&span_name(seconds))
         .markup(", times in UTC</figcaption></figure>\n");
 }
 
@@ -114,13 +114,6 @@ fn round_up(number: u64) -> u64 {
     }
 }
 
-/// Returns the name of a span's length, such as `hour`, `3 hours`, `day` or `7 days`.
-fn unit(seconds: i64) -> String {
-    let (length, name) =
-        if seconds % 86400 == 0 { (seconds / 86400, "day") } else { (seconds / 3600, "hour") };
-    if length == 1 { name.to_owned() } else { format!("{length} {name}s") }
-}
-
 fn hundredths(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }
@@ -176,7 +169,7 @@ mod tests {
     #[test]
     fn unit_returns_name_of_span() {
         for (hours, name) in [(1, "hour"), (6, "6 hours"), (24, "day"), (168, "7 days")] {
-            assert_eq!(unit(hours * 3600), name);
+            assert_eq!(span_name(hours * 3600), name);
         }
     }
 }

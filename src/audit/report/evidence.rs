@@ -60,11 +60,7 @@ pub(super) fn manifest(html: &mut Html, entry: &Entry, manifest: &Value) {
     html.markup("</pre>");
     let more = bytes - shown.len();
     if more > 0 {
-        html.markup("<p class=\"note\">").count(more as u64).markup(if more == 1 {
-            " byte"
-        } else {
-            " bytes"
-        });
+        html.markup("<p class=\"note\">").counted(more as u64, " byte", " bytes");
         html.markup(" more: <code>etcd-warden audit show ").short_text(&entry.uid).markup("</code></p>");
     }
 }

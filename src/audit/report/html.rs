@@ -32,6 +32,11 @@ impl Html {
         self
     }
 
+    /// Appends a count, followed by `one` if it is 1, and otherwise by `several`.
+    pub(super) fn counted(&mut self, count: u64, one: &'static str, several: &'static str) -> &mut Self {
+        self.count(count).markup(if count == 1 { one } else { several })
+    }
+
     /// Appends text of any origin, escaped for an element or for an attribute's quotes.
     pub(super) fn text(&mut self, text: &str) -> &mut Self {
         for character in text::escaped(text).chars() {

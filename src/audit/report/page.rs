@@ -80,11 +80,6 @@ fn head(html: &mut Html) {
         .markup("</style></head><body><main>\n");
 }
 
-/// Returns `one` if `count` is 1, otherwise `several`.
-fn plural(count: u64, one: &'static str, several: &'static str) -> &'static str {
-    if count == 1 { one } else { several }
-}
-
 fn day(time: &Time) -> String {
     time.at.strftime("%-d %B %Y").to_string()
 }
@@ -93,8 +88,8 @@ fn day(time: &Time) -> String {
 fn insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     let rows = summary.rules.rows();
     let Some((row, about)) = rows.first().and_then(|row| Some((row, about_rule(&row.name)?))) else { return };
-    html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ").count(summary.records);
-    html.markup(plural(summary.records, " request breaks ", " requests break ")).markup("one rule:</b> ");
+    html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ");
+    html.counted(summary.records, " request breaks ", " requests break ").markup("one rule:</b> ");
     sentence(html, about);
     html.markup(" <code>etcd-warden explain ").text(&row.name).markup("</code> shows how to fix it.</p>\n");
 }
@@ -107,32 +102,25 @@ fn digest(text: &str) -> String {
 
 fn opening(html: &mut Html, Report { made, version, selection, summary, skipped, .. }: &Report<'_>) {
     html.markup("<header><h1>etcd-warden: audit report</h1><p>");
-    match (&summary.first, &summary.last) {
-        (Some(first), Some(last)) => {
-            html.markup("<b>").count(summary.records).markup(plural(
-                summary.records,
-                " request",
-                " requests",
-            ));
-            html.markup("</b>, ").text(&day(first));
-            if day(first) != day(last) {
-                html.markup(" to ").text(&day(last));
-            }
+    if let (Some(first), Some(last)) = (&summary.first, &summary.last) {
+        html.markup("<b>").counted(summary.records, " request", " requests");
+        html.markup("</b>, ").text(&day(first));
+        if day(first) != day(last) {
+            html.markup(" to ").text(&day(last));
         }
-        _ => {
-            html.markup("<b>No record fits</b>");
-        }
+    } else {
+        html.markup("<b>No record fits</b>");
     }
     if summary.dry_runs > 0 {
         html.markup(", ").count(summary.dry_runs).markup(" of them dry runs");
     }
     html.markup("</p><p class=\"note\">Selected: ").text(selection).markup(". Times are UTC. ");
     if *skipped > 0 {
-        html.count(*skipped).markup(plural(
+        html.counted(
             *skipped,
             " line of the log was no record and is not in here. ",
             " lines of the log were no records and are not in here. ",
-        ));
+        );
     }
     html.markup("Made ").text(made).markup(" by etcd-warden ").text(version).markup(".</p></header>\n");
 }
@@ -159,20 +147,21 @@ fn overview(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
 
 fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, entries: usize) {
     html.markup("<h2 id=\"records\">Records, newest first</h2>\n");
+    let shown = summary.records - newest.left_out();
     if newest.left_out() > 0 {
-        let shown = summary.records - newest.left_out();
         html.markup("<p class=\"note\">The newest ").count(shown).markup(" of ").count(summary.records);
-        html.markup(plural(shown, " is", " are")).markup(" on this page; the rest is counted above.</p>\n");
+        html.markup(if shown == 1 { " is" } else { " are" });
+        html.markup(" on this page; the rest is counted above.</p>\n");
     }
-    if (entries as u64) < summary.records - newest.left_out() {
+    if (entries as u64) < shown {
         html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
     }
 }
 
 fn left_out(html: &mut Html, Report { newest, command, .. }: &Report<'_>) {
     if newest.left_out() > 0 {
-        html.markup("<p class=\"note\">").count(newest.left_out());
-        html.markup(plural(newest.left_out(), " older record is", " older records are"));
+        html.markup("<p class=\"note\">");
+        html.counted(newest.left_out(), " older record is", " older records are");
         html.markup(" not on this page: ");
         html.markup("make it with a higher <code>--limit</code>, or list them with <code>").text(command);
         html.markup("</code></p>\n");

@@ -42,8 +42,7 @@ pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Ta
     if others > 0 {
         html.markup("<tr class=\"others\"><th scope=\"row\">");
         let at_least = if tally.folded() > 0 { "more than " } else { "" };
-        let names = if more.len() == 1 { " other</th>" } else { " others</th>" };
-        html.markup(at_least).count(more.len() as u64).markup(names);
+        html.markup(at_least).counted(more.len() as u64, " other", " others").markup("</th>");
         amount(html, others, most.max(others));
     }
     html.markup("</tbody></table></section>\n");
@@ -63,15 +62,11 @@ pub(super) fn sentence(html: &mut Html, text: &str) {
 /// Writes a name. The script turns it into a button if `filters` is set.
 fn name(html: &mut Html, row: &Row, filters: Option<&'static str>) {
     let shown = if row.name.is_empty() { "(none)" } else { &row.name };
-    match filters {
-        Some(filter) => {
-            html.markup("<span data-filter=\"").markup(filter).markup("\" data-value=\"").text(&row.name);
-            html.markup("\">").text(shown).markup("</span>");
-        }
-        None => {
-            html.markup("<span>").text(shown).markup("</span>");
-        }
+    html.markup("<span");
+    if let Some(filter) = filters {
+        html.markup(" data-filter=\"").markup(filter).markup("\" data-value=\"").text(&row.name).markup("\"");
     }
+    html.markup(">").text(shown).markup("</span>");
 }
 
 fn amount(html: &mut Html, count: u64, most: u64) {

@@ -15,25 +15,9 @@ pub(super) const USER: Column = Column::new("USER", 40).in_short(account);
 /// The last column, which gets the remaining width.
 pub(super) const RULES: Column = Column::new("RULES", 0);
 
-/// The cells of a record in these columns.
-pub(super) struct Cells {
-    pub(super) time: String,
-    pub(super) review: String,
-    pub(super) operation: String,
-    pub(super) object: String,
-    pub(super) user: String,
-}
-
-impl Cells {
-    pub(super) fn of(entry: &Entry) -> Self {
-        Self {
-            time: entry.time.to_the_second(),
-            review: entry.uid.chars().take(SHORT_UID).collect(),
-            operation: entry.operation(),
-            object: entry.object(),
-            user: entry.user.name.clone(),
-        }
-    }
+/// Returns the cell of a record in the column [`REVIEW`].
+pub(super) fn short_uid(entry: &Entry) -> String {
+    entry.uid.chars().take(SHORT_UID).collect()
 }
 
 /// Shortens a user's name for a terminal. Namespace and name identify a service account.

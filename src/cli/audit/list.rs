@@ -12,7 +12,7 @@ use crate::cli::Failure;
 use crate::cli::format::printable_yaml;
 use crate::cli::output::{reader_is_gone, terminal_width, written};
 
-use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
+use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::{Logs, Reader};
 use super::select::Selection;
 use super::table::{Column, Row, Table};
@@ -64,15 +64,15 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut printer = Printer::new(args.output);
     match args.limit {
         Some(limit) => print_newest(&mut reader, &mut printer, limit)?,
-        None if args.follow => print_as_they_come(&mut reader, &mut printer)?,
-        None => print_all(&mut reader, &mut printer)?,
+        None if args.follow => print_all(&mut printer, || reader.next_record())?,
+        None => print_all(&mut printer, || reader.next_by_time())?,
     }
-    while args.follow && !reader.is_over() {
+    while args.follow && !reader.merged.is_over() {
         thread::sleep(POLL);
         if reader_is_gone() {
             return Err(Failure::ReaderGone);
         }
-        print_as_they_come(&mut reader, &mut printer)?;
+        print_all(&mut printer, || reader.next_record())?;
     }
     reader.finish();
     reader.check_is_log()?;
@@ -80,18 +80,13 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the present records by time.
-fn print_all(reader: &mut Reader, printer: &mut Printer) -> Result<(), Failure> {
-    while let Some(recorded) = reader.next_by_time()? {
-        written(printer.print(&recorded)?)?;
-    }
-    written(printer.settle())
-}
-
-/// Prints the present records at once, without ordering them by time.
-fn print_as_they_come(reader: &mut Reader, printer: &mut Printer) -> Result<(), Failure> {
-    while let Some(recorded) = reader.next_record()? {
-        written(printer.print(&recorded)?)?;
+/// Prints the present records, in the order in which `next` returns them.
+fn print_all(
+    printer: &mut Printer,
+    mut next: impl FnMut() -> Result<Option<Recorded>, Failure>,
+) -> Result<(), Failure> {
+    while let Some(recorded) = next()? {
+        printer.print(&recorded)?;
     }
     written(printer.settle())
 }
@@ -103,7 +98,7 @@ fn print_newest(reader: &mut Reader, printer: &mut Printer, limit: usize) -> Res
         newest.add(recorded);
     }
     for recorded in newest.kept() {
-        written(printer.print(recorded)?)?;
+        printer.print(recorded)?;
     }
     written(printer.settle())
 }
@@ -144,9 +139,8 @@ impl Printer {
         }
     }
 
-    /// Prints a record. The outer error is a record that can't be formatted, the inner one a failed write.
-    fn print(&mut self, recorded: &Recorded) -> Result<io::Result<()>, Failure> {
-        Ok(match self {
+    fn print(&mut self, recorded: &Recorded) -> Result<(), Failure> {
+        written(match self {
             Self::Table(table) => table.row(short(&recorded.entry)),
             Self::Wide(table) => table.row(long(&recorded.entry)),
             Self::Json(out) => {
@@ -175,9 +169,10 @@ pub(super) fn document(recorded: &Recorded) -> Result<String, Failure> {
 }
 
 fn short(entry: &Entry) -> Row {
-    let Cells { time, review, operation, object, user } = Cells::of(entry);
+    let (time, user) = (entry.time.to_the_second(), entry.user.name.clone());
     let decision = entry.decision.word().to_owned();
-    Row { cells: vec![time, review, decision, operation, object, user], words: rules(entry) }
+    let cells = vec![time, short_uid(entry), decision, entry.operation(), entry.object(), user];
+    Row { cells, words: rules(entry) }
 }
 
 fn long(entry: &Entry) -> Row {

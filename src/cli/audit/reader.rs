@@ -1,6 +1,6 @@
 //! Opens the audit logs that the command line names, and reads the selected records one by one.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Skipped, Window};
 use crate::cli::{Failure, usage};
@@ -37,8 +37,7 @@ impl Logs {
         }
         let logs = self.logs.iter().map(|path| Log::open(path)).collect::<Result<Vec<_>, _>>()?;
         let mut others: Vec<PathBuf> = logs.iter().flat_map(Log::passed_over).collect();
-        let logs = each_once(logs);
-        let logs = logs.into_iter().map(|log| if follow { log.follow() } else { log });
+        let logs = each_once(logs).into_iter().map(|log| if follow { log.follow() } else { log });
         let merged = Merged::new(logs.collect());
         if merged.reads_stdout() {
             return Err(usage(
@@ -51,7 +50,7 @@ impl Logs {
         if !others.is_empty() {
             warn(&passed_over_text(&others));
         }
-        Ok(Reader::new(merged, filter))
+        Ok(Reader { merged, filter, window: Window::default(), counts: Counts::default() })
     }
 }
 
@@ -76,9 +75,15 @@ impl From<LogError> for Failure {
 /// Reads the selected records, one by one.
 #[derive(Debug)]
 pub(super) struct Reader {
-    merged: Merged,
+    pub(super) merged: Merged,
     filter: Filter,
     window: Window,
+    counts: Counts,
+}
+
+/// What a [`Reader`] has come across so far.
+#[derive(Debug, Default)]
+struct Counts {
     skipped: u64,
     /// Number of records that follow other text in their line, and the first such text.
     prefixed: u64,
@@ -89,44 +94,22 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    fn new(merged: Merged, filter: Filter) -> Self {
-        Self {
-            merged,
-            filter,
-            window: Window::default(),
-            skipped: 0,
-            prefixed: 0,
-            prefix: String::new(),
-            read: 0,
-            selected: 0,
-        }
-    }
-
-    /// Whether a path leads to one of the files that are read.
-    pub(super) fn reads(&self, path: &Path) -> bool {
-        self.merged.reads(path)
-    }
-
-    /// Whether the server that writes one of the logs uses a path itself, such as for rotated files or its lock.
-    pub(super) fn claims(&self, path: &Path) -> bool {
-        self.merged.claims(path)
-    }
-
     /// Returns the next selected record, or `None` at the end. If the log is followed, more may come later. Names
     /// skipped lines on standard error.
     pub(super) fn next_record(&mut self) -> Result<Option<Recorded>, Failure> {
         loop {
-            let next = self.merged.next_record(&mut |line| report_skipped(&line, &mut self.skipped))?;
+            let next =
+                self.merged.next_record(&mut |line| report_skipped(&line, &mut self.counts.skipped))?;
             let Some(recorded) = next else { return Ok(None) };
-            self.read += 1;
+            self.counts.read += 1;
             if !recorded.prefix().is_empty() {
-                self.prefixed += 1;
-                if self.prefixed == 1 {
-                    recorded.prefix().clone_into(&mut self.prefix);
+                self.counts.prefixed += 1;
+                if self.counts.prefixed == 1 {
+                    recorded.prefix().clone_into(&mut self.counts.prefix);
                 }
             }
             if self.filter.takes(&recorded.entry) {
-                self.selected += 1;
+                self.counts.selected += 1;
                 return Ok(Some(recorded));
             }
         }
@@ -145,30 +128,25 @@ impl Reader {
         }
     }
 
-    /// Whether no further record can come.
-    pub(super) fn is_over(&self) -> bool {
-        self.merged.is_over()
-    }
-
     /// Warns of skipped lines, of text before records, and of records out of order. Returns the number of skipped
     /// lines.
     pub(super) fn finish(&self) -> u64 {
-        if self.skipped > NAMED_MAX {
-            warn(&format!("{} lines in all were no records and were skipped", self.skipped));
+        if self.counts.skipped > NAMED_MAX {
+            warn(&format!("{} lines in all were no records and were skipped", self.counts.skipped));
         }
-        if self.prefixed > 0 {
-            warn(&prefixed_text(self.prefixed, &self.prefix));
+        if self.counts.prefixed > 0 {
+            warn(&prefixed_text(self.counts.prefixed, &self.counts.prefix));
         }
         if self.window.late() > 0 {
             warn(&not_by_time(self.window.late()));
         }
-        self.skipped
+        self.counts.skipped
     }
 
     /// Fails if nothing that a server wrote was read. A server that has rejected nothing leaves an empty file, or only its
     /// own log.
     pub(super) fn check_is_log(&self) -> Result<(), Failure> {
-        let is_empty_file = self.skipped == 0 && !self.merged.logs().any(Log::is_stream);
+        let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
         if is_empty_file || self.merged.logs().any(Log::has_server_log) {
             Ok(())
         } else {
@@ -178,7 +156,7 @@ impl Reader {
 
     /// Fails if no record was read.
     pub(super) fn check_has_records(&self) -> Result<(), Failure> {
-        let why = match (self.read, self.skipped) {
+        let why = match (self.counts.read, self.counts.skipped) {
             (1.., _) => return Ok(()),
             (0, 0) => {
                 "the log has no record: check the command before the pipe, or the server's --audit and --audit-log"
@@ -192,8 +170,8 @@ impl Reader {
 
     /// Warns if no record was selected.
     pub(super) fn warn_of_nothing(&self) {
-        if self.selected == 0 {
-            warn(&(no_record_fits(self.read) + &only_warned(&self.filter.warnings)));
+        if self.counts.selected == 0 {
+            warn(&(no_record_fits(self.counts.read) + &only_warned(&self.filter.warnings)));
         }
     }
 }

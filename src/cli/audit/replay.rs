@@ -18,7 +18,7 @@ use crate::cli::{Failure, usage};
 use crate::renamed::WithFormerKeys;
 
 use super::OUTPUT;
-use super::columns::{Cells, OBJECT, OPERATION, REVIEW, RULES, TIME, USER};
+use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::Logs;
 use super::select::Selection;
 use super::table::{Column, Row, Table};
@@ -219,13 +219,12 @@ impl<'e> Difference<'e> {
             Change::NowRejected => "rejected",
             Change::OtherRules => "other rules",
         };
-        let Cells { time, review, operation, object, user } = Cells::of(self.entry);
+        let entry = self.entry;
+        let (time, user) = (entry.time.to_the_second(), entry.user.name.clone());
+        let cells = vec![time, short_uid(entry), entry.operation(), entry.object(), user, change.to_owned()];
         let gone = self.gone.iter().map(|rule| format!("-{rule}"));
         let new = self.new.iter().map(|rule| format!("+{rule}"));
-        Row {
-            cells: vec![time, review, operation, object, user, change.to_owned()],
-            words: gone.chain(new).collect(),
-        }
+        Row { cells, words: gone.chain(new).collect() }
     }
 }
 

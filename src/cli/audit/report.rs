@@ -1,6 +1,6 @@
 //! `audit report`: writes an HTML page.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, OpenOptions};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
@@ -8,13 +8,13 @@ use std::process;
 
 use jiff::Timestamp;
 
-use crate::audit::query::{Newest, Summary};
+use crate::audit::query::{Merged, Newest, Summary};
 use crate::audit::report::{Report, page};
 use crate::cli::output::{print_as_is, written};
 use crate::cli::{Failure, VERSION};
 use crate::rules::RULES;
 
-use super::reader::{Logs, Reader};
+use super::reader::Logs;
 use super::select::Selection;
 use super::summary::summarize;
 use super::{OUTPUT, how_many};
@@ -49,7 +49,7 @@ pub(super) struct Args {
 /// Writes the page.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(args.selection.filter()?, false)?;
-    if let Some(why) = conflict_with_log(&reader, &args.html) {
+    if let Some(why) = conflict_with_log(&reader.merged, &args.html) {
         let html = args.html.display();
         return Err(Failure::Usage(format!("--html {html} is {why}: give another file")));
     }
@@ -70,8 +70,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         about_rule: &|id| RULES.iter().find(|rule| rule.id == id).map(|rule| rule.summary),
     };
     if args.html.as_os_str() == "-" {
-        let mut out = BufWriter::new(io::stdout().lock());
-        return written(page(&report, &mut out).and_then(|()| out.flush()));
+        return written(write_to(io::stdout().lock(), &report));
     }
     write(&args.html, &report).map_err(|error| {
         let html = args.html.display();
@@ -83,12 +82,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 }
 
 /// Explains why the page must not be written to a path. Returns `None` if it may.
-fn conflict_with_log(reader: &Reader, html: &Path) -> Option<&'static str> {
+fn conflict_with_log(logs: &Merged, html: &Path) -> Option<&'static str> {
     if html.as_os_str() == "-" {
         None
-    } else if reader.reads(html) {
+    } else if logs.reads(html) {
         Some("a log that is read, and would be lost")
-    } else if reader.claims(html) {
+    } else if logs.claims(html) {
         Some("a name that the audit log uses, for its lock or for what it sets aside")
     } else {
         None
@@ -113,7 +112,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
     written
 }
 
-fn write_to(file: File, report: &Report<'_>) -> io::Result<()> {
+fn write_to(file: impl Write, report: &Report<'_>) -> io::Result<()> {
     let mut out = BufWriter::new(file);
     page(report, &mut out).and_then(|()| out.flush())
 }

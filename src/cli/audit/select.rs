@@ -132,10 +132,10 @@ impl Selection {
         for (flag, moment) in [("since", self.since), ("until", self.until)] {
             flags += &moment.map(|moment| format!(" --{flag} {moment}")).unwrap_or_default();
         }
-        for (flag, value) in
-            self.texts().iter().flat_map(|(flag, values)| values.iter().map(move |v| (flag, v)))
-        {
-            let _ = write!(flags, " --{flag} {}", in_shell(value));
+        for (flag, values) in self.texts() {
+            for value in values {
+                let _ = write!(flags, " --{flag} {}", in_shell(value));
+            }
         }
         flags
     }

@@ -6,7 +6,7 @@ use std::io::{self, Write};
 use clap::ValueEnum;
 
 use crate::audit::Before;
-use crate::audit::query::{Entry, Evidence, Found, Newest, Recorded};
+use crate::audit::query::{Entry, Evidence, Filter, Found, Newest, Recorded};
 use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, written};
 use crate::cli::{Failure, usage};
@@ -17,7 +17,6 @@ use crate::text::{counted, escaped, quoted};
 
 use super::list::{document, stage};
 use super::reader::Logs;
-use super::select::Selection;
 
 /// Maximum number of records that are shown for one uid. A review has one, or two if a log was read twice.
 const SHOWN_MAX: usize = 10;
@@ -55,8 +54,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.uid.is_empty() {
         return Err(usage("UID is empty: write the beginning of a review's uid, as audit list shows it"));
     }
-    let mut filter = Selection::default().filter()?;
-    filter.uids = vec![args.uid.clone()];
+    let filter = Filter { uids: vec![args.uid.clone()], ..Filter::default() };
     let mut reader = args.logs.open(filter, false)?;
     let mut found = Newest::new(SHOWN_MAX, usize::MAX);
     let mut uids = Vec::new();

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use clap::ValueEnum;
 
 use crate::audit::Decision;
-use crate::audit::query::{Pairs, Recorded, Span, Summary, Tally, Timeline};
+use crate::audit::query::{Pairs, Recorded, Span, Summary, Tally, Timeline, span_name};
 use crate::cli::Failure;
 use crate::cli::format::{pretty_json, printable_yaml};
 use crate::cli::output::{print_as_is, terminal_width};
@@ -158,12 +158,7 @@ fn named(name: &str, most: usize) -> String {
 
 fn over_time(times: &Timeline, terminal: Option<usize>) -> String {
     let (seconds, spans) = times.at_most(SPANS_MAX);
-    let title = match seconds {
-        3600 => "By hour".to_owned(),
-        86400 => "By day".to_owned(),
-        _ if seconds % 86400 == 0 => format!("By {} days", seconds / 86400),
-        _ => format!("By {} hours", seconds / 3600),
-    };
+    let title = format!("By {}", span_name(seconds));
     let minutes = |span: &Span| span.start.to_string().replace(":00Z", "Z");
     let rows: Vec<_> = spans.iter().map(|span| (minutes(span), span.count)).collect();
     lines(&title, &rows, terminal)
