@@ -196,7 +196,7 @@ fn root(api: ApiServer, place: PasswordRef) -> User {
     User { name: ROOT.to_owned(), password: Box::new(password) }
 }
 
-fn in_url(address: IpAddr) -> String {
+pub(super) fn in_url(address: IpAddr) -> String {
     match address {
         IpAddr::V4(address) => address.to_string(),
         IpAddr::V6(address) => format!("[{address}]"),

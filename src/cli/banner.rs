@@ -4,6 +4,7 @@ use std::io::{self, Write};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
+use super::agent::in_url;
 use crate::pki::{Done, Files};
 use crate::server::Addresses;
 
@@ -45,16 +46,12 @@ fn target(https: SocketAddr) -> (String, String) {
         IpAddr::V4(Ipv4Addr::LOCALHOST) | IpAddr::V6(Ipv6Addr::LOCALHOST) => {
             (https.to_string(), String::new())
         }
-        ip => (format!("localhost:{port}"), format!(" --resolve 'localhost:{port}:{}'", bracketed(ip))),
+        ip => (format!("localhost:{port}"), format!(" --resolve 'localhost:{port}:{}'", in_url(ip))),
     }
 }
 
 fn loopback(like: IpAddr) -> IpAddr {
     if like.is_ipv4() { Ipv4Addr::LOCALHOST.into() } else { Ipv6Addr::LOCALHOST.into() }
-}
-
-fn bracketed(ip: IpAddr) -> String {
-    if ip.is_ipv6() { format!("[{ip}]") } else { ip.to_string() }
 }
 
 /// Quotes text as one word for a POSIX shell.

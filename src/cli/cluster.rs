@@ -9,7 +9,7 @@ use prometheus_client::registry::Registry;
 use tokio_util::sync::CancellationToken;
 use zeroize::Zeroizing;
 
-use super::readiness::{Authority, Cache, LeaseAccess, Watching};
+use super::readiness;
 use super::values::{duration, duration_up_to};
 use crate::admission::{Scanner, Stored};
 use crate::controller::{Controller, render};
@@ -284,7 +284,7 @@ impl BackgroundTasks {
             (None, Some(of_file)) => etcds.fill(of_file),
             (None, None) => return,
         }
-        self.attached.conditions.insert(0, Arc::new(Cache(Arc::clone(&etcds))));
+        self.attached.conditions.insert(0, Arc::new(readiness::cache(Arc::clone(&etcds))));
         self.stored = Some(Arc::clone(&etcds) as Arc<dyn Stored>);
         self.measure(move |registry| {
             metrics.register(registry);
@@ -304,7 +304,7 @@ impl BackgroundTasks {
         let leaves = Leaves::new(access, Arc::clone(&status), move |leaf| hand_over(&held, &leaf));
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register(registry));
-        self.attached.conditions.push(Arc::new(Authority(status)));
+        self.attached.conditions.push(Arc::new(readiness::authority(status)));
         self.report_lease("lease", &elector);
         self.start("leaf", move |stop| leaves.run(stop));
         self.start("lease", move |stop| async move {
@@ -342,7 +342,7 @@ impl BackgroundTasks {
         self.controller_user.clone_from(&cluster.user);
         self.measure(move |registry| metrics.register(registry));
         self.measure(move |registry| lease_metrics.register_for_loop(registry));
-        self.attached.conditions.push(Arc::new(Watching(health)));
+        self.attached.conditions.push(Arc::new(readiness::watching(health)));
         self.report_lease("controller-lease", &elector);
         self.start("controller", move |stop| async move {
             elector.run(stop, move |over| controller.clone().run(over)).await.map_err(io::Error::other)
@@ -350,8 +350,7 @@ impl BackgroundTasks {
     }
 
     fn report_lease(&mut self, name: &'static str, elector: &Elector<KubernetesLease>) {
-        let access =
-            LeaseAccess { name, fault: elector.watch_fault(), answers_reviews: self.answers_reviews };
+        let access = readiness::lease_access(name, elector.watch_fault(), self.answers_reviews);
         self.attached.conditions.push(Arc::new(access));
     }
 

@@ -81,27 +81,24 @@ impl EtcdAccess {
             self.endpoints.iter().map(|url| url.trim().trim_end_matches('/')).filter(|url| !url.is_empty());
         let mut given: Vec<&str> = given.collect();
         let has_tls = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
-        let urls =
-            match &self.discovery_srv {
-                Some(_) if !given.is_empty() => {
-                    return Err(usage(
-                        "--endpoints and --discovery-srv are both set, perhaps by variables: give one",
-                    ));
-                }
-                Some(domain) => {
-                    discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
-                }
-                None => {
-                    given.extend(given.is_empty().then_some("127.0.0.1:2379"));
-                    let scheme = if has_tls { "https" } else { "http" };
-                    given
-                        .iter()
-                        .map(|url| {
-                            if url.contains("://") { (*url).to_owned() } else { format!("{scheme}://{url}") }
-                        })
-                        .collect()
-                }
-            };
+        let urls = match &self.discovery_srv {
+            Some(_) if !given.is_empty() => {
+                return Err(usage(
+                    "--endpoints and --discovery-srv are both set, perhaps by variables: give one",
+                ));
+            }
+            Some(domain) => {
+                discover(domain, self.discovery_srv_name.as_deref()).await.map_err(Failure::Failed)?
+            }
+            None => {
+                given.extend(given.is_empty().then_some("127.0.0.1:2379"));
+                let scheme = if has_tls { "https" } else { "http" };
+                let with_scheme = |url: &str| {
+                    if url.contains("://") { url.to_owned() } else { format!("{scheme}://{url}") }
+                };
+                given.into_iter().map(with_scheme).collect()
+            }
+        };
         match urls.iter().find(|url| url.starts_with("https:")) {
             Some(url) if self.cacert.is_none() && !self.insecure_skip_tls_verify => Err(Failure::Usage(
                 format!("{url} needs --cacert, or --insecure-skip-tls-verify for etcd's automatic TLS"),

@@ -57,7 +57,7 @@ async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
     let named = args.etcd.connect().await?;
     let etcd = named.etcd().await?;
     let pod = format!("{}-{}", etcd.name, ordinal(&etcd, args.member.as_deref())?);
-    let mut command = args.etcd.kubectl();
+    let mut command = args.etcd.cluster.kubectl();
     command.args(["exec", "--stdin", &pod, "--namespace", &named.namespace, "--container", CONTAINER]);
     command.args((io::stdin().is_terminal() && io::stdout().is_terminal()).then_some("--tty"));
     command.args(["--", &format!("{PROGRAM_DIRECTORY}/etcd-warden"), "etcdctl", &etcd.name, "--in-pod"]);

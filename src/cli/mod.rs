@@ -171,14 +171,16 @@ fn usage(why: impl Display) -> Failure {
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     crate::crypto::install();
     let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let done = match backup::intercept(&arguments).ok_or_else(|| parse(arguments)) {
-        Ok(done) => done,
-        Err(Ok(cli)) => run_command(cli.command),
-        Err(Err(error)) => {
-            // clap returns help and version as errors, too. If they can't be printed, nothing can be done.
-            let _ = error.print();
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
-        }
+    let done = match backup::intercept(&arguments) {
+        Some(done) => done,
+        None => match parse(arguments) {
+            Ok(cli) => run_command(cli.command),
+            Err(error) => {
+                // clap returns help and version as errors, too. If they can't be printed, nothing can be done.
+                let _ = error.print();
+                return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
+            }
+        },
     };
     let status = match done {
         Ok(()) => ExitCode::SUCCESS,

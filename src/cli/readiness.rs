@@ -10,69 +10,50 @@ use crate::kubernetes::{Etcds, Health};
 use crate::pki::managed::{self, Status};
 use crate::server::{Condition, State};
 
-pub(super) struct Cache(pub(super) Arc<Etcds>);
+/// A condition with a name, whose state a function returns.
+struct Check<F>(&'static str, F);
 
-impl Condition for Cache {
+impl<F: Fn() -> State + Send + Sync + 'static> Condition for Check<F> {
     fn name(&self) -> &'static str {
-        "etcds"
+        self.0
     }
 
     fn state(&self, _: SystemTime) -> State {
-        match self.0.health() {
-            Health::Good => State::Good,
-            Health::Degraded(why) => State::Degraded(why.into()),
-            Health::Waiting(why) => State::Failed(why.into()),
-        }
+        (self.1)()
     }
 }
 
-pub(super) struct Authority(pub(super) Arc<Status>);
+pub(super) fn cache(etcds: Arc<Etcds>) -> impl Condition {
+    Check("etcds", move || match etcds.health() {
+        Health::Good => State::Good,
+        Health::Degraded(why) => State::Degraded(why.into()),
+        Health::Waiting(why) => State::Failed(why.into()),
+    })
+}
 
-impl Condition for Authority {
-    fn name(&self) -> &'static str {
-        "certificate-authority"
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        match self.0.state() {
-            managed::State::Good => State::Good,
-            managed::State::Degraded(why) => State::Degraded(why.into()),
-            managed::State::Waiting(why) => State::Failed(why.into()),
-        }
-    }
+pub(super) fn authority(status: Arc<Status>) -> impl Condition {
+    Check("certificate-authority", move || match status.state() {
+        managed::State::Good => State::Good,
+        managed::State::Degraded(why) => State::Degraded(why.into()),
+        managed::State::Waiting(why) => State::Failed(why.into()),
+    })
 }
 
 /// Reports a controller that can't watch the cluster as degraded: it waits, but admission still works.
-pub(super) struct Watching(pub(super) Arc<controller::Health>);
-
-impl Condition for Watching {
-    fn name(&self) -> &'static str {
-        "controller"
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        self.0.fault().map_or(State::Good, |why| State::Degraded(why.into()))
-    }
+pub(super) fn watching(health: Arc<controller::Health>) -> impl Condition {
+    Check("controller", move || health.fault().map_or(State::Good, |why| State::Degraded(why.into())))
 }
 
 /// Reports a replica that can't take part in a leader election.
-pub(super) struct LeaseAccess {
-    pub(super) name: &'static str,
-    pub(super) fault: watch::Receiver<Option<String>>,
-    /// An admission server stays ready: without it, no Etcd could be changed.
-    pub(super) answers_reviews: bool,
-}
-
-impl Condition for LeaseAccess {
-    fn name(&self) -> &'static str {
-        self.name
-    }
-
-    fn state(&self, _: SystemTime) -> State {
-        match self.fault.borrow().clone() {
-            None => State::Good,
-            Some(why) if self.answers_reviews => State::Degraded(why.into()),
-            Some(why) => State::Failed(why.into()),
-        }
-    }
+pub(super) fn lease_access(
+    name: &'static str,
+    fault: watch::Receiver<Option<String>>,
+    answers_reviews: bool,
+) -> impl Condition {
+    Check(name, move || match fault.borrow().clone() {
+        None => State::Good,
+        // An admission server stays ready: without it, no Etcd could be changed.
+        Some(why) if answers_reviews => State::Degraded(why.into()),
+        Some(why) => State::Failed(why.into()),
+    })
 }

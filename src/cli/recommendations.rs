@@ -1,7 +1,5 @@
 //! `recommendations`: lists what should be done about one Etcd or many.
 
-use std::fmt::Write as _;
-
 use serde::Serialize;
 
 use super::format::Output;
@@ -36,18 +34,20 @@ struct Item {
     recommendation: Recommendation,
 }
 
+fn describe(Item { namespace, name, recommendation: it }: &Item) -> String {
+    let [kind, sentence, command] = [&it.kind, &sentence(it), &it.command].map(|text| escaped(text));
+    format!("{namespace}/{name}: {sentence} [{kind}]\n    {command}\n")
+}
+
 pub(super) fn run(args: Args) -> Result<(), Failure> {
     run_until_done(async move {
         let named = args.which.connect().await?;
         let objects = args.which.read(&named).await?;
         let mut items = Vec::new();
         for object in &objects {
-            let etcd = Etcd::read(object).map_err(|error| {
-                Failure::Failed(escaped(&format!(
-                    "{}: {error}",
-                    object.metadata.name.as_deref().unwrap_or_default()
-                )))
-            })?;
+            let name = object.metadata.name.as_deref().unwrap_or_default();
+            let etcd =
+                Etcd::read(object).map_err(|error| Failure::Failed(escaped(&format!("{name}: {error}"))))?;
             let item = |recommendation| Item {
                 namespace: etcd.namespace.clone(),
                 name: etcd.name.clone(),
@@ -59,14 +59,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             Some(document) => document,
             None if objects.is_empty() => args.which.describe_none(&named) + "\n",
             None if items.is_empty() => "There are no recommendations.\n".to_owned(),
-            None => {
-                items.iter().fold(String::new(), |mut text, Item { namespace, name, recommendation: it }| {
-                    let [kind, sentence, command] =
-                        [&it.kind, &sentence(it), &it.command].map(|text| escaped(text));
-                    let _ = writeln!(text, "{namespace}/{name}: {sentence} [{kind}]\n    {command}");
-                    text
-                })
-            }
+            None => items.iter().map(describe).collect(),
         };
         print_as_is(text.as_bytes())
     })

@@ -197,13 +197,6 @@ enum Contradiction {
 /// Default of `--drain-time` if other machines can connect: they take some seconds to notice that the server ends.
 const DRAIN_TIME: Duration = Duration::from_secs(10);
 
-/// What `serve` runs with, after its flags have been checked.
-struct Plan {
-    config: Config,
-    certs: Option<(Files, Done)>,
-    output: Output,
-}
-
 /// What standard output is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Output {
@@ -250,16 +243,16 @@ async fn serve(args: Args) -> Result<(), Failure> {
     background.keep_etcds(scanner.clone(), of_file);
     log_levels(&scanner);
     let levels = scanner.options.levels.clone();
-    let plan = plan(args, output, &background, scanner).map_err(failed)?;
-    let mut server = Server::bind_with_levels(plan.config, &levels).map_err(failed)?;
+    let (config, certs) = plan(args, output, &background, scanner).map_err(failed)?;
+    let mut server = Server::bind_with_levels(config, &levels).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
     let addresses = server.addresses();
-    if plan.output != Output::Terminal || plan.certs.is_none() {
+    if output != Output::Terminal || certs.is_none() {
         tracing::info!(https = %addresses.https, probes = %addresses.probes, version = env!("CARGO_PKG_VERSION"), "listening");
     }
-    if let Some((files, done)) = plan.certs.as_ref().filter(|_| plan.output != Output::AuditLog) {
+    if let Some((files, done)) = certs.as_ref().filter(|_| output != Output::AuditLog) {
         banner::print(addresses, files, *done);
     }
     let shutdown = server.shutdown();
@@ -329,7 +322,7 @@ fn plan(
     output: Output,
     background: &BackgroundTasks,
     scanner: Scanner,
-) -> Result<Plan, pki::CertsError> {
+) -> Result<(Config, OwnFiles), pki::CertsError> {
     let source = args.source();
     let Args {
         listen,
@@ -407,12 +400,13 @@ fn plan(
         )),
         attached: background.attached.clone(),
     };
-    Ok(Plan { config, certs, output })
+    Ok((config, certs))
 }
 
-type OwnCertificate = (Source, Option<(Files, Done)>);
+/// The files of a server that creates its own certificate, and what it did to them at this start.
+type OwnFiles = Option<(Files, Done)>;
 
-fn own_certificate(directory: &std::path::Path) -> Result<OwnCertificate, pki::CertsError> {
+fn own_certificate(directory: &std::path::Path) -> Result<(Source, OwnFiles), pki::CertsError> {
     let (files, done) = pki::ensure(directory, SystemTime::now())?;
     match done {
         Done::Reused | Done::Made => {}

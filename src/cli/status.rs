@@ -14,7 +14,7 @@ use super::values::duration;
 use super::which::Selection;
 use crate::overview::row::{Row, table};
 use crate::overview::{Ages, Line, Mark};
-use crate::remote::{Named, RemoteError};
+use crate::remote::Named;
 
 const WATCHING: &str = "Watching";
 const OUTPUT: &str = "Output";
@@ -65,7 +65,7 @@ async fn show(args: &Args) -> Result<(), Failure> {
 }
 
 /// Shows a row for each Etcd, the troubled ones first.
-async fn list(args: &Args, any: &Named, screen: &mut Screen) -> Result<(), Failure> {
+async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), Failure> {
     let mut found = Ok(args.which.read(any).await?);
     loop {
         match found {
@@ -75,7 +75,7 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen) -> Result<(), Failu
                 let none = || vec![Line { mark: Mark::Plain, text: args.which.describe_none(any) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }
-            Err(error) => screen.show_error(&error)?,
+            Err(error) => screen.note(&format!("{error}; asked again"))?,
         }
         if !args.watch || reader_is_gone() {
             return Ok(());
@@ -86,7 +86,7 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen) -> Result<(), Failu
 }
 
 /// Shows changes until the Etcd is deleted. If the API server doesn't answer, prints the error and tries again.
-async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Result<(), Failure> {
+async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen<'_>) -> Result<(), Failure> {
     loop {
         tokio::time::sleep(args.interval).await;
         if reader_is_gone() {
@@ -96,34 +96,23 @@ async fn follow(args: &Args, etcd: &Named, uid: &str, screen: &mut Screen) -> Re
             Ok(Some(summary)) if summary.uid == uid => {
                 screen.show(&summary, |ages| summary.lines(ages))?;
             }
-            Ok(_) => return screen.end(&format!("Etcd {}/{} is gone", etcd.namespace, etcd.name)),
-            Err(error) => screen.show_error(&error)?,
+            Ok(_) => return screen.note(&format!("Etcd {}/{} is gone", etcd.namespace, etcd.name)),
+            Err(error) => screen.note(&format!("{error}; asked again"))?,
         }
     }
 }
 
 /// Prints overviews: once, redrawn on a terminal, or only the new lines.
-struct Screen {
-    output: Output,
-    watch: bool,
-    is_terminal: bool,
+struct Screen<'a> {
+    args: &'a Args,
     color: bool,
     shown: Vec<Line>,
     document: String,
 }
 
-impl Screen {
-    fn of(args: &Args) -> Self {
-        let is_terminal = std::io::stdout().is_terminal();
-        let color = args.color.on_stdout();
-        Self {
-            output: args.output,
-            watch: args.watch,
-            is_terminal,
-            color,
-            shown: Vec::new(),
-            document: String::new(),
-        }
+impl<'a> Screen<'a> {
+    fn of(args: &'a Args) -> Self {
+        Self { args, color: args.color.on_stdout(), shown: Vec::new(), document: String::new() }
     }
 
     fn show(
@@ -132,18 +121,18 @@ impl Screen {
         lines: impl Fn(Ages) -> Vec<Line>,
     ) -> Result<(), Failure> {
         let now = Ages::At(Timestamp::now());
-        let text = match self.output.document(value)? {
-            Some(document) if !self.watch => document,
+        let text = match self.args.output.document(value)? {
+            Some(document) if !self.args.watch => document,
             Some(document) if document == self.document => String::new(),
             Some(document) => {
                 self.document = document;
-                match self.output {
+                match self.args.output {
                     Output::Yaml => format!("---\n{}", self.document),
                     _ => format!("{}\n", serde_json::json!(value)),
                 }
             }
-            None if self.watch && self.is_terminal => redrawn(&lines(now), self.color),
-            None if self.watch => self.new_lines(lines(Ages::Without)),
+            None if self.args.watch && std::io::stdout().is_terminal() => redrawn(&lines(now), self.color),
+            None if self.args.watch => self.new_lines(lines(Ages::Without)),
             None => joined(&lines(now), self.color),
         };
         print_as_is(text.as_bytes())
@@ -159,17 +148,11 @@ impl Screen {
         if new.is_empty() { String::new() } else { format!("\n{}\n{}", time(), joined(&new, self.color)) }
     }
 
-    fn show_error(&self, error: &RemoteError) -> Result<(), Failure> {
-        match self.output {
+    /// Prints a line for a person, with the time.
+    fn note(&self, text: &str) -> Result<(), Failure> {
+        match self.args.output {
             Output::Json | Output::Yaml => Ok(()),
-            Output::Text => print_as_is(format!("\n{} {error}; asked again\n", time()).as_bytes()),
-        }
-    }
-
-    fn end(&self, last: &str) -> Result<(), Failure> {
-        match self.output {
-            Output::Json | Output::Yaml => Ok(()),
-            Output::Text => print_as_is(format!("\n{} {last}\n", time()).as_bytes()),
+            Output::Text => print_as_is(format!("\n{} {text}\n", time()).as_bytes()),
         }
     }
 }

@@ -18,7 +18,7 @@ pub(super) struct EtcdArgs {
     #[arg(value_parser = etcd_name)]
     pub(super) name: String,
     #[command(flatten)]
-    cluster: ClusterAccess,
+    pub(super) cluster: ClusterAccess,
 }
 
 /// The flags for one Etcd, or for many.
@@ -90,11 +90,6 @@ impl EtcdArgs {
     /// Connects to its cluster, as the person.
     pub(super) async fn connect(&self) -> Result<Named, Failure> {
         self.cluster.connect(&self.name).await
-    }
-
-    /// Returns kubectl for the same cluster.
-    pub(super) fn kubectl(&self) -> Command {
-        self.cluster.kubectl()
     }
 }
 

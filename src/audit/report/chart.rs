@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn unit_returns_name_of_span() {
+    fn span_name_says_its_length() {
         for (hours, name) in [(1, "hour"), (6, "6 hours"), (24, "day"), (168, "7 days")] {
             assert_eq!(span_name(hours * 3600), name);
         }

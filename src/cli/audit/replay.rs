@@ -16,13 +16,13 @@ use crate::cli::output::{terminal_width, written};
 use crate::cli::rules::RulesArgs;
 use crate::cli::{Failure, usage};
 use crate::renamed::WithFormerKeys;
+use crate::text::counted;
 
 use super::OUTPUT;
 use super::columns::{OBJECT, OPERATION, REVIEW, RULES, TIME, USER, short_uid};
 use super::reader::Logs;
 use super::select::Selection;
 use super::table::{Column, Row, Table};
-use crate::text::counted;
 
 /// Decisions of `/validate`, which are final. What `/mutate` found is in the log before them.
 const VALIDATED: [Decision; 3] = [Decision::Rejected, Decision::Warned, Decision::Allowed];

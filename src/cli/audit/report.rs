@@ -13,12 +13,12 @@ use crate::audit::report::{Report, page};
 use crate::cli::output::{print_as_is, written};
 use crate::cli::{Failure, VERSION};
 use crate::rules::RULES;
+use crate::text::counted;
 
 use super::reader::Logs;
 use super::select::Selection;
 use super::summary::summarize;
 use super::{OUTPUT, how_many};
-use crate::text::counted;
 
 /// Maximum size of the records in the page, whatever `--limit` allows: they stay in memory until the page is written.
 const BYTES_MAX: usize = 256 * 1024 * 1024;

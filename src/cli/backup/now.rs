@@ -45,11 +45,8 @@ pub(super) async fn now(args: Args) -> Result<(), Failure> {
     let (directory, before) = (history.directory(), &history.timeline.fulls);
     // Names have whole seconds. A snapshot with a later one than the note has begun after it.
     let now = Timestamp::now();
-    sleep(
-        Duration::from_secs(1)
-            .saturating_sub(Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into())),
-    )
-    .await;
+    let fraction = Duration::from_nanos(now.subsec_nanosecond().unsigned_abs().into());
+    sleep(Duration::from_secs(1).saturating_sub(fraction)).await;
     let at = next_second(now);
     let at = before.iter().map(|full| full.taken).fold(at, Timestamp::max);
     let note = Note::FullWanted(at);

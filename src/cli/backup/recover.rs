@@ -175,12 +175,10 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
 }
 
 pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
-    match fs::symlink_metadata(file) {
-        Ok(_) => {
-            Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
-        }
-        Err(_) => Ok(()),
+    if fs::symlink_metadata(file).is_err() {
+        return Ok(());
     }
+    Err(Failure::Usage(format!("{} exists: give a new file, nothing is overwritten", file.display())))
 }
 
 pub(super) fn unwritten(path: &Path, error: &io::Error) -> Failure {

@@ -172,17 +172,11 @@ async fn back_up(args: Args) -> Result<(), Failure> {
 
 impl PodArgs {
     fn own(&self) -> Option<OwnPod> {
-        let Self {
-            report: true,
-            pod_name: Some(name),
-            pod_namespace: Some(namespace),
-            pod_uid: Some(uid),
-            ..
-        } = self
-        else {
+        if !self.report {
             return None;
-        };
-        Some(OwnPod { name: name.clone(), namespace: namespace.clone(), uid: uid.clone() })
+        }
+        let (name, namespace) = (self.pod_name.clone()?, self.pod_namespace.clone()?);
+        Some(OwnPod { name, namespace, uid: self.pod_uid.clone()? })
     }
 }
 

@@ -40,13 +40,12 @@ pub(super) async fn restore(args: Args) -> Result<(), Failure> {
     let history = prepared.as_ref().and_then(Prepared::history);
     if let Wanted::Before(_) | Wanted::Revision(_) = moment.target {
         // A recovered cluster counts its own, so that the number alone would soon mean another one.
-        let cluster = history.map(|history| history.id.directory()).filter(|_| moment.cluster.is_none());
-        let cluster = cluster.or(moment.cluster);
-        moment.cluster = Some(cluster.ok_or_else(|| {
-            usage(
+        moment.cluster = moment.cluster.or_else(|| history.map(|history| history.id.directory()));
+        if moment.cluster.is_none() {
+            return Err(usage(
                 "--before and --revision need the --cluster that status or backup log shows, since the store isn't checked",
-            )
-        })?);
+            ));
+        }
     }
     let until = history.and_then(|history| history.timeline.newest());
     let newest = until.map(|until| format!(" (the newest backup is of {until:.0})")).unwrap_or_default();

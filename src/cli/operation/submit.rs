@@ -33,12 +33,6 @@ pub(super) fn admit(etcd: &Etcd, request: &Request) -> Result<String, Failure> {
     })
 }
 
-/// Also checks that the API server would accept the request.
-async fn check(named: &Named, etcd: &Etcd, request: &Request) -> Result<(), Failure> {
-    admit(etcd, request)?;
-    store(named, request, true).await.map(drop)
-}
-
 async fn store(named: &Named, request: &Request, dry_run: bool) -> Result<Submitted, Failure> {
     match create_task(named, request, dry_run).await {
         Ok(task) => Ok(Submitted::Task(Box::new(task))),
@@ -63,7 +57,9 @@ pub(super) async fn submit_confirmed(
     request: &Request,
     warning: &str,
 ) -> Result<(), Failure> {
-    check(named, etcd, request).await?;
+    admit(etcd, request)?;
+    // A dry run shows whether the API server would accept the request.
+    store(named, request, true).await?;
     flags.common.wait.say(warning)?;
     if !flags.yes && !flags.common.dry_run {
         if flags.common.wait.output != Output::Text {
@@ -122,13 +118,8 @@ async fn same_operation(named: &Named, request: &Request) -> Result<Option<Opera
         operation.kind == request.kind
             && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
     };
-    Ok(etcd
-        .status
-        .operations
-        .iter()
-        .filter(|operation| operation.is_active() && !is_lost(operation))
-        .find(is_same)
-        .cloned())
+    let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
+    Ok(active.filter(|operation| !is_lost(operation)).find(is_same).cloned())
 }
 
 fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {

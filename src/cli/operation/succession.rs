@@ -44,7 +44,7 @@ pub(super) async fn request(
     warning: &str,
 ) -> Result<(), Failure> {
     submit_confirmed(named, etcd, flags, request, warning).await?;
-    if flags.common.dry_run || flags.common.wait.no_wait || request.kind == "discard" {
+    if flags.common.dry_run || flags.common.wait.no_wait {
         return Ok(());
     }
     let mut status = named.etcd().await?.status;
@@ -164,14 +164,8 @@ pub(super) async fn revert(
         named.name,
         escaped(ended_at)
     );
-    request(
-        &named,
-        &etcd,
-        flags,
-        &Request::new("revert", with_member(json!({"cluster": id}), from)),
-        &warning,
-    )
-    .await
+    let reversal = Request::new("revert", with_member(json!({"cluster": id}), from));
+    request(&named, &etcd, flags, &reversal, &warning).await
 }
 
 pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Result<(), Failure> {
@@ -183,26 +177,22 @@ pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Re
         named.namespace,
         named.name
     );
-    request(&named, &etcd, flags, &Request::new("discard", json!({"cluster": id})), &warning).await
+    submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({"cluster": id})), &warning).await
 }
 
 /// Returns the former cluster with this id, or the only one.
 fn former(etcd: &Etcd, cluster: Option<ClusterId>) -> Result<&FormerCluster, Failure> {
     let kept: Vec<&FormerCluster> =
         etcd.status.former_clusters.iter().filter(|former| !former.discarded).collect();
-    let is_meant = |former: &&&FormerCluster| {
-        cluster.map_or(kept.len() == 1, |cluster| former.id == cluster.to_string())
-    };
-    kept.iter().find(is_meant).copied().ok_or_else(|| {
-        let all: Vec<String> =
-            kept.iter().map(|former| format!("{} (until {})", former.id, former.ended_at)).collect();
-        if all.is_empty() {
-            return Failure::Failed(format!("{} keeps no data of a former cluster", etcd.name));
-        }
-        Failure::Usage(escaped(&format!(
-            "name one of the former clusters of {}: {}",
-            etcd.name,
-            all.join(", ")
-        )))
-    })
+    if kept.is_empty() {
+        return Err(Failure::Failed(format!("{} keeps no data of a former cluster", etcd.name)));
+    }
+    let is_meant = |id: &str| cluster.map_or(kept.len() == 1, |cluster| id == cluster.to_string());
+    if let Some(meant) = kept.iter().copied().find(|former| is_meant(&former.id)) {
+        return Ok(meant);
+    }
+    let all: Vec<String> =
+        kept.iter().map(|former| format!("{} (until {})", former.id, former.ended_at)).collect();
+    let message = format!("name one of the former clusters of {}: {}", etcd.name, all.join(", "));
+    Err(Failure::Usage(escaped(&message)))
 }

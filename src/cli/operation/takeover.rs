@@ -39,12 +39,9 @@ const STEPS_BACK: [&str; 4] = [
 pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<(), Failure> {
     let (named, etcd) = common.connect().await?;
     let name = &etcd.name;
-    match State::of(&etcd) {
+    let (change, steps): (Value, &[&str]) = match State::of(&etcd) {
         Some(State::ManagedByDruid | State::ChecksFailed) => {
-            let patch = check(common, &named, &etcd, image).await?;
-            if !request(common, &named, &patch, &STEPS).await? {
-                return Ok(());
-            }
+            (check(common, &named, &etcd, image).await?, &STEPS)
         }
         Some(State::HandingBack) => {
             return Err(Failure::Failed(format!("{name} is being handed back: wait until that has ended")));
@@ -52,10 +49,7 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
         // An interrupted command goes on, and a way back that waits is withdrawn.
         Some(State::InProgress | State::Complete | State::HandBackWaits) => {
             common.wait.say(&format!("the takeover of {name} has begun already\n"))?;
-            if !request(common, &named, &json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[]).await?
-            {
-                return Ok(());
-            }
+            (json!({"metadata": {"annotations": {HAND_BACK: null}}}), &[])
         }
         None if etcd.has_finalizer() => {
             return Err(Failure::Failed(format!("etcd-warden runs {name} already")));
@@ -65,6 +59,9 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
                 "{name} has no condition {TAKEN_OVER}: install etcd-warden's controller, which says whether it is etcd-druid's"
             )));
         }
+    };
+    if !request(common, &named, &change, steps).await? {
+        return Ok(());
     }
     let is_done = |etcd: &Etcd| State::of(etcd) == Some(State::Complete) && etcd.status.ready == Some(true);
     let etcd = follow(&named, &common.wait, is_done).await?;
@@ -75,16 +72,10 @@ pub(super) async fn take_over(common: &Common, image: Option<String>) -> Result<
 
 /// Prints every check. Returns the patch that requests the takeover.
 async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String>) -> Result<Value, Failure> {
-    let survey = survey(|| common.etcd.kubectl(), named, etcd).await;
+    let survey = survey(|| common.etcd.cluster.kubectl(), named, etcd).await;
     let found = survey.as_ref().ok();
     let plain = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_some());
-    let former = etcd
-        .spec
-        .etcd
-        .image
-        .clone()
-        .filter(|_| plain.is_none())
-        .or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
+    let former = image_for_druid(etcd).or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned());
     // Without an answer of the cluster, these stand in, so that the other checks still say something.
     let release = found.and_then(Survey::release).unwrap_or(Release::new(3, 5, 0));
     let (image, cluster) =
@@ -102,12 +93,9 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
         ));
     }
     checks.push(("every member answers", survey.as_ref().err().map(ToString::to_string)));
-    checks.extend(
-        found
-            .zip(preview.config)
-            .into_iter()
-            .flat_map(|(found, config)| checks_of_cluster(found, &config, &image)),
-    );
+    if let Some((found, config)) = found.zip(preview.config) {
+        checks.extend(checks_of_cluster(found, &config, &image));
+    }
     for (field, schedule) in [
         ("spec.etcd.defragmentationSchedule", &etcd.spec.etcd.defragmentation_schedule),
         ("spec.backup.fullSnapshotSchedule", &etcd.spec.backup.full_snapshot_schedule),
@@ -138,6 +126,11 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
         "metadata": {"uid": etcd.uid, "annotations": {TAKEOVER: cluster, HAND_BACK: null, FORMER_IMAGE: former}},
         "spec": {"etcd": {"image": image}},
     }))
+}
+
+/// Returns `spec.etcd.image`, unless it is one of plain etcd.
+fn image_for_druid(etcd: &Etcd) -> Option<String> {
+    etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none())
 }
 
 fn print_checks(common: &Common, checks: &[Check]) -> Result<(), Failure> {
@@ -227,14 +220,11 @@ pub(super) async fn hand_back(common: &Common, image: Option<String>) -> Result<
     }
     let etcd = follow(&named, &common.wait, |etcd| State::of(etcd) == Some(State::ManagedByDruid)).await?;
     // Until now, the controller would have rolled it out.
-    let present = etcd.spec.etcd.image.clone().filter(|image| Minor::of_image(image).is_none());
-    let image = image.or_else(|| etcd.annotations.get(FORMER_IMAGE).cloned()).or(present);
-    patch(
-        &named,
-        &json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}}),
-        false,
-    )
-    .await?;
+    let former = etcd.annotations.get(FORMER_IMAGE).cloned();
+    let image = image.or(former).or_else(|| image_for_druid(&etcd));
+    let change =
+        json!({"metadata": {"annotations": {FORMER_IMAGE: null}}, "spec": {"etcd": {"image": image}}});
+    patch(&named, &change, false).await?;
     common.wait.say(&format!(
             "{name} is handed back, and nothing creates its pods again until you go on: start etcd-druid, and run\n  kubectl annotate \
              etcd {name} -n {namespace} druid.gardener.cloud/operation=reconcile\n"

@@ -1,5 +1,6 @@
 //! `backup diff`: lists what was deleted, changed and created between two moments.
 
+use std::fmt::Write as _;
 use std::path::PathBuf;
 
 use serde_json::json;
@@ -72,17 +73,13 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     let rows =
         changes.iter().map(|it| [it.word().to_owned(), kind(it.before.or(it.after)), printable(it.key)]);
     print_table(["CHANGE", "KIND", "KEY"], rows, |at| {
-        let sides = changes
-            .get(at)
-            .filter(|_| args.values)
-            .into_iter()
-            .flat_map(|it| [('-', it.before), ('+', it.after)]);
-        let lines = sides.filter_map(|(sign, version)| Some((sign, version?)));
-        lines
-            .map(|(sign, version)| {
-                Ok(format!("  {sign} {}\n", printable(&values.get(version).map_err(failed)?)))
-            })
-            .collect()
+        let mut text = String::new();
+        let Some(change) = changes.get(at).filter(|_| args.values) else { return Ok(text) };
+        for (sign, version) in [('-', change.before), ('+', change.after)] {
+            let Some(version) = version else { continue };
+            let _ = writeln!(text, "  {sign} {}", printable(&values.get(version).map_err(failed)?));
+        }
+        Ok(text)
     })?;
     let [deleted, modified, created] =
         ["deleted", "changed", "created"].map(|word| changes.iter().filter(|it| it.word() == word).count());

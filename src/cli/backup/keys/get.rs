@@ -56,7 +56,9 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     };
     let read = match source {
         Source::File(file) => {
-            needs_values.then(|| file.verify()).transpose().map_err(failed)?;
+            if needs_values {
+                file.verify().map_err(failed)?;
+            }
             Read::from_file(file, (args.moment.moment()?.target, None), reader, false)?
         }
         Source::Store(store) => {

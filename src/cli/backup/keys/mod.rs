@@ -56,9 +56,13 @@ struct Opened {
 impl Opened {
     /// Returns the earlier moment. Only a file has a default.
     fn earlier(&self, from: Option<Target>) -> Result<Target, Failure> {
-        from.or_else(|| matches!(self.source, Source::File(_)).then_some(Target::Latest)).ok_or_else(|| {
-            usage("a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one")
-        })
+        match (from, &self.source) {
+            (Some(from), _) => Ok(from),
+            (None, Source::File(_)) => Ok(Target::Latest),
+            (None, Source::Store(_)) => Err(usage(
+                "a store needs --from MOMENT, such as --from 14:05 or --from 10m: backup log finds one",
+            )),
+        }
     }
 }
 

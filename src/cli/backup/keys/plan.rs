@@ -63,10 +63,10 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     for step in of(&["skip"]) {
         *skipped.entry(outcome(step).1).or_default() += 1;
     }
-    for (why, count) in skipped {
+    for (why, &count) in &skipped {
         print_line(&format!("Skipped, {why}: {}.", count_keys(count)))?;
     }
-    if plan.steps.iter().any(|step| matches!(step.verdict, Verdict::LeftOut(_))) {
+    if !skipped.is_empty() {
         print_line(
             "--output json lists skipped keys. --transient writes those that expire or are created again.",
         )?;
@@ -100,22 +100,13 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
 }
 
 pub(super) fn print_result(plan: &Plan<'_>, planned: &[Verdict]) -> Result<(), Failure> {
-    let tried = || {
-        plan.steps
-            .iter()
-            .zip(planned)
-            .filter(|(_, planned)| **planned == Verdict::Write)
-            .map(|(step, _)| step)
-    };
+    let tried = plan.steps.iter().zip(planned).filter(|(_, planned)| **planned == Verdict::Write);
+    let (done, mut failing): (Vec<_>, Vec<_>) =
+        tried.map(|(step, _)| step).partition(|step| step.verdict == Verdict::Done);
+    failing.retain(|step| step.verdict != Verdict::Write);
     print_line("")?;
-    print_steps(
-        &tried().filter(|step| !matches!(step.verdict, Verdict::Done | Verdict::Write)).collect::<Vec<_>>(),
-        &[],
-    )?;
-    print_line(&format!(
-        "Wrote {}.",
-        count_keys(tried().filter(|step| step.verdict == Verdict::Done).count())
-    ))
+    print_steps(&failing, &[])?;
+    print_line(&format!("Wrote {}.", count_keys(done.len())))
 }
 
 pub(super) fn print_plan_json(

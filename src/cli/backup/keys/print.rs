@@ -25,11 +25,9 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
             "terminating": object.is_terminating, "encryptionKey": object.encryption,
         })
     });
-    let value = values
-        .map(|values| values.get(version).map_err(failed))
-        .transpose()?
-        .map(|value| BASE64_STANDARD.encode(value).into());
-    json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value.unwrap_or(Value::Null)}));
+    let value = values.map(|values| values.get(version)).transpose().map_err(failed)?;
+    let value = value.map(|value| BASE64_STANDARD.encode(value));
+    json_patch::merge(&mut json, &json!({"object": object, "valueBase64": value}));
     Ok(json)
 }
 

@@ -110,11 +110,9 @@ impl Read {
         let visitor = Visitor { store, tools: &tools, scratch: &scratch.path, progress: &show_progress };
         let trail: Mutex<Option<Trail>> = Mutex::default();
         let lock = || trail.lock().unwrap_or_else(PoisonError::into_inner);
-        let harvest: Harvest<'_> = &|database| {
-            lock()
-                .as_mut()
-                .map_or(Ok(()), |trail| trail.read_on(reader, database, None))
-                .map_err(io::Error::other)
+        let harvest: Harvest<'_> = &|database| match lock().as_mut() {
+            Some(trail) => trail.read_on(reader, database, None).map_err(io::Error::other),
+            None => Ok(()),
         };
         let mut read = |database: &Path| {
             let state = reader.state(database, None).map_err(io::Error::other)?;

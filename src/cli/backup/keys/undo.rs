@@ -118,7 +118,8 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let mut stopped = Ok(());
     if planned.contains(&Verdict::Write) && !args.dry_run {
         if !args.yes {
-            tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)??;
+            let confirmed = tokio::task::spawn_blocking(|| confirm("undo")).await.map_err(failed)?;
+            confirmed?;
         }
         let replaces = plan.writes().any(|step| live.contains_key(step.change.key));
         let saved = replaces.then(|| args.create_saved()).transpose()?;
@@ -193,11 +194,9 @@ impl Args {
             }
             Err(error) => return Err(unprepared(error, target)),
         };
-        prepared
-            .history()
-            .filter(|history| !history.is_imported())
-            .map_or(Ok(()), |history| running.check_id(history.id.cluster))
-            .map_err(failed)?;
+        if let Some(history) = prepared.history().filter(|history| !history.is_imported()) {
+            running.check_id(history.id.cluster).map_err(failed)?;
+        }
         Ok(prepared)
     }
 
