@@ -8,9 +8,6 @@ mod tests {
 
     use walkdir::WalkDir;
 
-    /// Modules whose files may still import each other in a cycle.
-    const EXEMPT: &[&str] = &["etcd", "rules", "controller::render"];
-
     /// Modules that only tests use.
     const FOR_TESTS: &[&str] = &["tests", "testing", "invariants", "sample", "simulation"];
 
@@ -178,11 +175,8 @@ mod tests {
         let mut left = BTreeMap::new();
         for (from, to) in source.imports(true) {
             let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else { continue };
-            let parent = from[..shared].join("::") + "::";
-            if !EXEMPT.iter().any(|exempt| parent.starts_with(&format!("{exempt}::"))) {
-                let import = format!("{} imports {}", from.join("::"), to.join("::"));
-                left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
-            }
+            let import = format!("{} imports {}", from.join("::"), to.join("::"));
+            left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
         }
         assert!(left.len() > 1000, "only {} imports were found", left.len());
         // An import is in no cycle if nothing leads to it, or nothing leads on from it.
