@@ -3,7 +3,7 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `reconciler` | the environment of a reconciliation |
-//! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
+//! | `watches`, `tolerant`, `cache`, `index` | what is watched, and which Etcd it belongs to |
 //! | `locks` | which clusters are losing a voter right now |
 //! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
 //! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
@@ -31,6 +31,7 @@ mod related_etcds;
 mod requests;
 mod secrets;
 mod takeover;
+mod tolerant;
 mod trial;
 mod unreadable;
 mod upgrades;

@@ -17,6 +17,7 @@ use kube::{Api, Client};
 
 use super::cache::{Cache, Key, Keys, Name, name_of};
 use super::client::etcds;
+use super::tolerant::Tolerant;
 use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
@@ -137,7 +138,7 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
     let events = |resource: Resource, config: &Config| {
         let (resource, name) = resource.describe();
         let events = watcher(Api::all_with(client.clone(), &resource), config.clone().page_size(PAGE));
-        logged(events.default_backoff(), name, Arc::clone(health))
+        logged(events.default_backoff(), name, Arc::clone(health)).map(Tolerant::unwrap_event)
     };
     let mut names = Writer::new(etcds());
     let reader = names.as_reader();

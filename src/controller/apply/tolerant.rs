@@ -1,0 +1,106 @@
+//! Reads the objects of a watch so that none can end it. A list fails as a whole, and with it the watch of all tenants.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use kube::Resource;
+use kube::core::{ApiResource, DynamicObject, DynamicResourceScope, ObjectMeta};
+use kube::runtime::watcher::Event;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer};
+use serde_json::Value;
+use serde_json::value::RawValue;
+
+/// An object in which a part that can't be parsed is replaced by the error's text. The API server stores more than `serde_json`
+/// reads: deeper nesting, and a key that the crate reserves. An Etcd with such a spec then counts as unreadable.
+#[derive(Clone, Debug)]
+pub(super) struct Tolerant(DynamicObject);
+
+impl Tolerant {
+    pub(super) fn unwrap_event(event: Event<Self>) -> Event<DynamicObject> {
+        match event {
+            Event::Init => Event::Init,
+            Event::InitApply(object) => Event::InitApply(object.0),
+            Event::InitDone => Event::InitDone,
+            Event::Apply(object) => Event::Apply(object.0),
+            Event::Delete(object) => Event::Delete(object.0),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Tolerant {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let raw = Box::<RawValue>::deserialize(deserializer)?;
+        let whole = serde_json::from_str(raw.get());
+        whole.or_else(|_| serde_json::from_value(read_parts(&raw))).map(Self).map_err(D::Error::custom)
+    }
+}
+
+/// Parses each field of an object by itself.
+fn read_parts(object: &RawValue) -> Value {
+    let parts: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).unwrap_or_default();
+    // `managedFields` is nested as deeply as the spec.
+    let parts = parts.into_iter().filter(|(name, _)| name != "managedFields");
+    let read = |(name, raw): (String, &RawValue)| match serde_json::from_str(raw.get()) {
+        _ if name == "metadata" => (name, read_parts(raw)),
+        Ok(value) => (name, value),
+        Err(error) => (name, error.to_string().into()),
+    };
+    parts.map(read).collect()
+}
+
+impl Resource for Tolerant {
+    type DynamicType = ApiResource;
+    type Scope = DynamicResourceScope;
+
+    fn kind(resource: &ApiResource) -> Cow<'_, str> {
+        DynamicObject::kind(resource)
+    }
+
+    fn group(resource: &ApiResource) -> Cow<'_, str> {
+        DynamicObject::group(resource)
+    }
+
+    fn version(resource: &ApiResource) -> Cow<'_, str> {
+        DynamicObject::version(resource)
+    }
+
+    fn plural(resource: &ApiResource) -> Cow<'_, str> {
+        DynamicObject::plural(resource)
+    }
+
+    fn meta(&self) -> &ObjectMeta {
+        &self.0.metadata
+    }
+
+    fn meta_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.0.metadata
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use kube::core::ObjectList;
+
+    use super::*;
+    use crate::controller::etcd::Etcd;
+
+    #[test]
+    fn unparsable_etcd_is_unreadable_and_others_are_listed() {
+        let deep = format!("{}1{}", r#"{"a":"#.repeat(200), "}".repeat(200));
+        for odd in [r#"{"$serde_json::private::RawValue": "x"}"#, &deep] {
+            let list = format!(
+                r#"{{"metadata": {{}}, "items": [
+                    {{"metadata": {{"name": "odd", "managedFields": [{{"fieldsV1": {deep}}}]}},
+                      "spec": {{"replicas": 3, "volumes": [{odd}]}}, "status": {{"ready": true}}}},
+                    {{"metadata": {{"name": "main"}}, "spec": {{"replicas": 3}}}}]}}"#
+            );
+            assert!(serde_json::from_str::<ObjectList<DynamicObject>>(&list).is_err());
+            let items = serde_json::from_str::<ObjectList<Tolerant>>(&list).unwrap().items;
+            assert!(Etcd::read(&items[0].0).unwrap_err().to_string().starts_with("spec can't be read"));
+            assert_eq!(items[0].0.metadata.name.as_deref(), Some("odd"));
+            assert_eq!(items[0].0.data["status"]["ready"], true);
+            assert_eq!(Etcd::read(&items[1].0).unwrap().spec.replicas, 3);
+        }
+    }
+}
