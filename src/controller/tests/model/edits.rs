@@ -22,6 +22,8 @@ use crate::admission::Enforcement;
 use crate::controller::tests::effects::spec_values::{Sample, samples};
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, SCALE_OPERATION_COMPLETE};
 
+const SOURCE: &str = "bootstrapWithExistingCluster";
+
 static VALUES: LazyLock<Vec<Vec<Sample>>> = LazyLock::new(|| samples(|group| &group.values));
 
 /// What a person does to an Etcd.
@@ -42,6 +44,10 @@ pub(super) enum Edit {
     ForbiddenImage,
     /// Requests more than the `LimitRange` allows.
     OverLimit,
+    /// Names another storage class, and allows the members to move to it.
+    ReplaceVolumes,
+    /// Switches TLS and authentication on, or off.
+    SwitchSecurity,
     /// Gives any field one of the values of the property tests.
     Field,
 }
@@ -97,6 +103,10 @@ impl Edits {
         let mut random = Rng::with_seed(self.seed);
         let (scenario, joiner) = self.cluster.scenario();
         let mut run = begin(&scenario, self, without);
+        // The controller may stop the source's members by their StatefulSet.
+        if scenario.sources > 0 && scenario.etcds.len() == 1 && self.seed % 4 == 1 {
+            run.world.borrow_mut().source_replicas = Some(scenario.sources + 1);
+        }
         if random.bool() {
             run.world.borrow_mut().sites.iter_mut().for_each(|site| Change::Nothing.prepare(site));
         }
@@ -197,45 +207,48 @@ impl Edit {
             return;
         }
         let etcd = world.sites[at].etcd.clone();
-        let set = |world: &mut World, path: [&str; 3], value: Value| {
-            world.event(format!("a person writes {}: {value} into {}", path.join("."), etcd.name));
-            world.update(at, |manifest| {
-                let [first, second, third] = path;
-                json_patch::merge(manifest, &json!({first: {second: {third: value}}}));
-            })
+        let set = |world: &mut World, patch: Value| {
+            world.event(format!("a person patches {}: {patch}", etcd.name));
+            world.update(at, |manifest| json_patch::merge(manifest, &patch))
         };
-        let switch = |key: &str| json!((!etcd.annotations.contains_key(key)).then_some("true"));
-        let (image, source) = (["spec", "etcd", "image"], ["spec", "etcd", "bootstrapWithExistingCluster"]);
+        let set_etcd = |world: &mut World, patch: Value| set(world, json!({"spec": {"etcd": patch}}));
+        let switch = |world: &mut World, key: &str| {
+            let value = (!etcd.annotations.contains_key(key)).then_some("true");
+            set(world, json!({"metadata": {"annotations": {key: value}}}))
+        };
         let is_admitted = match self {
             Self::ScaleIn => world.resize(at, random.u32(1..etcd.spec.replicas.max(2)), random),
             Self::ScaleOut => world.resize(at, random.u32(etcd.spec.replicas.min(4) + 1..=5), random),
             Self::Hibernate => world.resize(at, 0, random),
-            Self::SwitchSource if etcd.spec.source().is_some() => set(world, source, Value::Null),
             Self::SwitchSource => {
-                let former = world.spec["etcd"][source[2]].clone();
-                set(world, source, former)
+                let former = etcd.spec.source().is_none().then(|| world.spec["etcd"][SOURCE].clone());
+                set_etcd(world, json!({SOURCE: former}))
             }
             Self::DropSourceMember => {
                 let mut members = etcd.spec.source().map(|source| source.members.clone()).unwrap_or_default();
-                members.pop().is_some() && set(world, source, json!({"members": members}))
+                members.pop().is_some() && set_etcd(world, json!({SOURCE: {"members": members}}))
             }
-            Self::AllowQuorumLoss => {
-                set(world, ["metadata", "annotations", ALLOW_QUORUM_LOSS], switch(ALLOW_QUORUM_LOSS))
-            }
-            Self::Protect => {
-                set(world, ["metadata", "annotations", DELETION_PROTECTION], switch(DELETION_PROTECTION))
-            }
+            Self::AllowQuorumLoss => switch(world, ALLOW_QUORUM_LOSS),
+            Self::Protect => switch(world, DELETION_PROTECTION),
             Self::Delete => {
                 world.event(format!("a person deletes {}", etcd.name));
                 world.delete(at)
             }
-            Self::Image => {
-                set(world, image, json!(random.choice([None, Some("etcd:v3.6.5"), Some("etcd:v3.7.0")])))
-            }
-            Self::ImageWithTypo => set(world, image, json!(format!("{TYPO}{ETCD}"))),
-            Self::ForbiddenImage => set(world, image, json!(format!("elsewhere/{ETCD}"))),
-            Self::OverLimit => {
-                set(world, ["spec", "etcd", "resources"], json!({"requests": {"memory": "2Gi"}}))
+            Self::Image => set_etcd(
+                world,
+                json!({"image": random.choice([None, Some("etcd:v3.6.5"), Some("etcd:v3.7.0")])}),
+            ),
+            Self::ImageWithTypo => set_etcd(world, json!({"image": format!("{TYPO}{ETCD}")})),
+            Self::ForbiddenImage => set_etcd(world, json!({"image": format!("elsewhere/{ETCD}")})),
+            Self::OverLimit => set_etcd(world, json!({"resources": {"requests": {"memory": "2Gi"}}})),
+            Self::ReplaceVolumes => set(
+                world,
+                json!({"spec": {"replaceVolumes": true, "storageClass": format!("class-{}", random.u8(..2))}}),
+            ),
+            Self::SwitchSecurity => {
+                let wanted =
+                    etcd.spec.security.tls.is_none().then(|| json!({"tls": {}, "authentication": {}}));
+                set(world, json!({"spec": {"security": wanted}}))
             }
             Self::Field => {
                 let values = random.choice(VALUES.iter()).unwrap();
@@ -280,7 +293,7 @@ impl World {
         };
         let members: Vec<Value> = (0..source.etcd.spec.replicas).map(member).collect();
         let source = json!({"members": members, "clientEndpoints": ["http://source-client:2379"]});
-        self.spec = json!({"replicas": replicas, "etcd": {"bootstrapWithExistingCluster": source}});
+        self.spec = json!({"replicas": replicas, "etcd": {SOURCE: source}});
         self.sites.push(Kubernetes::new(0, "main", &self.spec));
         self.editing.as_mut().unwrap().source = Some(0);
     }
@@ -304,7 +317,7 @@ impl World {
             .dismissed
             .extend(first.into_iter().flat_map(|first| first..6).map(|ordinal| etcd.member(ordinal)));
         let kept = || etcd.spec.source().into_iter().flat_map(|source| &source.members);
-        let joined = self.spec["etcd"]["bootstrapWithExistingCluster"]["members"].as_array();
+        let joined = self.spec["etcd"][SOURCE]["members"].as_array();
         let joined = joined.into_iter().flatten().filter_map(|member| member["name"].as_str());
         let dropped =
             joined.filter(|name| editing.source != Some(at) && kept().all(|kept| kept.name != *name));

@@ -69,7 +69,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
                     // Admission doesn't know that the other Etcd hibernates.
                     (Cluster::TwoEtcdsJoin, Enforcement::Deny, &[Edit::Hibernate]),
                 ] {
-                    let edits = Edits { seed: 0, cluster, enforcement, kinds };
+                    let edits = Edits { seed: 1, cluster, enforcement, kinds };
                     find_in_edits(edits, [guard.into(), ""], "its quorum");
                 }
             }
@@ -133,7 +133,7 @@ fn find_in_edits(first: Edits, [without, only_without]: [&'static str; 2], wrong
 #[test]
 fn without_the_count_of_members_two_edits_cost_a_quorum() {
     let kinds = &[Edit::ScaleIn, Edit::Hibernate];
-    let edits = Edits { seed: 0, cluster: Cluster::ThreeJoinThree, enforcement: Enforcement::Deny, kinds };
+    let edits = Edits { seed: 2, cluster: Cluster::ThreeJoinThree, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["members_in_status CountOtherVoters", "CountOtherVoters"], "its quorum");
 }
 
@@ -141,7 +141,7 @@ fn without_the_count_of_members_two_edits_cost_a_quorum() {
 #[test]
 fn without_rules_in_a_deletion_a_forbidden_image_runs() {
     let kinds = &[Edit::ImageWithTypo, Edit::Delete, Edit::ForbiddenImage];
-    let edits = Edits { seed: 0, cluster: Cluster::OneJoinsThree, enforcement: Enforcement::Deny, kinds };
+    let edits = Edits { seed: 15, cluster: Cluster::OneJoinsThree, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["rules_in_deletion", ""], "--allowed-images forbids");
 }
 
@@ -150,7 +150,7 @@ fn without_rules_in_a_deletion_a_forbidden_image_runs() {
 #[ignore = "needs minutes: tests/run model"]
 fn without_the_other_sets_two_hibernations_cost_a_quorum() {
     let kinds = &[Edit::Hibernate];
-    let edits = Edits { seed: 0, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
+    let edits = Edits { seed: 2, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
     find_in_edits(edits, ["other_sets", ""], "its quorum");
 }
 

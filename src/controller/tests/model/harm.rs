@@ -45,6 +45,7 @@ impl World {
         let place = |name: &str| {
             self.sites.iter().enumerate().find_map(|(at, site)| Some((at, site.etcd.ordinal(name)?)))
         };
+        let dropped = voters.clone().filter(|voter| self.is_dropped(&voter.name)).count();
         let voters: Vec<Option<(usize, u32)>> = voters.map(|voter| place(&voter.name)).collect();
         let stopped = voters.iter().flatten().filter(|(at, ordinal)| self.sites[*at].has_stopped(*ordinal));
         let stopped: Vec<usize> = stopped.map(|(at, _)| *at).collect();
@@ -56,7 +57,7 @@ impl World {
         if let [Some(owner)] = Vec::from_iter(owners)[..] {
             editing.alone = Some((now, owner));
         }
-        let has_votes = voters.len() - stopped.len() >= quorum(voters.len());
+        let has_votes = voters.len() - stopped.len() - dropped >= quorum(voters.len());
         let has_quorum = has_votes && (serves || !editing.is_calm);
         let is_lost = std::mem::replace(&mut editing.had_quorum, has_quorum) && !has_quorum;
         if is_lost {

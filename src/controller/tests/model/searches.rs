@@ -240,8 +240,8 @@ fn no_admitted_edits_break_a_promise() {
 fn no_edits_without_admission_break_a_promise() {
     assert!(crate::etcd::crd::Enforcement::of(IN_EVERY_CRD).structural);
     let goals: [(&str, Cluster, &[Edit]); 3] = [
+        ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete, Edit::Protect, Edit::Protect]),
         ("wait ScaleOperationComplete VotesNeeded", Cluster::ThreeJoinOne, &[Edit::Hibernate]),
-        ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete]),
         ("edit ForbiddenImage admitted", Cluster::One, &[Edit::ForbiddenImage]),
     ];
     try_edits(Enforcement::Warn, goals.map(|(goal, cluster, kinds)| (goal.to_owned(), cluster, kinds)));
