@@ -2,6 +2,7 @@
 
 use super::absence::{Absence, Cause, evicted, requested};
 use super::derived::Derived;
+use super::inputs::LiveObject;
 use super::membership::{other_voters, seen_in_cluster};
 use super::pod::Pod;
 use super::resize::is_being_resized;
@@ -58,7 +59,10 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<(u
         |name: &&String| is_listed(name) && absences.iter().all(|absence| absence.member != **name);
     let is_out =
         |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod));
-    let own = (0..observed.target.pods).filter(|ordinal| !is_out(ordinal)).count();
+    // A deletion creates no further pod, whatever the spec says.
+    let pods = observed.stateful_set().map_or(observed.target.pods, LiveObject::kept_pods);
+    let is_member = |ordinal: &u32| *ordinal < pods || observed.member_id(*ordinal).is_some();
+    let own = (0..observed.target.pods).filter(is_member).filter(|ordinal| !is_out(ordinal)).count();
     (own > 0 && !others.is_empty()).then(|| (others.iter().filter(is_present).count(), own + others.len()))
 }
 

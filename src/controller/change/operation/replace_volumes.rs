@@ -69,6 +69,9 @@ impl Kind for ReplaceVolumes {
 }
 
 fn why_not_yet(observed: &Observed) -> Option<String> {
+    if observed.etcd.spec.replicas == 0 {
+        return Some("no spare member joins while spec.replicas is 0".to_owned());
+    }
     if observed.record.is_none() || observed.succession().is_some() || observed.is_joining() {
         return Some("the cluster isn't complete yet".to_owned());
     }

@@ -15,13 +15,13 @@ use crate::rules::Settings;
 /// The server's `--allowed-images`.
 pub(super) const ALLOWED_IMAGES: [&str; 3] = ["etcd:", TYPO, "backup:"];
 
-/// The one rule that the controller counts on. Each CRD enforces it, whatever becomes of the webhook.
-pub(super) const IN_EVERY_CRD: &str = "member-name-prefix-immutable";
+/// The rules that the controller counts on. The CRD enforces them, whatever becomes of the webhook.
+pub(super) const IN_CRD: [&str; 2] = ["member-name-prefix-immutable", "bootstrap-settings-frozen"];
 
 /// The state of the admission server.
 #[derive(Debug, Default)]
 pub(super) struct Admission {
-    /// With `Warn`, it admits everything but [`IN_EVERY_CRD`].
+    /// With `Warn`, only the rules [`IN_CRD`] reject.
     pub(super) enforcement: Enforcement,
     /// Whether its watch delivers only when it is told to.
     pub(super) is_late: bool,
@@ -158,7 +158,7 @@ impl World {
             "admission: {:?}, by {:?}, with {:?}",
             facts.decision, facts.rules, facts.warnings
         ));
-        if facts.decision == Decision::Rejected || facts.rules.contains(&IN_EVERY_CRD) {
+        if facts.decision == Decision::Rejected || facts.rules.iter().any(|rule| IN_CRD.contains(rule)) {
             return false;
         }
         self.admission.warnings.extend(facts.warnings.into_iter().map(|warning| (at, warning)));

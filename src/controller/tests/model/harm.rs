@@ -23,6 +23,8 @@ pub(super) struct Editing {
     pub(super) source: Option<usize>,
     /// The members that a spec has asked to leave, if only for a moment.
     pub(super) dismissed: BTreeSet<String>,
+    /// Whether an Etcd has lost its source before any member joined, and rightly gets a cluster of its own.
+    pub(super) is_apart: bool,
     /// When each Etcd last had the annotation that allows a loss of the quorum.
     allowed: BTreeMap<usize, Duration>,
     /// When all voters last belonged to one Etcd, and to which.
@@ -75,7 +77,10 @@ impl World {
     fn excuse(&self, voters: usize, stopped: &[usize]) -> Option<&'static str> {
         let editing = self.editing.as_ref()?;
         let is_recent = |time: &Duration| self.now.saturating_sub(*time) < NEWS_TAKE;
-        let is_warned = |at: usize, id| self.admission.warnings.contains(&(at, id));
+        // Without admission, nobody gets a warning.
+        let is_warned = |at: usize, id| {
+            self.admission.enforcement == Enforcement::Warn || self.admission.warnings.contains(&(at, id))
+        };
         if stopped.iter().any(|at| editing.allowed.get(at).is_some_and(is_recent)) {
             return Some("by annotation");
         }
@@ -90,6 +95,18 @@ impl World {
         }
         let restarts = (0..self.sites.len()).any(|at| is_warned(at, "restart"));
         (voters <= 2 && stopped.is_empty() && restarts).then_some("by restart")
+    }
+
+    /// Ends the run if an Etcd gets a permit that was to join a cluster, and has no member in it.
+    pub(super) fn note_permit(&mut self, at: usize) {
+        let mut members = self.clusters.keys().flat_map(|cluster| self.members(*cluster));
+        let has_member = members.any(|member| self.sites[at].etcd.ordinal(&member.name).is_some());
+        if let Some(editing) =
+            self.editing.as_mut().filter(|_| self.admission.enforcement == Enforcement::Warn)
+        {
+            let was_to_join = !self.source.is_empty() || editing.source.is_some_and(|source| source != at);
+            editing.is_apart |= was_to_join && !has_member;
+        }
     }
 
     /// Checks the image of a pod that starts.

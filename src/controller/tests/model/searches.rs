@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use strum::{IntoEnumIterator, VariantNames};
 
-use super::admission::IN_EVERY_CRD;
+use super::admission::IN_CRD;
 use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
@@ -238,7 +238,7 @@ fn no_admitted_edits_break_a_promise() {
 
 #[test]
 fn no_edits_without_admission_break_a_promise() {
-    assert!(crate::etcd::crd::Enforcement::of(IN_EVERY_CRD).structural);
+    assert!(IN_CRD.iter().all(|rule| crate::etcd::crd::Enforcement::of(rule).structural));
     let goals: [(&str, Cluster, &[Edit]); 3] = [
         ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete, Edit::Protect, Edit::Protect]),
         ("wait ScaleOperationComplete VotesNeeded", Cluster::ThreeJoinOne, &[Edit::Hibernate]),

@@ -94,7 +94,10 @@ impl Truth<'_> {
     }
 
     fn all_vote(&self) -> bool {
-        self.voters > 0 && self.voters as u64 >= self.replicas()
+        // A deletion keeps the pods of members that have left, also after a scale-in.
+        let wanted = self.own_members().count().max(self.site.etcd.spec.replicas as usize) as u64;
+        let pods = if self.site.etcd.is_terminating { self.replicas().min(wanted) } else { self.replicas() };
+        self.voters > 0 && self.voters as u64 >= pods
     }
 
     fn is_writable(&self) -> bool {
@@ -218,7 +221,7 @@ impl Truth<'_> {
             "Critical" => self.is_writable(),
             "NotReady" => !self.is_writable() || self.condition("Ready", "False") == Some(true),
             "Halted" => self.site.pods.is_empty(),
-            "Provisioning" => self.phase(Phase::Bootstrapping),
+            "Provisioning" => self.phase(Phase::Joining),
             "Unknown" => {
                 !self.all_vote()
                     || self.site.changes_hands()
@@ -238,6 +241,12 @@ impl Truth<'_> {
             Phase::Hibernated => site.pods.is_empty() && etcd.spec.replicas == 0,
             Phase::Hibernating => etcd.spec.replicas == 0,
             Phase::Deleting => etcd.is_terminating,
+            // Without admission, an Etcd that has its cluster can get a source, which it never joins.
+            Phase::Joining
+                if self.world.seen.contains("rule bootstrap-create-only") && etcd.spec.source().is_some() =>
+            {
+                true
+            }
             Phase::Bootstrapping | Phase::Joining => site.formed().is_none() || !self.all_vote(),
             Phase::Restoring | Phase::Maintaining => has_operation,
             Phase::Scaling => {

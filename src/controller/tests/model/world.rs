@@ -218,8 +218,10 @@ impl World {
     }
 
     /// Whether nothing that follows shows anything more.
-    pub(super) const fn is_over(&self) -> bool {
-        self.shares_url || !self.violations.is_empty()
+    pub(super) fn is_over(&self) -> bool {
+        self.shares_url
+            || self.editing.as_ref().is_some_and(|editing| editing.is_apart)
+            || !self.violations.is_empty()
     }
 
     /// Adds an event to the history.
@@ -231,7 +233,8 @@ impl World {
 
     /// Records something that must never happen.
     pub(super) fn violation(&mut self, what: String) {
-        if !self.violations.contains(&what) {
+        let is_apart = self.editing.as_ref().is_some_and(|editing| editing.is_apart);
+        if !is_apart && !self.violations.contains(&what) {
             self.event(format!("VIOLATION: {what}"));
             self.violations.push(what);
             for status in self.sites.iter().map(|site| &site.etcd.status) {

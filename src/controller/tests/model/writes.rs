@@ -88,7 +88,10 @@ impl World {
             Write::OrphanPods { uid, .. } => {
                 Rc::make_mut(&mut site.objects).retain(|object| object.uid != *uid);
             }
-            Write::GrantBootstrap(pod, permit) => self.patch(at, pod)?.permit = Some(permit.clone()),
+            Write::GrantBootstrap(pod, permit) => {
+                self.patch(at, pod)?.permit = Some(permit.clone());
+                self.note_permit(at);
+            }
             Write::RevokeBootstrap(pod) => self.patch(at, pod)?.permit = None,
             Write::RequestRemoval(pod, request) => {
                 self.patch(at, pod)?.removal_request = Some(request.clone());
