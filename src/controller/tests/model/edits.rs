@@ -271,6 +271,10 @@ impl Edit {
                 .seen
                 .extend(moments.iter().filter(|(is, _)| *is).map(|(_, what)| format!("edit during {what}")));
             world.note_dismissals(at);
+            let spec = &world.sites[at].etcd.spec;
+            if etcd.spec.replicas == 0 && spec.replicas == 0 && *spec != etcd.spec {
+                world.editing.as_mut().unwrap().has_edit_in_hibernation = true;
+            }
         }
     }
 }

@@ -14,6 +14,7 @@ const NEWS_TAKE: Duration = Duration::from_secs(20);
 
 /// What is known in a run with random edits.
 #[derive(Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts")]
 pub(super) struct Editing {
     /// Whether nothing fails, so that each loss of the quorum is due to an edit.
     pub(super) is_calm: bool,
@@ -25,6 +26,8 @@ pub(super) struct Editing {
     pub(super) dismissed: BTreeSet<String>,
     /// Whether an Etcd has lost its source before any member joined, and rightly gets a cluster of its own.
     pub(super) is_apart: bool,
+    /// Whether a spec was edited at 0 replicas. Such a change may take its last steps after the members have woken.
+    pub(super) has_edit_in_hibernation: bool,
     /// When each Etcd last had the annotation that allows a loss of the quorum.
     allowed: BTreeMap<usize, Duration>,
     /// When all voters last belonged to one Etcd, and to which.
@@ -93,7 +96,8 @@ impl World {
             }
             _ => {}
         }
-        let restarts = (0..self.sites.len()).any(|at| is_warned(at, "restart"));
+        let restarts =
+            (0..self.sites.len()).any(|at| is_warned(at, "restart")) || editing.has_edit_in_hibernation;
         (voters <= 2 && stopped.is_empty() && restarts).then_some("by restart")
     }
 

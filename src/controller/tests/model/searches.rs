@@ -195,8 +195,7 @@ type Goal = (String, Cluster, &'static [Edit]);
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     let (seeds, start) = (seeds(by_depth(9, 108, 10_000)), Instant::now());
     let (clusters, seen) = (Vec::from_iter(Cluster::iter()), Mutex::new(BTreeSet::new()));
-    let without = std::env::var("WITHOUT").unwrap_or_default().leak();
-    let once = |edits: Edits| edits.run(without).map(|more| seen.lock().unwrap().extend(more));
+    let once = |edits: Edits| edits.run("").map(|more| seen.lock().unwrap().extend(more));
     let random =
         |seed: &u64| once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] });
     if let Some(found) = search(&seeds, random) {
