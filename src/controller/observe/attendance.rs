@@ -2,8 +2,8 @@
 
 use super::absence::{Absence, Cause, evicted, requested};
 use super::derived::Derived;
-use super::inputs::LiveObject;
 use super::membership::{other_voters, seen_in_cluster};
+use super::object::LiveObject;
 use super::pod::Pod;
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;

@@ -171,9 +171,9 @@ const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     // A learner is promoted only if the cluster can do without it.
     ("promotion_gate", JOIN_THREE, "Stop", "the cluster can't do without it", 11),
     // The controller reads everything again before irreversible steps.
-    ("fresh_read", JOIN_AND_LEAVE, "Lose", "which are still in the list", 9),
+    ("fresh_read", JOIN_AND_LEAVE, "Lose", "which are still in the list", 18),
     // The controller's writes fail if the object has changed.
-    ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 2),
+    ("preconditions", BOOTSTRAP, "Lose", "reaches the pod that has replaced it", 3),
 ];
 
 /// `GUARD=collision` prints everything that happened without that guard. The short form tries the first two.

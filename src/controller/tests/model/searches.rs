@@ -194,8 +194,8 @@ type Goal = (String, Cluster, &'static [Edit]);
 /// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     let (seeds, start) = (seeds(by_depth(9, 108, 10_000)), Instant::now());
-    let (clusters, seen) = (Vec::from_iter(Cluster::iter()), Mutex::new(BTreeSet::new()));
-    let once = |edits: Edits| edits.run("").map(|more| seen.lock().unwrap().extend(more));
+    let (clusters, covered) = (Vec::from_iter(Cluster::iter()), Mutex::new(BTreeSet::new()));
+    let once = |edits: Edits| edits.run("").map(|more| covered.lock().unwrap().extend(more));
     let random =
         |seed: &u64| once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] });
     if let Some(found) = search(&seeds, random) {
@@ -203,7 +203,7 @@ fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     }
     let mut directed = 0..40;
     for (goal, cluster, kinds) in goals {
-        while !seen.lock().unwrap().contains(&goal) {
+        while !covered.lock().unwrap().contains(&goal) {
             let seed = directed.next().unwrap_or_else(|| panic!("no run reaches {goal}"));
             once(Edits { seed, cluster, enforcement, kinds }).unwrap_or_else(|found| panic!("{found}"));
         }
