@@ -34,16 +34,6 @@ pub(super) async fn read_description(
 }
 
 impl Recovery<'_> {
-    /// Begins with the state that a full snapshot contains.
-    pub async fn begin(&self, full: &Full) -> Result<Recovered, ReplayError> {
-        Ok(self.download_full(full).await?.0)
-    }
-
-    /// Begins with a snapshot of etcd-backup-restore, which has no description.
-    pub async fn begin_with(&self, snapshot: &str) -> Result<Recovered, ReplayError> {
-        self.download(snapshot).await
-    }
-
     /// Downloads a snapshot of this timeline.
     pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Stored), ReplayError> {
         let name = full.snapshot_name();

@@ -71,17 +71,6 @@ impl RecoveryError {
     pub(crate) const fn is_not_found(&self) -> bool {
         matches!(self, Self::Replay(ReplayError::Store(error)) if error.is_not_found())
     }
-
-    /// Converts it for a public function. What has no variant there keeps its message.
-    pub(super) fn into_replay_error(self) -> ReplayError {
-        match self {
-            Self::Replay(error) => error,
-            Self::Wal { cause, .. } | Self::Full { cause, .. } => *cause,
-            Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
-            Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
-            other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),
-        }
-    }
 }
 
 impl ReplayError {

@@ -7,7 +7,7 @@ use super::cursor::{Cursor, Harvest, Wal};
 use super::error::RecoveryError;
 use super::object::Full;
 use super::plan::Refusal;
-use super::recover::{Prepared, Source, Start};
+use super::prepared::{Prepared, Source, Start};
 use super::replay::{Progress, Recovery, ReplayError};
 use super::store::Store;
 use super::timeline::{Period, Target};

@@ -23,23 +23,23 @@
 //! | `report` | reports the state of a backup in a pod | |
 //! | `supervisor` | starts the backup process of a pod again when it exits | |
 //! | `scratch` | the directory for the files of a recovery | |
-//! | `chain` | the steps of a recovery, for callers of the library | |
-//! | `recover` | carries a plan out | |
+//! | `prepared` | carries a plan out | |
 //! | `replay`, `base`, `cursor` | its steps: download a snapshot, and replay the WAL | |
 //! | `replica`, `tools` | the etcd that applies the WAL, and etcdutl | |
 //! | `interval` | reads the databases of two moments | |
 //! | `activity` | counts writes and deletions over time | |
 //! | `salvage` | recovers from a member's data directory instead of a store | |
 //! | `restore` | creates the data directory of the new cluster | |
-//! | `verify` | recovers everything, and compares it with the cluster's hashes | |
+//! | `verified` | recovers everything, and compares it with the cluster's hashes | |
+//! | `compat`, `recover`, `verify` | released names, as adapters | |
 //!
 //! `docs/backup-format.md` describes the objects.
 
 pub(crate) mod activity;
 mod base;
 pub(crate) mod catalog;
-mod chain;
 pub mod cipher;
+mod compat;
 pub mod compression;
 pub(crate) mod cursor;
 pub mod druid;
@@ -54,6 +54,7 @@ pub mod object;
 pub mod part;
 pub mod pending;
 pub(crate) mod plan;
+pub(crate) mod prepared;
 pub mod recover;
 pub mod replay;
 mod replica;
@@ -69,4 +70,5 @@ pub mod store;
 pub(crate) mod supervisor;
 pub mod timeline;
 pub mod tools;
+pub(crate) mod verified;
 pub mod verify;

@@ -5,6 +5,7 @@ pub use crate::moment::{Moment, NoMoment};
 
 impl Moment {
     /// Returns the backups of its cluster, given those of all clusters in the order of their newest backup.
+    #[deprecated = "use `etcd-warden backup` instead"]
     pub fn timeline(&self, mut timelines: Vec<Timeline>) -> Option<Timeline> {
         let at = match (self.cluster, self.target) {
             (Some(cluster), _) => timelines.iter().position(|timeline| timeline.cluster == cluster)?,
@@ -27,6 +28,8 @@ impl Moment {
 
 #[cfg(test)]
 mod tests {
+    #![allow(deprecated)]
+
     use jiff::Timestamp;
 
     use super::*;

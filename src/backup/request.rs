@@ -56,6 +56,7 @@ pub(super) fn is_v2_write(entry: &Entry) -> bool {
 
 /// Returns requests that change the database and leave no trace: an alarm, and its end. etcd saves the position of the
 /// last change only, so that after these it must save the position of the last of them.
+#[deprecated = "use `etcd-warden backup` instead"]
 pub fn end_marks() -> [Vec<u8>; 2] {
     end_marks_with(NO_SPACE)
 }
@@ -239,7 +240,7 @@ mod tests {
             !is_replayed(&Entry { data: request.encode_to_vec(), ..entry(request) }),
             "a request of the v2 API"
         );
-        let marks = end_marks().map(|data| Entry { data, ..Entry::default() });
+        let marks = end_marks_with(NO_SPACE).map(|data| Entry { data, ..Entry::default() });
         assert!(marks.iter().all(is_replayed));
     }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use jiff::Timestamp;
 
-use super::recover::Outcome;
+use super::prepared::Outcome;
 use super::replay::ReplayError;
 use super::tools::{BUMP, Member, Tools};
 use crate::data_dir::database;

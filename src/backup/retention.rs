@@ -171,6 +171,8 @@ fn everything(history: &History) -> (Vec<Object>, Vec<Label>) {
 
 #[cfg(test)]
 mod tests {
+    #![allow(deprecated)]
+
     use proptest::prelude::*;
 
     use super::super::object::Part;

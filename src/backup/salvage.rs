@@ -11,7 +11,7 @@ use prost::Message as _;
 
 use super::base::check_space;
 use super::cursor::Database;
-use super::recover::Outcome;
+use super::prepared::Outcome;
 use super::replay::{Recovered, ReplayError};
 use super::request::is_replayed;
 use super::timeline::Period;

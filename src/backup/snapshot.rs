@@ -127,6 +127,7 @@ impl Taken {
 }
 
 /// Takes a full snapshot of the member behind an endpoint, and puts it into the store.
+#[deprecated = "use `etcd-warden backup` instead"]
 pub async fn take(endpoint: &Endpoint, store: &Store) -> Result<(ClusterId, Full), SnapshotError> {
     let taken = upload(endpoint, store, &CancellationToken::new()).await?;
     let cluster = taken.cluster;

@@ -206,6 +206,8 @@ impl Runs {
 
 #[cfg(test)]
 mod tests {
+    #![allow(deprecated)]
+
     use proptest::prelude::*;
 
     use super::*;

@@ -1,27 +1,19 @@
-//! Verifies backups: restores every snapshot, replays the WAL after it, and compares the keys with the cluster's hashes.
+//! The released way to verify a backup, as adapters. The commands use `verified`.
+#![deprecated = "use `etcd-warden backup` instead"]
+#![allow(deprecated, reason = "adapters use each other")]
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
-use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::base::read_description;
-use super::cursor::{Cursor, Wal, prefetch};
 use super::error::RecoveryError;
 use super::history::History;
-use super::label::Label;
-use super::marks::{Unmarked, find_unmarked};
-use super::object::{Full, Part};
 use super::plan::{Refusal, choose_fulls};
-use super::recover::mark_of;
-use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
-use super::snapshot::{Check, Stored};
+use super::replay::{Progress, Recovered, Recovery, ReplayError};
 use super::store::{Store, StoreError};
 use super::timeline::{Target, Timeline, Unrecoverable};
 use super::tools::{Tools, ToolsError};
-use crate::pb::backuppb::Mark;
-use crate::time::next_second;
+use super::verified::Verified;
 
 /// What was proved.
 #[derive(Clone, Debug)]
@@ -88,112 +80,4 @@ pub async fn verify(
         }
         Err(other) => Err(other.into_replay_error().into()),
     }
-}
-
-/// What was verified of a timeline.
-#[derive(Clone, Debug)]
-pub(crate) struct Verified {
-    /// Its last state, and the time of that.
-    pub(crate) recovered: Recovered,
-    pub(crate) until: Timestamp,
-    /// The revisions at which the keys had the cluster's hash.
-    pub(crate) compared: Vec<i64>,
-    /// Whether that is so for the last snapshot or the WAL after it.
-    pub(crate) is_newest_compared: bool,
-    /// Times without marks that the listing didn't show. It shows them from now on, if the store can be written.
-    pub(crate) unmarked: Vec<Unmarked>,
-    /// Whether the cluster had keys of the v2 API at its last snapshot, or afterwards.
-    pub(crate) lacks_v2: bool,
-}
-
-impl Verified {
-    /// Verifies these snapshots of a timeline, the oldest first, and all that their WAL leads to.
-    pub(crate) async fn of(
-        recovery: &Recovery<'_>,
-        history: &History,
-        fulls: &[Full],
-    ) -> Result<Self, RecoveryError> {
-        let (mut compared, mut marks, mut last) = (Vec::new(), BTreeMap::new(), None);
-        for (place, full) in fulls.iter().enumerate() {
-            let before = compared.len();
-            let recovered =
-                replay(recovery, history, (full, fulls.get(place + 1)), &mut compared, &mut marks).await?;
-            last = Some((recovered, history.reach(full).1, compared.len() > before));
-        }
-        let ((recovered, lacks_v2), until, is_newest_compared) =
-            last.ok_or(Refusal::NoSnapshot(history.id))?;
-        let unmarked = find_unlisted(recovery.store, history, fulls, marks).await?;
-        for gap in &unmarked {
-            let name = Label::Unmarked(*gap).name(recovery.cluster);
-            if let Err(error) = recovery.store.create(&name, Bytes::new()).await {
-                tracing::warn!(%error, "backup list goes on showing a time that can't be recovered");
-            }
-        }
-        Ok(Self { recovered, until, compared, is_newest_compared, unmarked, lacks_v2 })
-    }
-}
-
-/// Replays the WAL from a snapshot up to the next one, or to its end, and compares at each hash on the way. Also returns
-/// whether the result lacks keys of the v2 API.
-async fn replay(
-    recovery: &Recovery<'_>,
-    history: &History,
-    (full, next): (&Full, Option<&Full>),
-    compared: &mut Vec<i64>,
-    marks: &mut BTreeMap<Part, Vec<Mark>>,
-) -> Result<(Recovered, bool), RecoveryError> {
-    let (base, Stored { description, lacks_v2, .. }) = recovery.download_full(full).await?;
-    let (mut last, _) = history.reach(full);
-    let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
-    checks.extend(description.check);
-    if let Some(next) = next.filter(|next| next.at_least <= last) {
-        last = last.min(next.at_most + 1);
-        checks.extend(read_description(recovery.store, recovery.cluster, next).await?.description.check);
-    }
-    checks.retain(|check| check.index <= last || Some(*check) == description.check);
-    checks.sort_by_key(|check| check.index);
-    let mut cursor = Cursor::new(recovery, base, Wal::fetch(recovery.store, history, full, Some(last)));
-    for Check { index, hash } in checks {
-        cursor.advance_to(index.min(last)).await?;
-        if cursor.compare(hash).await? {
-            compared.push(hash.revision);
-        }
-    }
-    cursor.advance_to(last).await?;
-    marks.extend(cursor.read.iter().cloned());
-    let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
-    Ok((cursor.finish().await?, lacks_v2))
-}
-
-/// Reads the parts that the replay didn't need. Returns the times that the listing offers although they have no marks.
-async fn find_unlisted(
-    store: &Store,
-    history: &History,
-    fulls: &[Full],
-    mut read: BTreeMap<Part, Vec<Mark>>,
-) -> Result<Vec<Unmarked>, ReplayError> {
-    let follows = |part: &&Part| {
-        let is_after = |full: &Full| full.at_least <= part.last && part.last <= history.reach(full).0;
-        !read.contains_key(part) && fulls.iter().any(is_after)
-    };
-    let rest: Vec<Part> = history.timeline.parts.iter().filter(follows).copied().collect();
-    let mut fetched = prefetch(store, history, &rest);
-    for part in rest {
-        read.insert(part, parse_part(history.directory(), &part, &fetched.next().await?)?.marks().collect());
-    }
-    let mut marks: Vec<Mark> = read.into_values().flatten().chain(fulls.iter().map(mark_of)).collect();
-    marks.sort_by_key(|mark| mark.time);
-    let mut highest = 0;
-    for mark in &mut marks {
-        highest = mark.index.max(highest);
-        mark.index = highest;
-    }
-    let periods = history.periods();
-    let first = fulls.first().map_or(Timestamp::MAX, |full| full.taken);
-    let is_offered = |gap: &Unmarked| {
-        let second = next_second(gap.last_known());
-        let overlaps = |from: Timestamp, until| gap.contains(from.max(second)) && from.max(second) <= until;
-        periods.iter().any(|period| overlaps(period.from.max(first), period.until))
-    };
-    Ok(find_unmarked(&marks).filter(is_offered).collect())
 }

@@ -13,7 +13,8 @@ use crate::admission::{Audited, Enforcement, Options, Scanner};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
 use crate::rules::still_enforced;
-use crate::server::{self, Clients, Config, Limits, Rules, RulesWithin, Server, Source, Tls, TlsVersion};
+use crate::server::decide::Rules;
+use crate::server::{self, Clients, Config, Limits, Server, Source, Tls, TlsVersion};
 
 use super::cluster::{
     self, BackgroundTasks, CLUSTER, CONTROLLER, CertificateArgs, ClusterArgs, ControllerArgs,
@@ -389,15 +390,14 @@ fn plan(
         limits: Limits { max_concurrent, max_connections, ..Limits::default() },
         drain_time: drain_time.unwrap_or(default_drain_time),
         shutdown_grace,
-        validate: Arc::new(RulesWithin(
-            scanner.options,
-            Rules {
-                enforcement,
-                stored: background.stored.clone(),
-                docs_url,
-                ..Rules::new(scanner.settings, audited)
-            },
-        )),
+        validate: Arc::new(Rules {
+            settings: scanner.settings,
+            options: scanner.options,
+            audited,
+            enforcement,
+            stored: background.stored.clone(),
+            docs_url,
+        }),
         attached: background.attached.clone(),
     };
     Ok((config, certs))

@@ -1,4 +1,5 @@
 //! Appends entries to the log of a member that doesn't run. Only other crates use this.
+#![deprecated = "use `etcd-warden backup recover` instead"]
 
 use std::fs::OpenOptions;
 use std::io::{self, BufReader, BufWriter, Seek as _, SeekFrom, Write as _};

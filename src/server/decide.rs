@@ -25,27 +25,17 @@ pub trait Validator: Send + Sync {
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview>;
 }
 
-/// Validates reviews with the catalogue of rules, through [`admission`].
-#[derive(Clone, Debug)]
-pub struct Rules {
-    /// The administrator's settings for the rules.
-    pub settings: Settings,
-    /// Which decisions get an audit record.
-    pub audited: Audited,
-    /// Whether violations reject a request or only cause warnings.
-    pub enforcement: Enforcement,
-    /// Provides the stored Etcds, for Scales and for rules about several Etcds. `None` if there is no cluster.
-    pub stored: Option<Arc<dyn Stored>>,
-    /// Address of the documentation for people whose request is rejected, without a slash at the end.
-    pub docs_url: Option<String>,
+/// Validates reviews with the catalogue of rules. [`Policy`] and [`Options`] explain the fields.
+pub(crate) struct Rules {
+    pub(crate) settings: Settings,
+    pub(crate) options: Options,
+    pub(crate) audited: Audited,
+    pub(crate) enforcement: Enforcement,
+    pub(crate) stored: Option<Arc<dyn Stored>>,
+    pub(crate) docs_url: Option<String>,
 }
 
 impl Rules {
-    /// Creates a validator that rejects violations, and validates a Scale by its own content only.
-    pub fn new(settings: Settings, audited: Audited) -> Self {
-        Self { settings, audited, enforcement: Enforcement::Deny, stored: None, docs_url: None }
-    }
-
     fn policy(&self) -> Policy<'_> {
         Policy {
             settings: &self.settings,
@@ -59,24 +49,11 @@ impl Rules {
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        admission::review(stage, body, &self.policy())
+        admission::review_within(&self.options, stage, body, &self.policy())
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
         admission::timed_out(stage, body, limit, &self.policy())
-    }
-}
-
-/// The rules, with these levels and limits.
-pub(crate) struct RulesWithin(pub(crate) Options, pub(crate) Rules);
-
-impl Validator for RulesWithin {
-    fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        admission::review_within(&self.0, stage, body, &self.1.policy())
-    }
-
-    fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        self.1.timed_out(stage, body, limit)
     }
 }
 

@@ -15,6 +15,7 @@
 //! | `audit_log`, `log`, `metrics`, `labels` | record what the server decided |
 //! | `probes`, `readiness`, `plain` | the probe port, next to the webhook port or alone |
 //! | `attached` | readiness conditions, metrics and tasks that the caller adds |
+//! | `compat` | released names, as adapters |
 
 mod answer;
 mod attached;
@@ -23,10 +24,11 @@ mod bind;
 mod body;
 mod certificate_handle;
 mod client_auth;
+mod compat;
 mod config;
 mod connections;
 mod deadline;
-mod decide;
+pub(crate) mod decide;
 mod descriptors;
 mod handler;
 mod handshake;
@@ -51,10 +53,11 @@ pub use attached::{Attached, Condition, Measured, State, Work};
 pub use audit_log::AuditLogError;
 pub use bind::{Addresses, Server, StartError};
 pub use certificate_handle::CertificateHandle;
+#[allow(deprecated)]
+pub use compat::Rules;
 pub use config::{Audit, Clients, Config, Source, Tls, TlsVersion};
 pub use deadline::go_duration;
-pub(crate) use decide::RulesWithin;
-pub use decide::{Rules, Validator};
+pub use decide::Validator;
 pub use lifecycle::RunError;
 pub use limits::Limits;
 pub use plain::ProbeServer;

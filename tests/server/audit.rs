@@ -1,4 +1,5 @@
 //! Tests that every rejection is in the audit log, and that no failure of the log changes a response.
+#![allow(deprecated, reason = "the library has no other validator")]
 
 use std::collections::HashSet;
 use std::fs;

@@ -17,7 +17,7 @@ use etcd_warden::audit::{Format, Rotation, Target};
 use etcd_warden::pki;
 use etcd_warden::rules::Settings;
 use etcd_warden::server::{
-    Addresses, Attached, Audit, Config, Limits, Rules, RunError, Server, Shutdown, Source, Tls, TlsVersion,
+    Addresses, Attached, Audit, Config, Limits, RunError, Server, Shutdown, Source, Tls, TlsVersion,
 };
 use tokio::task::JoinHandle;
 
@@ -56,7 +56,8 @@ pub fn config(directory: &Path) -> Config {
         limits: Limits::default(),
         drain_time: Duration::ZERO,
         shutdown_grace: SOON,
-        validate: Arc::new(Rules::new(Settings::default(), Audited::Rejections)),
+        #[allow(deprecated)]
+        validate: Arc::new(etcd_warden::server::Rules::new(Settings::default(), Audited::Rejections)),
         attached: Attached::default(),
     }
 }

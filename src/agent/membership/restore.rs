@@ -12,7 +12,7 @@ use crate::agent::background::Failure;
 use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::Facts;
 use crate::agent::state::{Agent, Next};
-use crate::backup::recover::{Outcome, Prepared};
+use crate::backup::prepared::{Outcome, Prepared};
 use crate::backup::replay::{Progress, Recovered};
 use crate::backup::request::V2_WARNING;
 use crate::backup::store::{Credentials, Location, Store};

@@ -271,6 +271,7 @@ impl OwnPod {
     }
 
     /// Returns the same, if it is a [`TaskRequest`].
+    #[deprecated = "it knows only the first tasks"]
     pub const fn task_request(&self) -> Option<&TaskRequest> {
         self.task_request.as_ref()
     }

@@ -16,7 +16,7 @@ use crate::backup::history::{History, TimelineId};
 use crate::backup::label::Label;
 use crate::backup::object::{Full, Note, Part};
 use crate::backup::plan::choose_fulls;
-use crate::backup::recover::mark_of;
+use crate::backup::prepared::mark_of;
 use crate::backup::snapshot::now_in_seconds;
 use crate::backup::timeline::{Target, Timeline};
 use crate::data_dir::follower::FollowError;

@@ -212,6 +212,7 @@ pub(crate) struct Session {
 
 /// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
 /// and with the credentials as they are by then.
+#[deprecated = "use `etcd-warden backup` instead"]
 pub async fn run(
     connect: impl Fn() -> Result<Shipper, ShipError>,
     state: &watch::Sender<State>,
@@ -270,6 +271,7 @@ impl Session {
 
 impl Shipper {
     /// Backs up until `stop` is cancelled, the credentials change, or something fails.
+    #[deprecated = "use `etcd-warden backup` instead"]
     pub async fn back_up(&self, stop: &CancellationToken) -> Result<(), ShipError> {
         Session::default().back_up(self, stop).await
     }

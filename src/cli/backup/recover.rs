@@ -13,7 +13,7 @@ use super::{
 };
 use crate::backup::cursor::parts_until;
 use crate::backup::history::History;
-use crate::backup::recover::{Outcome, Prepared, Source};
+use crate::backup::prepared::{Outcome, Prepared, Source};
 use crate::backup::replay::append_checksum;
 use crate::backup::request::V2_WARNING;
 use crate::backup::scratch::{Scratch, is_scratch, parent};

@@ -8,7 +8,7 @@ use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::error::RecoveryError;
 use crate::backup::moment::Moment;
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::backup::timeline::Target;

@@ -18,7 +18,7 @@ use super::until_signal;
 use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
 use crate::backup::moment::Moment;
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};

@@ -20,14 +20,14 @@ use crate::backup::moment::Moment;
 use crate::backup::object::{Full, Note};
 use crate::backup::plan::describe_losses;
 use crate::backup::plan::{Plan, plan};
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::replay::Recovery;
 use crate::backup::request::V2_WARNING;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::backup::tools::Tools;
-use crate::backup::verify::Verified;
+use crate::backup::verified::Verified;
 use crate::cli::Failure;
 use crate::text::counted;
 

@@ -5,7 +5,7 @@ use serde_json::json;
 use super::Confirmed;
 use super::succession::{STOPS, request, with_member};
 use crate::backup::moment::Moment;
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target as Wanted;
 use crate::cli::backup::{MomentArgs, describe_plan};
 use crate::cli::{Failure, usage};

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::Confirmed;
 use super::submit::{admit, submit_confirmed};
 use crate::backup::moment::Moment;
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::timeline::Target;
 use crate::cli::Failure;
 use crate::controller::operation::Request;

@@ -10,7 +10,7 @@ use super::Common;
 use crate::backup::cursor::Harvest;
 use crate::backup::error::RecoveryError;
 use crate::backup::interval::{Visited, Visitor};
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};

@@ -13,7 +13,7 @@ use super::{Common, Opened, RunningArgs};
 use crate::backup::error::RecoveryError;
 use crate::backup::moment::Moment;
 use crate::backup::plan::Refusal;
-use crate::backup::recover::Prepared;
+use crate::backup::prepared::Prepared;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::cli::backup::failed;

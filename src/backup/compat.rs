@@ -1,12 +1,16 @@
-//! Recovers step by step along a [`Chain`], for callers of the library. The commands use `plan` and `recover`.
+//! The released way to recover step by step along a [`Chain`], as adapters. The commands use `plan` and `prepared`.
+#![deprecated = "use `etcd-warden backup` instead"]
+#![allow(deprecated, reason = "adapters use each other")]
 
 use super::cursor::{Cursor, Database, Wal};
 use super::error::RecoveryError;
 use super::history::History;
+use super::object::Full;
 use super::plan::{Refusal, choose_fulls};
-use super::recover::find_index;
+use super::prepared::find_index;
 use super::replay::{Recovered, Recovery, ReplayError};
 use super::timeline::{Chain, Target, Timeline, Unrecoverable};
+use super::tools::ToolsError;
 
 impl Timeline {
     /// Returns what is needed to recover a moment.
@@ -28,6 +32,16 @@ impl Timeline {
 }
 
 impl Recovery<'_> {
+    /// Begins with the state that a full snapshot contains.
+    pub async fn begin(&self, full: &Full) -> Result<Recovered, ReplayError> {
+        Ok(self.download_full(full).await?.0)
+    }
+
+    /// Begins with a snapshot of etcd-backup-restore, which has no description.
+    pub async fn begin_with(&self, snapshot: &str) -> Result<Recovered, ReplayError> {
+        self.download(snapshot).await
+    }
+
     /// Goes on to a later moment of the same chain.
     pub async fn advance(
         &self,
@@ -60,5 +74,18 @@ impl Recovery<'_> {
         }
         let (database, revision) = database.finish().await?;
         Ok(Recovered { database, revision, index: recovered.index })
+    }
+}
+
+impl RecoveryError {
+    /// Converts it for a public function. What has no variant there keeps its message.
+    pub(super) fn into_replay_error(self) -> ReplayError {
+        match self {
+            Self::Replay(error) => error,
+            Self::Wal { cause, .. } | Self::Full { cause, .. } => *cause,
+            Self::Refused(Refusal::Gap { missing, .. }) => ReplayError::Missing(missing),
+            Self::Refused(Refusal::LateRevision { wanted, last }) => ReplayError::Revision { wanted, last },
+            other => ToolsError::Etcd { what: other.to_string(), said: "nothing about it".to_owned() }.into(),
+        }
     }
 }

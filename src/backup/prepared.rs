@@ -1,0 +1,379 @@
+//! Recovers a moment from whatever a store contains: the backups of this program, or those of etcd-druid.
+
+use std::path::Path;
+
+use jiff::Timestamp;
+
+use super::base::read_description;
+use super::catalog::Catalog;
+use super::cursor::{Cursor, Database, Wal, parts_until};
+use super::druid::{self, ChangesError};
+use super::error::RecoveryError;
+use super::history::History;
+use super::marks::{index_at, time_of};
+use super::moment::Moment;
+use super::object::{Full, Part};
+use super::plan::{Plan, Refusal, has_deltas, outside, plan};
+use super::replay::{Progress, Recovered, Recovery, ReplayError, read_part};
+use super::store::{AHEAD, Prefetch, Store};
+use super::timeline::{Period, Target, Unrecoverable};
+use super::tools::Tools;
+use crate::etcd::Minor;
+use crate::member::ClusterId;
+use crate::pb::backuppb::Mark;
+
+/// A plan, with what only the content of a few parts says.
+#[derive(Debug)]
+pub(crate) struct Prepared {
+    pub(crate) target: Target,
+    pub(crate) source: Source,
+    /// No backup in the store leads to a higher revision.
+    highest_revision: i64,
+    /// Whether another timeline has newer backups than its own.
+    pub(crate) is_former: bool,
+}
+
+/// The objects that a recovery reads.
+#[derive(Debug)]
+pub(crate) enum Source {
+    /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay finds that entry.
+    Wal { history: Box<History>, fulls: Vec<Full>, last: Option<u64> },
+    /// Backups of etcd-druid, and the size of each delta.
+    Druid { chain: druid::Chain, sizes: Vec<u64> },
+}
+
+/// A recovered state, and which one it is.
+#[derive(Debug)]
+pub(crate) struct Outcome {
+    pub(crate) recovered: Recovered,
+    /// The cluster had this state at some time in this period. It has no end if no mark follows the last entry.
+    pub(crate) time: Period,
+    /// Why newer snapshots weren't used.
+    pub(crate) skipped: Vec<ReplayError>,
+    /// No backup in the store leads to a higher revision.
+    pub(super) highest_revision: i64,
+    /// Whether the cluster had keys of the v2 API.
+    pub(crate) lacks_v2: bool,
+}
+
+/// The snapshot that a recovery starts from.
+pub(super) struct Start {
+    pub(super) full: Full,
+    pub(super) base: Recovered,
+    /// Why newer snapshots weren't used.
+    pub(super) skipped: Vec<ReplayError>,
+    lacks_v2: bool,
+}
+
+impl Prepared {
+    /// Plans the recovery of a moment. With `of_druid`, only the backups of etcd-druid count.
+    pub(crate) async fn read(store: &Store, moment: Moment, of_druid: bool) -> Result<Self, RecoveryError> {
+        let mut catalog = Catalog::read(store).await?;
+        let target = moment.target;
+        if matches!(target, Target::Revision(_)) && (catalog.histories.len() > 1 || has_deltas(&catalog)) {
+            for history in &mut catalog.histories {
+                let last = history.indices().map(|(_, last)| last);
+                let newest = history.timeline.fulls.last().filter(|full| Some(history.reach(full).0) == last);
+                // If its end is cut off or can't be read, the timeline may have any revision.
+                if let Some(newest) = newest {
+                    history.last_revision = read_last_revision(store, history, newest).await.ok();
+                }
+            }
+        }
+        let source = match plan(&catalog, moment, of_druid)? {
+            Plan::Wal { history, mut fulls } => {
+                let best = fulls.first().ok_or(Refusal::NoSnapshot(history.id))?;
+                let last = find_index(store, history, best, target).await?;
+                fulls.retain(|full| last.is_none_or(|last| last <= history.reach(full).0));
+                Source::Wal { history: Box::new(history.clone()), fulls, last }
+            }
+            Plan::Druid(chain) => {
+                let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
+                let sizes = chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
+                Source::Druid { chain, sizes }
+            }
+        };
+        let newest = catalog.select(None).pop().map(|history| history.id);
+        let is_former = matches!(&source, Source::Wal { history, .. } if Some(history.id) != newest);
+        Ok(Self { target, source, highest_revision: highest_revision(&catalog), is_former })
+    }
+
+    /// Returns the timeline that it is from, unless the backups are etcd-druid's.
+    pub(crate) fn history(&self) -> Option<&History> {
+        match &self.source {
+            Source::Wal { history, .. } => Some(history),
+            Source::Druid { .. } => None,
+        }
+    }
+
+    /// Fails if the replay may show that a wanted revision isn't there. For those who can't afford to try.
+    pub(crate) async fn check_revision(&self, store: &Store) -> Result<(), RecoveryError> {
+        let (Source::Wal { history, fulls, .. }, Target::Revision(wanted)) = (&self.source, self.target)
+        else {
+            return Ok(());
+        };
+        let highest_in =
+            |full: &Full| full.revision.saturating_add_unsigned(full.at_most.saturating_sub(full.at_least));
+        let Some(full) = fulls.iter().find(|full| highest_in(full) <= wanted) else {
+            let certain = fulls.iter().map(highest_in).min().unwrap_or(wanted);
+            return Err(Refusal::UncertainRevision { wanted, certain }.into());
+        };
+        let last = read_last_revision(store, history, full).await?;
+        if wanted > last { Err(Refusal::LateRevision { wanted, last }.into()) } else { Ok(()) }
+    }
+
+    /// Returns the earliest minor of etcd that can recover the moment, by its snapshot and its last part.
+    pub(crate) async fn least_minor(&self, store: &Store) -> Option<Minor> {
+        let Source::Wal { history, fulls, last } = &self.source else { return None };
+        let (directory, full) = (history.directory(), fulls.first()?);
+        // The recovery has its own way with an object that can't be read.
+        let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.description.etcd);
+        let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
+        let Ok(content) = read_part(store, directory, &part).await else { return first };
+        first.max(Minor::of_version(&content.header.etcd))
+    }
+
+    /// Recovers the moment in `scratch`, an empty directory.
+    pub(crate) async fn recover(
+        &self,
+        store: &Store,
+        tools: &Tools,
+        scratch: &Path,
+        progress: &(dyn Fn(Progress) + Sync),
+    ) -> Result<Outcome, RecoveryError> {
+        let cluster = self.history().map_or(ClusterId(0), History::directory);
+        let recovery = Recovery { store, cluster, tools, scratch, progress };
+        let (recovered, time, skipped, lacks_v2) = match &self.source {
+            Source::Wal { history, fulls, last } => {
+                // While the snapshot is read. Mostly, the first one is used.
+                let early = fulls.first().map(|best| Wal::fetch(store, history, best, *last));
+                let Start { full, base, skipped, lacks_v2 } = self.download_first(&recovery, fulls).await?;
+                let wal = early.filter(|_| fulls.first() == Some(&full));
+                let wal = wal.unwrap_or_else(|| Wal::fetch(store, history, &full, *last));
+                let mut cursor = Cursor::new(&recovery, base, wal);
+                cursor.advance_to_target(self.target).await.map_err(|error| error.after(cursor.index))?;
+                let marks: Vec<Mark> = cursor.read.iter().flat_map(|(_, marks)| marks.clone()).collect();
+                let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
+                let recovered = cursor.finish().await?;
+                let time = Self::time_of_state(self.target, history, &full, &marks, recovered.index);
+                (recovered, time, skipped, lacks_v2)
+            }
+            Source::Druid { chain, sizes } => {
+                let ((recovered, time), skipped) =
+                    match recover_of_druid(&recovery, chain, sizes, self.target).await {
+                        Err(RecoveryError::Replay(
+                            damage @ (ReplayError::Snapshot(_) | ReplayError::Database(_)),
+                        )) => {
+                            let names = Catalog::read(store).await?.not_imported();
+                            let Some(longer) = druid::bypass(names, chain, self.target) else {
+                                return Err(RecoveryError::Full {
+                                    cause: Box::new(damage),
+                                    revision: chain.full.revision,
+                                });
+                            };
+                            let sizes = vec![AHEAD; longer.changes.len()];
+                            (recover_of_druid(&recovery, &longer, &sizes, self.target).await?, vec![damage])
+                        }
+                        recovered => (recovered?, Vec::new()),
+                    };
+                (recovered, time, skipped, false)
+            }
+        };
+        if let Target::Revision(expected) = self.target
+            && recovered.revision != expected
+        {
+            return Err(RecoveryError::Revision { found: recovered.revision, expected });
+        }
+        let highest_revision = self.highest_revision.max(recovered.revision);
+        Ok(Outcome { recovered, time, skipped, highest_revision, lacks_v2 })
+    }
+
+    /// Downloads the first snapshot that is whole, and not too new.
+    pub(super) async fn download_first(
+        &self,
+        recovery: &Recovery<'_>,
+        fulls: &[Full],
+    ) -> Result<Start, RecoveryError> {
+        let (mut skipped, mut too_new) = (Vec::new(), None);
+        for full in fulls {
+            let (base, lacks_v2) = match recovery.download_full(full).await {
+                Ok((base, stored)) => (base, stored.lacks_v2),
+                Err(error) if error.is_about_object() => {
+                    skipped.push(error);
+                    continue;
+                }
+                Err(error) => return Err(error.into()),
+            };
+            // A snapshot also contains what was written while it was requested, which its name doesn't show.
+            too_new = match self.target {
+                Target::Revision(wanted) if base.revision > wanted => {
+                    Some(Refusal::EarlyRevision { wanted, first: base.revision })
+                }
+                Target::Before(index) if base.index >= index => {
+                    let last = self.history().map_or(base.index, |history| history.reach(full).0);
+                    Some(Refusal::Index { index, ranges: vec![(base.index + 1, last + 1)] })
+                }
+                _ => return Ok(Start { full: *full, base, skipped, lacks_v2 }),
+            };
+        }
+        let empty = || Refusal::from(Unrecoverable::Empty(recovery.cluster));
+        Err(skipped.into_iter().next().map_or_else(|| too_new.unwrap_or_else(empty).into(), Into::into))
+    }
+
+    /// Returns when the cluster had the state after an entry.
+    pub(super) fn time_of_state(
+        target: Target,
+        history: &History,
+        full: &Full,
+        marks: &[Mark],
+        index: u64,
+    ) -> Period {
+        let (last, end) = history.reach(full);
+        let from = marks.iter().rfind(|mark| mark.index <= index).map_or(full.taken, time_of).max(full.taken);
+        // A part that begins after the entry has only marks of it or of later ones. Without any, it has the time of the
+        // part before. One that overlaps, from another member, can have earlier marks.
+        let later = || {
+            let (before, after): (Vec<Part>, Vec<Part>) =
+                history.timeline.parts.iter().partition(|part| part.first <= index);
+            let known = before.iter().map(|part| part.until).fold(from, Timestamp::max);
+            after.iter().map(|part| part.until).find(|until| *until > known)
+        };
+        let marked = marks.iter().find(|mark| mark.index >= index).map(time_of);
+        let marked = marked.or_else(|| (index <= full.at_least).then_some(full.taken));
+        let (from, until) = match (target, marked.or_else(later)) {
+            (Target::Time(time), _) => (time, time),
+            (_, None) => (from, Timestamp::MAX),
+            // Entries after the last mark of a chain are younger than its end.
+            (_, Some(until)) if index >= last && until <= end => (end, end),
+            (_, Some(until)) => (from.min(until), until),
+        };
+        Period { from, until }
+    }
+}
+
+/// Returns the last entry that a moment contains. `None` for a revision.
+pub(super) async fn find_index(
+    store: &Store,
+    history: &History,
+    full: &Full,
+    target: Target,
+) -> Result<Option<u64>, RecoveryError> {
+    let time = match target {
+        Target::Latest => return Ok(Some(history.reach(full).0)),
+        Target::Before(index) => return Ok(Some(index.saturating_sub(1))),
+        Target::Revision(_) => return Ok(None),
+        Target::Time(time) => time,
+    };
+    let mut marks = vec![mark_of(full)];
+    if time <= history.reach(full).1 && time > full.taken {
+        for part in history.parts_around(time).iter().filter(|part| part.last >= full.at_least) {
+            marks.extend(read_part(store, history.directory(), part).await?.marks());
+        }
+    }
+    match index_at(&marks, time) {
+        Ok(index) => Ok(Some(index.min(history.reach(full).0))),
+        Err(Some(gap)) => Err(Refusal::Unmarked { id: history.id, time, gap }.into()),
+        Err(None) => Err(outside(time, history.periods()).into()),
+    }
+}
+
+/// Returns what a snapshot says about the time at which it was taken.
+pub(super) fn mark_of(full: &Full) -> Mark {
+    Mark { time: full.taken.as_millisecond(), index: full.at_least, revision: full.revision }
+}
+
+/// Returns the revision of the last mark that the WAL after a snapshot has.
+async fn read_last_revision(store: &Store, history: &History, full: &Full) -> Result<i64, ReplayError> {
+    let parts: Vec<Part> = history.timeline.chain(full).parts;
+    for part in parts.iter().rev() {
+        if let Some(revision) = read_part(store, history.directory(), part).await?.revision() {
+            return Ok(revision.max(full.revision));
+        }
+    }
+    Ok(full.revision)
+}
+
+/// Returns a revision that no backup in a store exceeds.
+fn highest_revision(catalog: &Catalog) -> i64 {
+    let own = catalog.histories.iter().flat_map(|history| {
+        let last = history.indices().map_or(0, |(_, last)| last);
+        history.described().map(move |full| full.revision.saturating_add_unsigned(last - full.at_least))
+    });
+    let foreign = catalog.snapshots.keys().filter_map(|name| Some(druid::Snapshot::parse(name)?.revision));
+    own.chain(foreign).max().unwrap_or_default()
+}
+
+/// Recovers from a full snapshot of etcd-backup-restore, and the deltas since then.
+async fn recover_of_druid(
+    recovery: &Recovery<'_>,
+    chain: &druid::Chain,
+    sizes: &[u64],
+    target: Target,
+) -> Result<(Recovered, Period), RecoveryError> {
+    let names = chain.changes.iter().map(|delta| delta.name.clone());
+    let mut fetched = Prefetch::start(recovery.store, names.zip(sizes.iter().copied()));
+    let base = recovery.download(&chain.full.name).await?;
+    let (mut expected, mut database) = (base.revision, Database::new(recovery, base.database));
+    let at = |time: Timestamp| Period { from: time, until: time };
+    let mut time = at(chain.full.taken);
+    for druid::Snapshot { name, taken, revision, .. } in &chain.changes {
+        if target == Target::Revision(expected) {
+            break;
+        }
+        let delta = druid::read_delta(name, &fetched.next().await?, expected, target);
+        let delta =
+            delta.map_err(|fault| RecoveryError::Changes { name: name.clone(), fault, after: expected })?;
+        if target == Target::Latest && delta.revision < *revision {
+            let fault = ChangesError::Missing(delta.revision + 1);
+            return Err(RecoveryError::Changes { name: name.clone(), fault, after: delta.revision });
+        }
+        if delta.revision > expected {
+            time = if delta.revision < *revision {
+                Period { from: time.until, until: *taken }
+            } else {
+                at(*taken)
+            };
+        }
+        expected = delta.revision;
+        for request in delta.requests {
+            database.apply(request).await?;
+        }
+    }
+    let (database, found) = database.finish().await?;
+    if found != expected {
+        return Err(RecoveryError::Revision { found, expected });
+    }
+    let time = if let Target::Time(wanted) = target { at(wanted) } else { time };
+    Ok((Recovered { database, index: base.index, revision: found }, time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlapping_part_says_nothing_about_the_last_entry() {
+        let (cluster, at) = (ClusterId(7 << 32), |second| Timestamp::from_second(second).unwrap());
+        let full = Full { at_least: 10, at_most: 10, revision: 10, taken: at(100) };
+        let parts = [110, 111].map(|until| Part { first: 11, last: 20, until: at(until) }.name(cluster));
+        let catalog = Catalog::of_names([[full.name(cluster), full.snapshot_name()], parts].concat());
+        let marks = [Mark { time: 110_000, index: 19, revision: 19 }];
+        let time = Prepared::time_of_state(Target::Latest, &catalog.histories[0], &full, &marks, 20);
+        assert_eq!((time.from, time.until), (at(110), Timestamp::MAX));
+    }
+
+    #[test]
+    fn entries_between_the_last_mark_and_a_gap_have_a_period() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let full = Full { at_least: 9, at_most: 9, revision: 9, taken: at(10) };
+        let parts =
+            vec![Part { first: 10, last: 50, until: at(20) }, Part { first: 70, last: 80, until: at(30) }];
+        let timeline = Timeline { fulls: vec![full], parts, ..Timeline::empty(ClusterId(7 << 32)) };
+        let history = History::new(timeline, Vec::new(), |_| true);
+        for (marked, until) in [(50, at(20)), (18, at(30))] {
+            let marks = [Mark { time: 20_000, index: marked, revision: 0 }];
+            let period = Prepared::time_of_state(Target::Before(51), &history, &full, &marks, 50);
+            assert_eq!(period, Period { from: at(20), until });
+        }
+    }
+}
