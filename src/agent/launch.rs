@@ -133,13 +133,9 @@ impl Agent {
             tls: (&paths.0, &paths.1),
             begin,
         };
-        let content = settings.file_for(mounted).map_err(|error| unusable(error.to_string()))?;
-        let mut content = with_further(content, &self.settings, release.minor).map_err(unusable)?;
-        if self.is_closed()
-            && let Some(serde_json::Value::String(urls)) = content.get_mut("listen-client-urls")
-        {
-            *urls = urls.replace(&self.context.listen, self.context.local.address());
-        }
+        let closed_to = self.is_closed().then(|| self.context.local.address());
+        let content = settings.file_for(mounted, closed_to).map_err(|error| unusable(error.to_string()))?;
+        let content = with_further(content, &self.settings, release.minor).map_err(unusable)?;
         let path = self.context.volume.root().join("etcd.conf.yaml");
         let written = std::fs::write(&path, format!("{content:#}\n"));
         written.map_err(|error| unusable(format!("can't write {}: {error}", path.display())))?;

@@ -1,7 +1,6 @@
 //! Verifies backups: restores every snapshot, replays the WAL after it, and compares the keys with the cluster's hashes.
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -13,13 +12,11 @@ use super::history::History;
 use super::label::Label;
 use super::marks::{Unmarked, find_unmarked};
 use super::object::{Full, Part};
-use super::plan::{Refusal, choose_fulls};
+use super::plan::Refusal;
 use super::prepared::mark_of;
-use super::replay::{Progress, Recovered, Recovery, ReplayError, parse_part};
+use super::replay::{Recovered, Recovery, ReplayError, parse_part};
 use super::snapshot::{Check, Stored};
-use super::store::{Store, StoreError};
-use super::timeline::{Target, Timeline, Unrecoverable};
-use super::tools::{Tools, ToolsError};
+use super::store::Store;
 use crate::pb::backuppb::Mark;
 use crate::time::next_second;
 

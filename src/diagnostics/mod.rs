@@ -59,6 +59,11 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Adds advice after the help that it has.
+    pub(crate) fn add_help(&mut self, more: &str) {
+        self.help = Some(self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")));
+    }
+
     /// Returns the finding of a rule about a field. `message` is the server's, with or without the rule's id at its
     /// end.
     pub fn of_field(level: Level, rule: &str, field: &str, message: &str, place: Location) -> Self {

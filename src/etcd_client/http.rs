@@ -18,7 +18,7 @@ const ANSWER_MAX: usize = 8 << 20;
 impl Endpoint {
     /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
-        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok()??;
+        let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok().flatten()?;
         let value = metrics.lines().find_map(|line| line.strip_prefix("etcd_server_quota_backend_bytes "))?;
         format!("{:.0}", value.parse::<f64>().ok()?).parse().ok()
     }

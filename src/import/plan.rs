@@ -104,7 +104,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
         json_patch::merge(&mut manifest, patch);
     }
     let mut import = Import { faults: faults(survey), notes: notes(survey, wish, &manifest), manifest };
-    import.faults.extend(misfits(survey, &import.manifest));
+    import.faults.extend(mismatches(survey, &import.manifest));
     import.faults.extend(other_scheme(survey, wish));
     let namespace = wish.namespace.as_deref().unwrap_or("default");
     let own = format!("://{0}-0.{0}-peer.{namespace}.svc", wish.name);
@@ -233,7 +233,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
 }
 
 /// Checks what a person may have changed.
-fn misfits(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> {
+fn mismatches(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> {
     let image = at(manifest, "spec.etcd.image").as_str().and_then(Minor::of_image);
     let version = image.zip(survey.release()).filter(|(image, running)| !running.minor.may_become(*image));
     let version = version.map(|(image, Release { minor, .. })| {

@@ -55,12 +55,12 @@ impl Running {
     /// Checks the id, for a backup that names its cluster.
     pub(crate) fn check_id(&self, backed_up: ClusterId) -> Result<(), Discontinuity> {
         let (url, running) = (self.endpoint.url(), self.cluster);
-        let other = || {
-            Discontinuity::Other(format!(
-                "that moment is of cluster {backed_up}, and {url} belongs to {running}"
-            ))
-        };
-        (backed_up == running).then_some(()).ok_or_else(other)
+        if backed_up == running {
+            return Ok(());
+        }
+        Err(Discontinuity::Other(format!(
+            "that moment is of cluster {backed_up}, and {url} belongs to {running}"
+        )))
     }
 
     /// Checks that the cluster once had the keys of `from` and `to`. `live` has its present keys with a prefix.
@@ -73,10 +73,13 @@ impl Running {
         (live, prefix): (&State, &[u8]),
     ) -> Result<(), Discontinuity> {
         let mut is_proven = self.once_had(from, live, prefix).await?;
-        match self.once_had(to.unwrap_or(&trail.end), live, prefix).await {
-            Ok(proves) => is_proven |= proves,
-            Err(Discontinuity::Other(_)) if to.is_none() => *trail = Trail::begin(from),
-            Err(error) => return Err(error),
+        // A file has only one moment.
+        if to.is_some() || trail.end.revision != from.revision {
+            match self.once_had(to.unwrap_or(&trail.end), live, prefix).await {
+                Ok(proves) => is_proven |= proves,
+                Err(Discontinuity::Other(_)) if to.is_none() => *trail = Trail::begin(from),
+                Err(error) => return Err(error),
+            }
         }
         if is_proven {
             return Ok(());

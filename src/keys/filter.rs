@@ -18,22 +18,19 @@ pub(crate) struct Filter {
 
 impl Filter {
     pub(crate) fn takes(&self, key: &[u8], version: &Version) -> bool {
-        let any = |words: &[String], is_it: fn(&Object, &str) -> bool| {
-            words.is_empty()
-                || version.object.as_ref().is_some_and(|object| words.iter().any(|word| is_it(object, word)))
-        };
-        self.takes_key(key)
-            && any(&self.kinds, Object::is_called)
-            && any(&self.namespaces, |it, name| {
-                it.namespace == name || (it.resource == NAMESPACES && it.name == name)
-            })
+        self.takes_in_any_kind(key, version) && is_any(version, &self.kinds, Object::is_called)
+    }
+
+    fn takes_in_any_kind(&self, key: &[u8], version: &Version) -> bool {
+        let is_in =
+            |it: &Object, name: &str| it.namespace == name || (it.resource == NAMESPACES && it.name == name);
+        self.takes_key(key) && is_any(version, &self.namespaces, is_in)
     }
 
     /// Whether a key can be selected, before `resolve` has run.
     pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
         let is_custom = version.object.as_ref().is_some_and(|object| object.custom().is_some());
-        self.takes(key, version)
-            || (is_custom && Self { kinds: Vec::new(), ..self.clone() }.takes(key, version))
+        if is_custom { self.takes_in_any_kind(key, version) } else { self.takes(key, version) }
     }
 
     /// Whether a key must be read to list the selected ones. Kinds need the CRDs.
@@ -63,6 +60,9 @@ impl Filter {
             .map(|word| word.to_ascii_lowercase())
             .filter(|word| !is_built_in(word))
             .collect();
+        if words.is_empty() {
+            return self;
+        }
         for object in states.iter().flat_map(|keys| keys.values()).filter_map(|it| it.object.as_deref()) {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant =
@@ -94,6 +94,12 @@ impl Filter {
         changes.sort_by_key(|change| change.key);
         changes
     }
+}
+
+/// Whether one of the words fits the object of a key, or there are none.
+fn is_any(version: &Version, words: &[String], fits: fn(&Object, &str) -> bool) -> bool {
+    words.is_empty()
+        || version.object.as_ref().is_some_and(|object| words.iter().any(|word| fits(object, word)))
 }
 
 /// A key that differs between two moments.

@@ -73,8 +73,7 @@ pub(super) fn name_controller_flag(findings: &mut [Finding], for_druid: &Verdict
     for finding in findings {
         let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
         if only_for_druid.contains(&place) && finding.help.as_ref().is_none_or(|help| !help.contains(FLAG)) {
-            let before = finding.help.take().map(|help| format!("{help}; ")).unwrap_or_default();
-            finding.help = Some(format!("{before}for etcd-warden's controller, lint with {FLAG}"));
+            finding.add_help(&format!("for etcd-warden's controller, lint with {FLAG}"));
         }
     }
 }
@@ -118,9 +117,7 @@ fn label(text: &str) -> Option<String> {
 pub(super) fn name_enforcers(violations: &mut [Finding], settings: &Settings) {
     for finding in violations.iter_mut().filter(|finding| finding.level == Level::Warning) {
         let Some(by) = list_enforcers(&finding.rule, settings).next() else { continue };
-        let note = format!("the rule is lowered, but this may still be rejected by {by}");
-        finding.help =
-            Some(finding.help.take().map_or_else(|| note.clone(), |help| format!("{help}; {note}")));
+        finding.add_help(&format!("the rule is lowered, but this may still be rejected by {by}"));
     }
 }
 

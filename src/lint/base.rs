@@ -20,8 +20,7 @@ pub(crate) fn complete_base(linted: &mut Linted, patches: &[String]) -> bool {
     findings.retain(|finding| !(is_missing(finding) && is_patched(finding)));
     for finding in findings.iter_mut().filter(|finding| finding.level == Level::Error) {
         if is_missing(finding) || is_patched(finding) {
-            let own = finding.help.take().map(|help| format!("{help}; ")).unwrap_or_default();
-            finding.help = Some(format!("{own}{ADVICE}"));
+            finding.add_help(ADVICE);
         }
     }
     findings.len() < before

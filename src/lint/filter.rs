@@ -1,5 +1,7 @@
 //! Selects the rules that are applied.
 
+use std::sync::OnceLock;
+
 use super::own::ALWAYS;
 use crate::admission::Options;
 use crate::rules::Entry;
@@ -11,13 +13,20 @@ pub struct Filter {
     skipped: Vec<&'static str>,
     /// The levels of the rules, and what the controller allows.
     pub(crate) options: Options,
+    stricter: OnceLock<Vec<(String, Vec<&'static str>)>>,
 }
 
 impl Filter {
     /// Selects the rules in `only`, or all if it is empty, except those in `skipped`.
     pub fn new(only: &[Entry], skipped: &[Entry]) -> Self {
         let ids = |entries: &[Entry]| entries.iter().map(|entry| entry.id).collect();
-        Self { only: ids(only), skipped: ids(skipped), options: Options::default() }
+        Self { only: ids(only), skipped: ids(skipped), ..Self::default() }
+    }
+
+    /// Lists the namespaces in which something rejects that doesn't elsewhere, each with these ids.
+    pub(super) fn stricter_namespaces(&self) -> &[(String, Vec<&'static str>)] {
+        let found = || self.options.levels.stricter_namespaces();
+        self.stricter.get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
     }
 
     /// Whether the findings of a rule are shown. Those about unreadable, unvalidated or omitted parts always are.

@@ -80,7 +80,7 @@ impl Lint {
 
     /// Reports a manifest without a namespace that the levels of some namespace would reject.
     fn find_stricter_namespace(&self, part: Part<'_>, old: Option<&Value>) -> Option<Finding> {
-        self.filter.options.levels.stricter_namespaces().find_map(|(namespace, raised)| {
+        self.filter.stricter_namespaces().iter().find_map(|(namespace, raised)| {
             let sent = as_sent(part.value(), old);
             let verdict = self.verdict(&self.settings, sent, old, namespace, &BackupPlaces::default());
             let mut broken = verdict.violations.iter().map(|found| found.rule);

@@ -109,19 +109,25 @@ impl Lint {
 
     /// Validates a text. `stored` contains the objects that its manifests replace.
     pub fn text(&self, source: Source, stored: &Stored) -> Linted {
+        self.text_with_keys(source, stored).0
+    }
+
+    /// Does the same, and also returns the keys of the text's Etcds.
+    pub(crate) fn text_with_keys(&self, source: Source, stored: &Stored) -> (Linted, Vec<Key>) {
         if is_bulk(source.text()) {
             let counts = Counts { passed_over: [(BULK.to_owned(), 1)].into(), ..Counts::default() };
-            return Linted { report: Report { source, findings: Vec::new() }, counts, unreadable: false };
+            let report = Report { source, findings: Vec::new() };
+            return (Linted { report, counts, unreadable: false }, Vec::new());
         }
         let file = reader::read(source.text());
         let none = BackupPlaces::default();
-        let Run { mut findings, mut counts, mut found_backups, .. } =
+        let Run { mut findings, mut counts, mut found_backups, keys, .. } =
             Run::of(self, &file, &source, stored, &none);
         if found_backups.compare() {
             Run { findings, counts, .. } = Run::of(self, &file, &source, stored, &found_backups);
         }
         let (report, unreadable) = self.report(source, findings, &file);
-        Linted { report, counts, unreadable }
+        (Linted { report, counts, unreadable }, keys)
     }
 
     /// Validates only the syntax of a text with patches: they contain parts of objects.
@@ -171,6 +177,7 @@ struct Run<'l> {
     /// for different clusters, where equal names of Secrets mean nothing.
     backups: &'l BackupPlaces,
     found_backups: BackupPlaces,
+    keys: Vec<Key>,
     findings: Vec<Finding>,
     counts: Counts,
     /// Whether it has reported that there are too many findings.
@@ -216,7 +223,8 @@ impl<'l> Run<'l> {
         backups: &'l BackupPlaces,
     ) -> Self {
         let (found_backups, findings, counts) = (BackupPlaces::default(), Vec::new(), Counts::default());
-        let mut run = Self { lint, stored, backups, found_backups, findings, counts, is_full: false };
+        let mut run =
+            Self { lint, stored, backups, found_backups, keys: Vec::new(), findings, counts, is_full: false };
         for document in &file.documents {
             run.document(document, source);
         }
@@ -227,6 +235,7 @@ impl<'l> Run<'l> {
     fn document(&mut self, document: &reader::Document, source: &Source) {
         let (text, mut found) = (source.text(), Vec::new());
         for subject in select::subjects(document.root(text)) {
+            self.keys.extend(stored::object(&subject, self.lint.namespace.as_deref()).map(|(key, _)| key));
             match subject {
                 Subject::Etcd(Manifest { part, .. }) | Subject::Review(part)
                     if self.findings.len() + found.len() > FINDINGS_MAX =>

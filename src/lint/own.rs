@@ -7,6 +7,7 @@ use crate::diagnostics::{Finding, Level, Sentence, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{Entry, Kind, NOT_VALIDATED};
+use crate::text::counted;
 use crate::text::{escaped, quoted, shortened};
 use serde_json::Value;
 
@@ -140,8 +141,7 @@ pub(super) fn unreadable(why: &str) -> Finding {
 /// Reports that an object has more violations than are kept.
 pub(super) fn left_out(count: usize, part: Part<'_>) -> Finding {
     let place = part.field("kind").unwrap_or(part).location();
-    let violations = if count == 1 { "violation" } else { "violations" };
-    let message = format!("{count} more {violations} of this object are not shown");
+    let message = format!("{} of this object are not shown", counted(count, "more violation"));
     let help = "fix those that are, and lint again";
     at(Level::Error, LEFT_OUT, place.span, message, Some(help.to_owned()))
 }

@@ -132,21 +132,28 @@ impl Lint {
         let (mut objects, mut findings) = (HashMap::new(), Vec::new());
         let roots = file.documents.iter().map(|document| document.root(source.text()));
         for subject in roots.flat_map(select::subjects) {
+            objects
+                .extend(object(&subject, self.namespace.as_deref()).map(|(key, part)| (key, part.value())));
             match subject {
-                Subject::Etcd(manifest) => {
-                    objects.insert(key(manifest, self.namespace.as_deref()), manifest.part.value());
-                }
                 Subject::Foreign { part, why } => findings.push(own::foreign_etcd(part, &why)),
                 Subject::Wrapped { part, within } => findings.push(own::wrapped_etcd(part, within)),
-                Subject::Unknown { part, field, placeholder } => {
-                    objects.insert(own_key(part, self.namespace.as_deref()), part.value());
+                Subject::Unknown { field, placeholder, .. } => {
                     findings.push(own::variable(field.location().span, &own::not_replaced(placeholder)));
                 }
-                Subject::Review(_) | Subject::Other(_) => {}
+                Subject::Etcd(_) | Subject::Review(_) | Subject::Other(_) => {}
             }
         }
         let (report, unreadable) = self.report(source, findings, &file);
         (Stored { objects, ..Stored::default() }, Linted { report, counts: Counts::default(), unreadable })
+    }
+}
+
+/// Returns an Etcd, or what may be one, with its key.
+pub(super) fn object<'d>(subject: &Subject<'d>, namespace: Option<&str>) -> Option<(Key, Part<'d>)> {
+    match *subject {
+        Subject::Etcd(manifest) => Some((key(manifest, namespace), manifest.part)),
+        Subject::Unknown { part, .. } => Some((own_key(part, namespace), part)),
+        _ => None,
     }
 }
 

@@ -9,6 +9,7 @@ use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
 use crate::table::aligned;
+use crate::text::counted;
 use crate::text::{escaped, shortened, size};
 
 /// Maximum length of untrusted text in a line, in characters.
@@ -119,13 +120,8 @@ fn votes(votes: Votes) -> Line {
     };
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
     let unseen = if unseen > 0 { format!(", not seen from here: {unseen}") } else { String::new() };
-    let plural = if voters == 1 { "" } else { "s" };
-    line(
-        mark,
-        format!(
-            "votes    {voters} voter{plural}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"
-        ),
-    )
+    let voters = counted(voters, "voter");
+    line(mark, format!("votes    {voters}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"))
 }
 
 const HEADINGS: [&str; 6] = ["MEMBER", "OF", "ROLE", "READY", "ETCD", "ID"];

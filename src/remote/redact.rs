@@ -113,7 +113,7 @@ fn keep_only(fields: &mut Map<String, Value>, is_kept: impl Fn(&str) -> bool) {
 /// Cleans the log of a member's container, which has the lines of etcd-warden and those of etcd.
 pub(super) fn member_log(log: &str) -> String {
     let clean = |line: &str| match serde_json::from_str::<Map<String, Value>>(line) {
-        Ok(fields) if is_own_line(&fields) => clean_own_line(line),
+        Ok(fields) if is_own_line(&fields) => clean_own_line(fields.into()),
         Ok(mut fields) => {
             for (key, value) in &mut fields {
                 let is_known =
@@ -137,8 +137,7 @@ fn is_own_line(fields: &Map<String, Value>) -> bool {
 }
 
 /// Cleans a line of etcd-warden's log. JSON stays valid, so that `jq` can read the file.
-fn clean_own_line(line: &str) -> String {
-    let Ok(mut fields) = serde_json::from_str::<Value>(line) else { return until_request(line) };
+fn clean_own_line(mut fields: Value) -> String {
     object(&mut fields, &[]);
     fields.to_string()
 }
@@ -164,16 +163,19 @@ fn until_quoted_field(text: &str) -> String {
 /// Removes the lines about other Etcds from the log of a controller or a server, and audit records, which contain manifests.
 pub(super) fn shared_log(log: &str, namespace: &str, name: &str) -> String {
     let wanted = [("namespace", namespace), ("name", name)];
-    let is_kept = |line: &&str| {
-        if let Ok(fields) = serde_json::from_str::<Map<String, Value>>(line) {
-            return is_own_line(&fields)
-                && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own));
-        }
-        // Text, such as a panic. A piece of an audit record has quoted names.
-        let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
-        !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
+    let clean = |line: &str| {
+        let parsed = serde_json::from_str::<Value>(line);
+        let is_kept = if let Ok(Value::Object(fields)) = &parsed {
+            is_own_line(fields)
+                && wanted.iter().all(|(key, own)| fields.get(*key).is_none_or(|value| value == own))
+        } else {
+            // Text, such as a panic. A piece of an audit record has quoted names.
+            let is_foreign = |(key, value)| wanted.iter().any(|(known, own)| *known == key && *own != value);
+            !line.contains("\":") && !line.split(' ').filter_map(|word| word.split_once('=')).any(is_foreign)
+        };
+        is_kept.then(|| parsed.map_or_else(|_| until_request(line), clean_own_line) + "\n")
     };
-    log.lines().filter(is_kept).map(|line| clean_own_line(line) + "\n").collect()
+    log.lines().filter_map(clean).collect()
 }
 
 #[cfg(test)]

@@ -36,7 +36,7 @@ fn too_new(config: &Config, live: &Live, own: Release) -> Option<Blocked> {
     if config.source.is_none() || own.fits(oldest) || own <= oldest {
         return None;
     }
-    let Blocked { why, message } = misfit_with_oldest(own, oldest);
+    let Blocked { why, message } = mismatch_with_oldest(own, oldest);
     let message = format!(
         "{message} in an Etcd that is created again, since no image goes back to an earlier minor; or update the source \
          to {} first",
@@ -51,7 +51,7 @@ pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
     let known = live.members.iter().filter_map(|member| Some((member, member.release?)));
     let oldest = known.clone().map(|(_, release)| release).min()?;
     if !own.fits(oldest) {
-        return Some(misfit_with_oldest(own, oldest));
+        return Some(mismatch_with_oldest(own, oldest));
     }
     let losing: Vec<String> = known
         .filter(|(_, release)| release.loses_promotions())
@@ -63,7 +63,7 @@ pub fn versions(live: &Live, own: Release) -> Option<Blocked> {
 /// Returns why etcd of this release can't be in a cluster of that version, or `None`.
 pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
     let is = format!("the cluster has version {}", cluster.minor);
-    (!own.fits(cluster)).then(|| misfit(own, &is, cluster))
+    (!own.fits(cluster)).then(|| mismatch(own, &is, cluster))
 }
 
 /// Returns why etcd of this release must not be started, or `None`. What counts is the release that ran on the volume
@@ -72,7 +72,7 @@ pub fn fits_cluster(cluster: Release, own: Release) -> Option<Blocked> {
 pub fn blocker_of_start(own: Release, before: Option<Release>, cluster: Option<Release>) -> Option<Blocked> {
     let jump = || {
         let before = before.filter(|before| !own.fits(*before))?;
-        Some(misfit(own, &format!("{before} ran on this volume"), before))
+        Some(mismatch(own, &format!("{before} ran on this volume"), before))
     };
     own_release(own).or_else(|| fits_cluster(cluster?, own)).or_else(jump)
 }
@@ -90,11 +90,11 @@ fn losing_promotions(who: &str) -> Blocked {
     Blocked::new(WaitReason::Version, message)
 }
 
-fn misfit_with_oldest(own: Release, oldest: Release) -> Blocked {
-    misfit(own, &format!("the cluster's oldest member {oldest}"), oldest)
+fn mismatch_with_oldest(own: Release, oldest: Release) -> Blocked {
+    mismatch(own, &format!("the cluster's oldest member {oldest}"), oldest)
 }
 
-fn misfit(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
+fn mismatch(own: Release, other: &str, Release { minor, .. }: Release) -> Blocked {
     let message =
         format!("this image has etcd {own}, and {other}: use an image of {minor} or {}", minor.next());
     Blocked::new(WaitReason::Version, message)

@@ -5,6 +5,7 @@ use std::path::Path;
 use serde_json::{Map, Value, json};
 
 use crate::etcd::users::TOKEN_SECONDS;
+use crate::member::Endpoints;
 use crate::member::{Config, Scheme};
 
 use crate::agent::decide::facts::Member;
@@ -106,10 +107,20 @@ impl Settings<'_> {
         Ok(Value::Object(file))
     }
 
-    /// Returns the same, with what a pod has beyond its configuration.
-    pub(in crate::agent) fn file_for(&self, mounted: &Mounted) -> Result<Value, Unknown> {
+    /// Returns the same, with what a pod has beyond its configuration. With `closed_to`, the client port listens only on
+    /// that address.
+    pub(in crate::agent) fn file_for(
+        &self,
+        mounted: &Mounted,
+        closed_to: Option<&str>,
+    ) -> Result<Value, Unknown> {
         let Value::Object(mut file) = self.file()? else { return self.file() };
         let (modes, automatic) = (mounted.modes, json!({"auto-tls": true}));
+        if let Some(address) = closed_to {
+            let Endpoints { client_scheme, client_port, .. } = self.config.endpoints;
+            let url = format!("{}://{address}:{client_port}", client_scheme.name());
+            file.insert("listen-client-urls".to_owned(), url.into());
+        }
         if modes.clients.is_plain {
             for key in ["listen-client-urls", "advertise-client-urls"] {
                 let url = file.get(key).and_then(Value::as_str).unwrap_or_default();

@@ -51,14 +51,6 @@ impl Before {
         Ok(Self::Same(Box::new(stored), linted))
     }
 
-    /// Returns the keys of the Etcds in a file's text, if they are needed to find the removed ones.
-    pub(super) fn present(&self, lint: &Lint, text: &str) -> Vec<Key> {
-        match self {
-            Self::Complete(..) => lint.stored(Source::new("", text)).0.keys().cloned().collect(),
-            Self::Nothing | Self::Same(..) | Self::At(_) => Vec::new(),
-        }
-    }
-
     /// Counts the changed kustomizations, whose effects a comparison of files doesn't show.
     pub(super) fn changed_kustomizations(&self, inputs: &[Input]) -> usize {
         match self {
@@ -72,18 +64,26 @@ impl Before {
         !matches!(self, Self::Nothing)
     }
 
-    /// Validates a file's text as an update. Also returns the findings in the file's former text, if they matter.
-    pub(super) fn validate(&self, lint: &Lint, input: &Input, text: String) -> (Linted, Option<Linted>) {
+    /// Validates a file's text as an update. Also returns the keys of its Etcds, and the findings in the file's former text, if they
+    /// matter.
+    pub(super) fn validate(
+        &self,
+        lint: &Lint,
+        input: &Input,
+        text: String,
+    ) -> ((Linted, Vec<Key>), Option<Linted>) {
         let source = |text| Source::new(&input.name, text);
         match self {
-            Self::Nothing => (lint.text(source(text), &Stored::default()), None),
-            Self::Same(stored, _) | Self::Complete(stored, _) => (lint.text(source(text), stored), None),
+            Self::Nothing => (lint.text_with_keys(source(text), &Stored::default()), None),
+            Self::Same(stored, _) | Self::Complete(stored, _) => {
+                (lint.text_with_keys(source(text), stored), None)
+            }
             Self::At(revision) => match revision.text(input, &text) {
                 Ok(old) => {
                     let is_unchanged = old == text;
                     let (stored, before) = lint.stored(Source::new(revision.place(input), old));
                     let stored = stored.without_status();
-                    let mut linted = lint.text(source(text.clone()), &stored);
+                    let (mut linted, keys) = lint.text_with_keys(source(text.clone()), &stored);
                     if linted.counts.creations > 0
                         && let Some(moved) = revision.moved_to(input, lint)
                     {
@@ -91,9 +91,9 @@ impl Before {
                     }
                     let matters = before.unreadable && !is_unchanged;
                     let before = matters.then(|| syntax_errors(before, linted.counts.creations, lint));
-                    (linted, before)
+                    ((linted, keys), before)
                 }
-                Err(why) => (lint.unreadable(&input.name, &why), None),
+                Err(why) => ((lint.unreadable(&input.name, &why), Vec::new()), None),
             },
         }
     }
@@ -132,10 +132,9 @@ fn syntax_errors(mut before: Linted, creations: usize, lint: &Lint) -> Linted {
     before.report.findings.retain(|finding| finding.rule == "syntax");
     for finding in &mut before.report.findings {
         if creations > 0 {
-            let own = finding.help.take().map(|help| format!("{help}; ")).unwrap_or_default();
-            finding.help = Some(format!(
-                "{own}what is new in the file may be an update: compare with another revision, or with --old"
-            ));
+            finding.add_help(
+                "what is new in the file may be an update: compare with another revision, or with --old",
+            );
         } else if !lint.deny_warnings {
             finding.level = Level::Warning;
         }

@@ -268,8 +268,7 @@ fn manifests(
     kustomizations: &Kustomizations,
     before: &Before,
 ) -> Checked {
-    let present = before.present(lint, &text);
-    let (mut linted, former) = before.validate(lint, input, text);
+    let ((mut linted, present), former) = before.validate(lint, input, text);
     let path = input.path().filter(|_| !linted.report.findings.is_empty());
     let patches = path.and_then(|path| kustomizations.patches_of(path));
     let is_base = patches.is_some_and(|patches| complete_base(&mut linted, &patches));

@@ -126,6 +126,20 @@ impl Namespaced<'_> {
             .map(drop)
     }
 
+    /// Sends a merge patch for the status, and returns the object as the API server has kept it.
+    pub(super) async fn patch_status(
+        self,
+        resource: Resource,
+        name: &str,
+        patch: Value,
+    ) -> Result<DynamicObject, CallError> {
+        let (api, mut target) = self.request("patch", resource, name);
+        if resource == Resource::Etcd {
+            target.resource = "etcds/status.druid.gardener.cloud";
+        }
+        target.call(api.patch_status(name, &PatchParams::default(), &Patch::Merge(patch))).await
+    }
+
     /// Deletes the object with this UID, and with this version if it has one.
     pub(super) async fn delete(
         self,
@@ -146,6 +160,10 @@ fn name(object: &Value) -> &str {
 
 pub(super) fn version(object: &VersionedRef) -> Value {
     json!({"uid": object.uid, "resourceVersion": object.resource_version})
+}
+
+pub(super) fn any_version(name: &str, uid: &str) -> VersionedRef {
+    VersionedRef { name: name.to_owned(), uid: uid.to_owned(), resource_version: String::new() }
 }
 
 fn unless_gone<T>(answer: Result<T, CallError>) -> Result<Option<T>, CallError> {

@@ -4,19 +4,20 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
+use kube::Resource as _;
+use kube::api::DeleteParams;
 use kube::core::DynamicObject;
-use kube::{Api, Resource as _};
 use serde_json::json;
 use tokio::time::sleep;
 
+use super::client::{Namespaced, any_version};
 use super::reconciler::{ReconcileError, Reconciler};
 use super::watches::ALL_TASKS;
 use crate::controller::etcd::Etcd;
+use crate::controller::kind::Resource;
 use crate::controller::ops_task::{OpsTask, TASKS, TaskStep, ops_tasks};
 use crate::controller::status::EtcdEvent;
 use crate::etcd::operation::State;
-use crate::kubernetes::Target;
 
 /// How often the tasks are checked. They come from a watch, so that this costs no request.
 const EVERY: Duration = Duration::from_secs(1);
@@ -63,14 +64,12 @@ impl Reconciler {
         let operations = etcd.as_ref().map(|etcd| &etcd.status.operations[..]);
         let Some(step) = task.next(operations, Timestamp::now()) else { return Ok(()) };
         self.health.metrics.writes.inc();
-        let api: Api<DynamicObject> =
-            Api::namespaced_with(self.client.clone(), &task.namespace, &ops_tasks());
-        let target = |verb| Target::in_namespace(verb, TASKS, &task.namespace, &task.name);
+        let api = Namespaced { client: &self.client, namespace: &task.namespace };
         match step {
             TaskStep::Report(status) => {
                 let version = json!({"uid": task.uid, "resourceVersion": task.resource_version});
-                let patch = Patch::Merge(json!({"metadata": version, "status": status}));
-                target("patch").call(api.patch_status(&task.name, &PatchParams::default(), &patch)).await?;
+                api.patch_status(Resource::Task, &task.name, json!({"metadata": version, "status": status}))
+                    .await?;
                 let state = status
                     .state
                     .as_deref()
@@ -83,10 +82,8 @@ impl Reconciler {
                 }
             }
             TaskStep::Delete => {
-                let preconditions =
-                    Some(Preconditions { uid: Some(task.uid.clone()), resource_version: None });
-                let params = DeleteParams { preconditions, ..DeleteParams::default() };
-                target("delete").call(api.delete(&task.name, &params)).await?;
+                api.delete(Resource::Task, &any_version(&task.name, &task.uid), DeleteParams::default())
+                    .await?;
             }
         }
         Ok(())

@@ -12,6 +12,7 @@ use strum::VariantNames as _;
 
 use super::cache::{Cache, Key};
 use super::etcd_metrics::{EtcdMetrics, Sample, newest_backup};
+use crate::controller::observe::condition::Condition;
 use crate::controller::status::{AUTOSCALING, Phase};
 
 /// Time between two counts: metrics are mostly read less often.
@@ -161,8 +162,7 @@ fn is_without_quorum(etcd: &DynamicObject) -> bool {
 }
 
 fn has_condition(etcd: &DynamicObject, kind: &str, status: &str) -> bool {
-    let conditions = etcd.data.pointer("/status/conditions").and_then(Value::as_array);
-    conditions.into_iter().flatten().any(|found| found["type"] == kind && found["status"] == status)
+    Condition::of(&etcd.data, kind).is_some_and(|found| found.status == status)
 }
 
 #[cfg(test)]

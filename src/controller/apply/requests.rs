@@ -7,7 +7,7 @@ use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};
 use tokio::time::sleep;
 
-use super::client::{Namespaced, version};
+use super::client::{Namespaced, any_version, version};
 use crate::controller::change::record::record_object;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
@@ -32,10 +32,6 @@ fn revoked(names: &[&'static str]) -> Value {
     names.iter().copied().chain(former).map(|name| (name, Value::Null)).collect()
 }
 
-fn any_version(name: &str, uid: &str) -> VersionedRef {
-    VersionedRef { name: name.to_owned(), uid: uid.to_owned(), resource_version: String::new() }
-}
-
 impl Namespaced<'_> {
     /// Returns the stored object after an apply.
     pub(super) async fn write(self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, CallError> {
@@ -58,12 +54,8 @@ impl Namespaced<'_> {
             Write::AddFinalizer => self.set_finalizer(etcd, true).await,
             Write::RemoveFinalizer => self.set_finalizer(etcd, false).await,
             Write::ClearQuorumLossPermission => {
-                self.merge(
-                    Resource::Etcd,
-                    &etcd.into(),
-                    json!({"metadata": {"annotations": {ALLOW_QUORUM_LOSS: null}}}),
-                )
-                .await
+                let patch = json!({"metadata": {"annotations": {ALLOW_QUORUM_LOSS: null}}});
+                self.merge(Resource::Etcd, &etcd.into(), patch).await
             }
             Write::Delete { kind, name, uid } => {
                 // A StatefulSet stays until its pods are gone, and so does what they need.
@@ -75,12 +67,8 @@ impl Namespaced<'_> {
                 self.delete(Resource::Object(*kind), &any_version(name, uid), params).await
             }
             Write::DeleteJob(uid) => {
-                self.delete(
-                    Resource::Job,
-                    &any_version(&verification_name(&etcd.name), uid),
-                    DeleteParams::background(),
-                )
-                .await
+                let job = any_version(&verification_name(&etcd.name), uid);
+                self.delete(Resource::Job, &job, DeleteParams::background()).await
             }
             Write::RecordCluster(cluster) => self
                 .create(Resource::Object(Kind::ConfigMap), &record_object(etcd, *cluster), false)
@@ -95,23 +83,16 @@ impl Namespaced<'_> {
                 self.merge(Resource::Pod, pod, json!({"metadata": {"labels": {REVISION: revision}}})).await
             }
             Write::GrowVolume { claim, size, .. } => {
-                self.merge(
-                    Resource::Claim,
-                    claim,
-                    json!({"spec": {"resources": {"requests": {"storage": size}}}}),
-                )
-                .await
+                let patch = json!({"spec": {"resources": {"requests": {"storage": size}}}});
+                self.merge(Resource::Claim, claim, patch).await
             }
             Write::DeleteClaim { claim, pod, by_force } => {
                 self.delete(Resource::Claim, claim, DeleteParams::default()).await?;
                 // Kubernetes keeps a claim while its pod exists.
                 let Some(pod) = pod else { return Ok(None) };
-                self.delete(
-                    Resource::Pod,
-                    pod,
-                    DeleteParams { grace_period_seconds: by_force.then_some(0), ..DeleteParams::default() },
-                )
-                .await
+                let params =
+                    DeleteParams { grace_period_seconds: by_force.then_some(0), ..DeleteParams::default() };
+                self.delete(Resource::Pod, pod, params).await
             }
             Write::OrphanPods { uid, successor } => self.orphan_pods(etcd, uid, successor.as_ref()).await,
             Write::GrantBootstrap(pod, permit) => {
@@ -150,11 +131,8 @@ impl Namespaced<'_> {
         etcd: &Etcd,
         status: &OwnedStatus,
     ) -> Result<DynamicObject, CallError> {
-        let patch =
-            Patch::Merge(json!({"metadata": version(&etcd.into()), "status": changed(&etcd.status, status)}));
-        let (api, target) = self.request("patch", Resource::Etcd, &etcd.name);
-        let target = Target { resource: "etcds/status.druid.gardener.cloud", ..target };
-        target.call(api.patch_status(&etcd.name, &PatchParams::default(), &patch)).await
+        let patch = json!({"metadata": version(&etcd.into()), "status": changed(&etcd.status, status)});
+        self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
     async fn set_finalizer(self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
@@ -196,10 +174,7 @@ impl Namespaced<'_> {
 fn changed(before: &OwnedStatus, after: &OwnedStatus) -> Map<String, Value> {
     let (before, Value::Object(after)) = (json!(before), json!(after)) else { return Map::new() };
     let differ = after.into_iter().filter(|(key, value)| before.get(key) != Some(value));
-    differ
-        .map(|(key, value)| (replacing(before.get(&key), value), key))
-        .map(|(value, key)| (key, value))
-        .collect()
+    differ.map(|(key, value)| (key.clone(), replacing(before.get(&key), value))).collect()
 }
 
 /// Returns the patch that replaces a value. Only a field that is to go is `null` in it.

@@ -22,7 +22,9 @@ impl Namespaced<'_> {
             let lacks = |key: &&str| {
                 ["data", "binaryData"].iter().all(|part| at(&found.data, part).get(key).is_none())
             };
-            keys.into_iter().find(lacks).map_or(Ok(()), |key| Err(format!("{title} has no key {key}")))?;
+            if let Some(key) = keys.into_iter().find(lacks) {
+                return Err(format!("{title} has no key {key}"));
+            }
         }
         match self.create(Resource::Pod, pod, true).await {
             Ok(admitted) => Ok(Demand::of(&admitted.data)),

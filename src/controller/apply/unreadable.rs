@@ -1,17 +1,16 @@
 //! Reports a spec that can't be parsed in the Etcd's own status: its author looks there, and not into the controller's log.
 
 use jiff::Timestamp;
-use kube::Api;
-use kube::api::{Patch, PatchParams};
 use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
-use super::client::etcds;
+use super::client::Namespaced;
 use super::reconciler::{ReconcileError, Reconciler};
 use crate::controller::etcd::{Etcd, Unreadable};
+use crate::controller::kind::Resource;
 use crate::controller::problem::ProblemCode;
 use crate::controller::status::{EtcdEvent, time};
-use crate::kubernetes::Target;
+use crate::etcd::raw::items_of;
 use crate::text::{escaped, shortened};
 
 /// Longest description, in characters.
@@ -40,10 +39,9 @@ impl Reconciler {
         let code = ProblemCode::Unreadable.to_string();
         let error = json!({"code": code, "description": message, "observedAt": time(Timestamp::now())});
         let patch = json!({"metadata": {"uid": uid}, "status": {"lastErrors": [error]}});
-        let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &namespace, &etcds());
-        let target = Target::in_namespace("patch", "etcds/status.druid.gardener.cloud", &namespace, &name);
         self.health.metrics.writes.inc();
-        target.call(api.patch_status(&name, &PatchParams::default(), &Patch::Merge(patch))).await?;
+        let api = Namespaced { client: &self.client, namespace: &namespace };
+        api.patch_status(Resource::Etcd, &name, patch).await?;
         let event = EtcdEvent::new(&code, "Reconcile", message.to_owned()).warning();
         self.recorder.publish(&Etcd { name, namespace, uid, ..Etcd::default() }, &[event]).await;
         Ok(())
@@ -51,10 +49,8 @@ impl Reconciler {
 }
 
 fn has_error(errors: &Value, message: &str) -> bool {
-    let errors = errors.as_array().into_iter().flatten();
-    errors
-        .into_iter()
-        .any(|error| error["code"] == ProblemCode::Unreadable.to_string() && error["description"] == message)
+    let code = ProblemCode::Unreadable.to_string();
+    items_of(errors).iter().any(|error| error["code"] == code && error["description"] == message)
 }
 
 #[cfg(test)]

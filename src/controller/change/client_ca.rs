@@ -6,6 +6,7 @@ use serde_json::Value;
 
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
+use crate::controller::observe::condition::Condition;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::{Changeover, ChangeoverStage};
 use crate::controller::render::annotation;
@@ -127,11 +128,7 @@ pub(super) fn is_of(certificate: &Value, issuer: &OwnedIssuerRef) -> bool {
 
 /// Whether cert-manager has followed the present spec of a Certificate.
 fn is_issued(certificate: &Value) -> bool {
-    let mut conditions =
-        certificate.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
-    conditions.any(|it| {
-        it["type"] == "Ready"
-            && it["status"] == "True"
-            && it.get("observedGeneration") == certificate.pointer("/metadata/generation")
-    })
+    let generation = certificate.pointer("/metadata/generation").and_then(Value::as_i64);
+    Condition::of(certificate, "Ready")
+        .is_some_and(|ready| ready.is_true() && ready.observed_generation == generation)
 }

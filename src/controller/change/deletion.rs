@@ -10,7 +10,7 @@ use super::revocation::of_members;
 use super::template::KEPT;
 use crate::controller::kind::Kind;
 use crate::controller::observe::{LiveObject, Observed, Pod, replacement};
-use crate::controller::plan::{Farewell, Plan, Priority, Progress, Write};
+use crate::controller::plan::{DeletionStage, Plan, Priority, Progress, Write};
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
 use crate::member::WaitReason;
@@ -47,38 +47,38 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
     let before = plan.writes().len();
     let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
-    let (farewell, message, writes) = match decide(observed, plan) {
+    let (stage, message, writes) = match decide(observed, plan) {
         DeletionPlan::StopJoins(writes) => (
-            Farewell::MembersLeave,
+            DeletionStage::MembersLeave,
             format!("the members' configuration is changed, so that none joins any more{failed}"),
             writes,
         ),
         DeletionPlan::Waits(why) => {
             let refusal = observed.refusal.as_ref().map(|refusal| format!("; {KEPT}: {refusal}"));
-            (Farewell::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
+            (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
         }
-        DeletionPlan::RequestRemoval(why) => (Farewell::MembersLeave, why, Vec::new()),
-        DeletionPlan::VotesNeeded(why) => (Farewell::VotesNeeded, why, Vec::new()),
-        DeletionPlan::GivesUp(why, writes) => (Farewell::GivingUp, why, writes),
+        DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
+        DeletionPlan::VotesNeeded(why) => (DeletionStage::VotesNeeded, why, Vec::new()),
+        DeletionPlan::GivesUp(why, writes) => (DeletionStage::GivingUp, why, writes),
         DeletionPlan::RepairPods(writes) => (
-            Farewell::MembersLeave,
+            DeletionStage::MembersLeave,
             format!("pods are created that can take their members out{failed}"),
             writes,
         ),
-        DeletionPlan::Terminating(what) => (Farewell::ObjectsGo, what, Vec::new()),
+        DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
         DeletionPlan::DeleteObjects(writes) => {
-            (Farewell::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
+            (DeletionStage::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
         }
         DeletionPlan::RemoveFinalizer => {
-            (Farewell::NothingIsLeft, "nothing is left".to_owned(), vec![Write::RemoveFinalizer])
+            (DeletionStage::NothingIsLeft, "nothing is left".to_owned(), vec![Write::RemoveFinalizer])
         }
     };
-    (plan.farewell, plan.status.upgrade) = (Some(farewell), None);
+    (plan.deletion, plan.status.upgrade) = (Some(stage), None);
     plan.write(writes);
     if plan.writes().len() == before {
         of_members(observed, plan);
     }
-    if farewell == Farewell::VotesNeeded { Progress::Stalled(message) } else { Progress::Working(message) }
+    if stage == DeletionStage::VotesNeeded { Progress::Stalled(message) } else { Progress::Working(message) }
 }
 
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what

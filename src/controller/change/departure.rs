@@ -10,7 +10,7 @@ use crate::controller::plan::{Cost, Draft, Mechanism, Priority, Progress, Propos
 use crate::member::{Config, EvictionRequest, MemberId, RemovalRequest, Role, Volume, WaitReason};
 
 /// A member that another one has to remove.
-pub(super) struct Helpless {
+pub(super) struct Eviction {
     pub(super) request: EvictionRequest,
     /// Whether it is unhealthy. Its removal then makes the cluster more robust.
     pub(super) is_dead: bool,
@@ -28,11 +28,11 @@ pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
-    let Some(helpless) = helpless(observed).filter(|_| !draft.is_open(Mechanism::SourceStop)) else {
+    let Some(evictions) = evictions(observed).filter(|_| !draft.is_open(Mechanism::SourceStop)) else {
         return Progress::Done;
     };
-    if !helpless.is_empty() {
-        return evict(observed, draft, &helpless);
+    if !evictions.is_empty() {
+        return evict(observed, draft, &evictions);
     }
     let staying: Vec<&Pod> =
         observed.pods.iter().filter(|pod| observed.is_to_leave(pod) && !observed.is_outside(pod)).collect();
@@ -59,37 +59,37 @@ fn why_pods_stay(observed: &Observed) -> String {
 }
 
 /// Whether the removal of a member is still wanted, or must stay known until its pod is gone.
-pub(super) fn is_evicting(observed: &Observed, helpless: &[Helpless], member: MemberId) -> bool {
+pub(super) fn is_evicting(observed: &Observed, evictions: &[Eviction], member: MemberId) -> bool {
     let mut leaving = observed.target.members..observed.target.pods;
-    helpless.iter().any(|helpless| helpless.request.member == member)
+    evictions.iter().any(|eviction| eviction.request.member == member)
         || leaving.any(|ordinal| observed.member_id(ordinal) == Some(member))
 }
 
 /// Lists the members that have to leave and can't do so themselves, the dead ones first. `None` while that isn't known.
-pub(super) fn helpless(observed: &Observed) -> Option<Vec<Helpless>> {
+pub(super) fn evictions(observed: &Observed) -> Option<Vec<Eviction>> {
     let config = &observed.next_config()?;
     let own = (observed.target.members..observed.target.pods)
         .filter_map(|ordinal| stranded(observed, config, ordinal));
-    let mut all: Vec<Helpless> = own.chain(retired_sources(observed)).collect();
+    let mut all: Vec<Eviction> = own.chain(retired_sources(observed)).collect();
     // A StatefulSet stops its last pod first.
-    let ordinal = |helpless: &Helpless| observed.source_set(&helpless.request.name).map(|set| set.ordinal);
-    all.sort_by_key(|helpless| (!helpless.is_dead, Reverse(ordinal(helpless))));
+    let ordinal = |eviction: &Eviction| observed.source_set(&eviction.request.name).map(|set| set.ordinal);
+    all.sort_by_key(|eviction| (!eviction.is_dead, Reverse(ordinal(eviction))));
     Some(all)
 }
 
 /// Returns a member of this Etcd that isn't wanted any more, if its pod is missing or not ready.
-fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Helpless> {
+fn stranded(observed: &Observed, config: &Config, ordinal: u32) -> Option<Eviction> {
     let (pod, name) = (observed.pod(ordinal), observed.etcd.member(ordinal));
     if pod.is_some_and(|pod| pod.is_ready || observed.is_outside(pod)) {
         return None;
     }
     let member = observed.member_id(ordinal).filter(|id| !observed.is_evicted(*id))?;
     let peer_urls = config.peer_urls(ordinal);
-    Some(Helpless { request: EvictionRequest { member, name, peer_urls }, is_dead: true })
+    Some(Eviction { request: EvictionRequest { member, name, peer_urls }, is_dead: true })
 }
 
 /// Lists the members of the source cluster that are still in the cluster, and that the spec no longer lists.
-fn retired_sources(observed: &Observed) -> Vec<Helpless> {
+fn retired_sources(observed: &Observed) -> Vec<Eviction> {
     let listed = listed(observed).unwrap_or_default();
     let retired = leaving(&observed.etcd).into_iter().filter_map(|source| {
         let entry = listed.iter().find(|entry| entry.name == source.name && !is_own(observed, entry))?;
@@ -98,15 +98,15 @@ fn retired_sources(observed: &Observed) -> Vec<Helpless> {
             name: source.name.clone(),
             peer_urls: source.peer_urls.clone(),
         };
-        Some(Helpless { request, is_dead: entry.unhealthy || entry.learner })
+        Some(Eviction { request, is_dead: entry.unhealthy || entry.learner })
     });
     retired.collect()
 }
 
 /// Has the first of these members removed by one that remains.
-fn evict(observed: &Observed, draft: &mut Draft, helpless: &[Helpless]) -> Progress {
+fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Progress {
     let able = || observed.pods.iter().filter(|pod| pod.proves_quorum() && !observed.is_to_leave(pod));
-    for Helpless { request, .. } in helpless {
+    for Eviction { request, .. } in evictions {
         let Some(pod) = able().find(|pod| pod.eviction_requested == Some(request.member)) else { continue };
         let eviction = pod.report().and_then(|report| report.eviction.as_ref());
         let waiting = eviction.filter(|eviction| eviction.member == request.member);
@@ -114,12 +114,12 @@ fn evict(observed: &Observed, draft: &mut Draft, helpless: &[Helpless]) -> Progr
         let why = waiting.unwrap_or_else(|| format!("{} is being removed", request.name));
         return Progress::Waits(format!("{}: {why}", pod.name));
     }
-    let Some(Helpless { request, .. }) = helpless.first() else { return Progress::Done };
+    let Some(Eviction { request, .. }) = evictions.first() else { return Progress::Done };
     let Some(pod) = able().min_by_key(|pod| (pod.role() != Some(Role::Leader), pod.ordinal)) else {
         return Progress::Waits(format!("no member that remains can remove {}", request.name));
     };
     // The removal of a dead member needs none of the dead ones, and they come first.
-    let dead = helpless.iter().take_while(|helpless| helpless.is_dead);
+    let dead = evictions.iter().take_while(|eviction| eviction.is_dead);
     let proposal = Proposal {
         excused: dead.map(|dead| dead.request.name.clone()).collect(),
         preface: format!("{} is removed once all others are healthy: ", request.name),

@@ -32,7 +32,7 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     let too_small = observed
         .pods
         .iter()
-        .filter(|pod| !observed.is_to_leave(pod) && observed.misfit(&pod.name).is_none())
+        .filter(|pod| !observed.is_to_leave(pod) && observed.claim_to_replace(&pod.name).is_none())
         .filter_map(|pod| {
             let claim = pod.claim.as_ref()?;
             (claim.capacity()? < wanted).then_some((pod, claim))

@@ -49,10 +49,9 @@ pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
     );
     let unbound = pod.claim.as_ref().filter(|claim| claim.capacity.is_none() && pod.trouble.is_some());
     Some(match pod.waits_for() {
-        Some(why) if let Some(claim) = unbound => Progress::Stalled(format!(
-            "{why}; see kubectl describe pvc {} -n {}",
-            claim.name, observed.etcd.namespace
-        )),
+        Some(why) if let Some(claim) = unbound => {
+            Progress::Stalled(format!("{why}; {}", claim.hint(&observed.etcd.namespace)))
+        }
         Some(why) if pod.trouble.is_some() || !is_usual => Progress::Stalled(why),
         _ => Progress::Working(format!("{} is starting", pod.name)),
     })

@@ -1,6 +1,6 @@
 //! Requests in the annotations of pods that are of no use any more.
 
-use super::departure::{helpless, is_evicting};
+use super::departure::{evictions, is_evicting};
 use crate::controller::observe::Observed;
 use crate::controller::plan::{Need, Plan, Write};
 use crate::etcd::{Operation, OwnedStatus};
@@ -10,7 +10,7 @@ use crate::member::MemberId;
 pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
     // Until the objects follow a departure, only its request shows it.
     let is_pending = plan.unmet(&[Need::Template, Need::Configuration]).is_some();
-    let helpless = helpless(observed).filter(|_| !observed.etcd.is_terminating);
+    let evictions = evictions(observed).filter(|_| !observed.etcd.is_terminating);
     for pod in &observed.pods {
         let status = &plan.status;
         let stays = |id: MemberId| {
@@ -23,7 +23,7 @@ pub(super) fn of_members(observed: &Observed, plan: &mut Plan) {
             if observed.member_id(pod.ordinal) == Some(id) && (!pod.is_running || observed.is_stranded(pod)) {
                 return false;
             }
-            stays(id) || helpless.as_ref().is_none_or(|helpless| is_evicting(observed, helpless, id))
+            stays(id) || evictions.as_ref().is_none_or(|evictions| is_evicting(observed, evictions, id))
         });
         // A container that starts again would repeat a task that is done.
         let is_open = pod.open_task().is_some_and(|task| is_awaited(status, task));

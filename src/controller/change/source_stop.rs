@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::departure::{Helpless, helpless};
+use super::departure::{Eviction, evictions};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
@@ -58,11 +58,11 @@ fn next_to_stop(observed: &Observed) -> Result<&SourceSet, Progress> {
     if let Some(why) = stopped_too_early(observed) {
         return Err(Progress::Stalled(why));
     }
-    let helpless = helpless(observed).unwrap_or_default();
-    let is_asked = |helpless: &Helpless| {
-        observed.pods.iter().any(|pod| pod.eviction_requested == Some(helpless.request.member))
+    let evictions = evictions(observed).unwrap_or_default();
+    let is_asked = |eviction: &Eviction| {
+        observed.pods.iter().any(|pod| pod.eviction_requested == Some(eviction.request.member))
     };
-    let running = helpless.first().filter(|first| !first.is_dead && !helpless.iter().any(is_asked));
+    let running = evictions.first().filter(|first| !first.is_dead && !evictions.iter().any(is_asked));
     let set = running.and_then(|first| observed.source_set(&first.request.name)).ok_or(Progress::Done)?;
     let (etcd, member, title) = (&observed.etcd, &set.member, set.title());
     let is_later = |other: &&OwnedSourceMember| {

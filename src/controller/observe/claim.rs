@@ -32,6 +32,11 @@ pub(crate) struct Claim {
 }
 
 impl Claim {
+    /// Names the command that shows why it has no volume.
+    pub(in crate::controller) fn hint(&self, namespace: &str) -> String {
+        format!("see kubectl describe pvc {} -n {namespace}", self.name)
+    }
+
     /// Reads a claim.
     pub(crate) fn read(claim: &PersistentVolumeClaim) -> Option<Self> {
         let metadata = &claim.metadata;

@@ -10,18 +10,19 @@
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
 //! | `resize` | whether a pod can get its CPU and memory while it runs |
 //! | `object` | an object of any kind |
-//! | `misfit` | which PVCs have another class or size than the spec wants |
+//! | `condition` | the conditions of any object |
+//! | `volumes` | which PVCs have another class or size than the spec wants |
 //! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
 
 pub(super) mod absence;
 pub(super) mod attendance;
 mod claim;
+pub(super) mod condition;
 mod derived;
 mod inputs;
 mod join;
 pub(super) mod membership;
-mod misfit;
 pub(super) mod node;
 mod object;
 mod observed;
@@ -36,6 +37,7 @@ pub(super) mod security;
 pub(super) mod source_set;
 pub(super) mod succession;
 pub(super) mod trial;
+mod volumes;
 
 pub(super) use claim::Claim;
 pub(super) use derived::Derived;

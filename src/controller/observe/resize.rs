@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
+use super::condition::Condition;
 use crate::controller::diff::contains;
 use crate::controller::observe::{Derived, Pod};
 use crate::controller::problem::ProblemCode;
@@ -126,23 +127,17 @@ fn resources(sizes: &Sizes<'_>) -> Value {
 
 /// Returns how far a pod's node is, which has seen this generation of the pod.
 fn progress(live: &Value, seen: i64, now: Timestamp) -> Resize {
-    let conditions = || live.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
-    let text = |condition: &Value, field: &str| {
-        condition.get(field).and_then(Value::as_str).unwrap_or_default().to_owned()
-    };
-    let find = |kind: &str| {
-        conditions().find(|condition| text(condition, "type") == kind && text(condition, "status") == "True")
-    };
-    let is_late = |condition: &Value| {
-        let since = text(condition, "lastTransitionTime").parse::<Timestamp>();
-        since.is_ok_and(|since| now.duration_since(since) > WAITS_FOR_NODE)
+    let find = |kind| Condition::of(live, kind).filter(Condition::is_true);
+    let is_late = |condition: &Condition<'_>| {
+        let since = condition.last_transition_time.and_then(|time| time.parse().ok());
+        since.is_some_and(|since| now.duration_since(since) > WAITS_FOR_NODE)
     };
     let generation = live.pointer("/metadata/generation").and_then(Value::as_i64);
     match find("PodResizePending").or_else(|| find("PodResizeInProgress")) {
-        Some(condition) if text(condition, "reason") == "Infeasible" || is_late(condition) => {
+        Some(condition) if condition.reason == Some("Infeasible") || is_late(&condition) => {
             Resize::Impossible
         }
-        Some(condition) => Resize::UnderWay(text(condition, "message")),
+        Some(condition) => Resize::UnderWay(condition.message.unwrap_or_default().to_owned()),
         None if generation.is_some_and(|generation| seen < generation) => Resize::UnderWay(String::new()),
         None => Resize::Done,
     }

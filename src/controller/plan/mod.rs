@@ -46,7 +46,7 @@ pub(super) struct Plan {
     /// The ids of the operations that wait for a person.
     pub(super) stalled_operations: Vec<String>,
     pub(super) limits: Vec<Limit>,
-    pub(super) farewell: Option<Farewell>,
+    pub(super) deletion: Option<DeletionStage>,
 }
 
 /// What keeps autoscaling from acting, with a message.
@@ -63,7 +63,7 @@ pub(in crate::controller) enum Limit {
 
 /// How far the deletion of an Etcd is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Farewell {
+pub(super) enum DeletionStage {
     MembersLeave,
     /// The members stay in a cluster that others have joined, and these need their votes.
     VotesNeeded,

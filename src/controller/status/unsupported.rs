@@ -130,7 +130,7 @@ pub(super) fn unsupported_sizes(observed: &Observed, growth: &GrowthPlan<'_>) ->
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
     let wanted = Quantity::read(&observed.target.storage_capacity.as_text());
-    let larger = observed.pods.iter().filter(|pod| observed.misfit(&pod.name).is_none()).filter_map(|pod| {
+    let larger = observed.pods.iter().filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
         let claim = pod.claim.as_ref().filter(|claim| claim.capacity() >= wanted)?;
         let is_larger = claim.requested().zip(wanted).is_some_and(|(requested, wanted)| requested > wanted);
         let (name, requested) = (&pod.name, &claim.requested);

@@ -108,7 +108,8 @@ impl Revision {
 
     /// Reports the Etcds that were in these files and folders, and are in none of the inputs now.
     pub(crate) fn removed(&self, paths: &[PathBuf], inputs: &[Input], lint: &Lint) -> Vec<Linted> {
-        let mut paths: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let given: HashSet<PathBuf> = paths.iter().filter_map(|path| path.canonicalize().ok()).collect();
+        let mut gone = HashSet::new();
         let checked: HashSet<PathBuf> = inputs
             .iter()
             .filter_map(|input| self.find(input))
@@ -120,30 +121,23 @@ impl Revision {
             for (key, from, to) in &moved.ways {
                 if checked.contains(&repository.root.join(to)) {
                     // A folder that is gone may be one of the given ones, by its former name.
-                    paths.extend(
-                        repository
-                            .root
-                            .join(from)
-                            .ancestors()
-                            .take_while(|path| !path.exists())
-                            .map(Path::to_owned),
-                    );
+                    let from = repository.root.join(from);
+                    gone.extend(from.ancestors().take_while(|path| !path.exists()).map(Path::to_owned));
                 } else {
                     left.push((from, Removed::by_move(key, to)));
                 }
             }
-            let is_within = |file: &Path, must_exist: bool| {
-                repository
-                    .root
-                    .join(file)
-                    .ancestors()
-                    .any(|path| paths.contains(path) && (!must_exist || path.exists()))
+            let is_within = |file: &Path, paths: &HashSet<PathBuf>| {
+                repository.root.join(file).ancestors().any(|path| paths.contains(path))
             };
-            let left =
-                left.iter().map(|(file, removed)| (*file, removed)).filter(|(file, _)| is_within(file, true));
+            let left = left
+                .iter()
+                .map(|(file, removed)| (*file, removed))
+                .filter(|(file, _)| is_within(file, &given));
+            let removed =
+                moved.removed.iter().filter(|(file, _)| is_within(file, &given) || is_within(file, &gone));
             let patches = LazyCell::new(|| repository.former_patches());
-            for (file, removed) in moved.removed.iter().filter(|(file, _)| is_within(file, false)).chain(left)
-            {
+            for (file, removed) in removed.chain(left) {
                 if !patches.contains(file) {
                     let text = repository.former_text(file).unwrap_or_default();
                     found.push(

@@ -44,17 +44,12 @@ impl Kind for Downgrade {
                 "a snapshot must come first: name a store in spec.backup.store".to_owned(),
             ));
         }
-        let shared = || {
-            format!(
-                "the cluster has members of others, which would stay behind: {}",
-                etcd.status.other_voters.join(", ")
-            )
-        };
-        etcd.status
-            .other_voters
-            .is_empty()
-            .then_some(())
-            .ok_or_else(|| Fault::new("ERR_SHARED_CLUSTER", shared()))
+        if !etcd.status.other_voters.is_empty() {
+            let others = etcd.status.other_voters.join(", ");
+            let why = format!("the cluster has members of others, which would stay behind: {others}");
+            return Err(Fault::new("ERR_SHARED_CLUSTER", why));
+        }
+        Ok(())
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {

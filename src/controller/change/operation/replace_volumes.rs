@@ -83,7 +83,7 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     let Some(set) = observed.stateful_set().filter(|set| !set.is_terminating) else {
         return Some(Next::Waits("the StatefulSet is being renewed".to_owned()));
     };
-    observed.creates_misfits(&set.object, Quantity::ne).then(|| match renewed_set(observed) {
+    observed.creates_other_claims(&set.object, Quantity::ne).then(|| match renewed_set(observed) {
         Ok(successor) => {
             let write = Some(Write::OrphanPods { uid: set.uid.clone(), successor });
             Next::Enter(stay("the StatefulSet is renewed, without a restart".to_owned()), write)
@@ -95,7 +95,7 @@ fn renew(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
 /// Deletes a claim that has never got a volume, and doesn't fit any more.
 fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<Next> {
     observed.pods.iter().filter(|pod| !pod.is_running).find_map(|pod| {
-        let claim = observed.misfit(&pod.name).filter(|claim| claim.capacity.is_none())?;
+        let claim = observed.claim_to_replace(&pod.name).filter(|claim| claim.capacity.is_none())?;
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
         Some(Next::Enter(stay(format!("the PVC {} has no volume, and is created again", claim.name)), write))
     })
@@ -117,18 +117,20 @@ fn choose(observed: &Observed) -> Next {
             );
         };
         let why = format!(
-            "the spare member has no volume, and no other is moved: {why}; see kubectl describe pvc {} -n {}",
-            claim.name, observed.etcd.namespace
+            "the spare member has no volume, and no other is moved: {why}; {}",
+            claim.hint(&observed.etcd.namespace)
         );
         if observed.now.duration_since(since) >= PROVIDED_WITHIN {
             return Next::Failed(Fault::new("ERR_NO_VOLUME", why));
         }
         return Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None);
     };
-    let misfits =
-        observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && observed.misfit(&pod.name).is_some());
+    let to_move = observed
+        .pods
+        .iter()
+        .filter(|pod| !observed.is_to_leave(pod) && observed.claim_to_replace(&pod.name).is_some());
     let Some(pod) =
-        misfits.max_by_key(|pod| (pod.ordinal == last, pod.role() != Some(Role::Leader), pod.ordinal))
+        to_move.max_by_key(|pod| (pod.ordinal == last, pod.role() != Some(Role::Leader), pod.ordinal))
     else {
         if let Some(ordinal) =
             (0..last).find(|ordinal| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none()))

@@ -10,6 +10,7 @@ use super::{Planner, data};
 use crate::controller::change::client_ca::{ISSUER, is_of, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::condition::Condition;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, annotation, common_labels, members_service, owner, with};
@@ -203,12 +204,11 @@ impl Planner<'_> {
 
 /// Says why cert-manager hasn't issued a Certificate.
 fn unready(name: &str, certificate: &Value) -> Option<String> {
-    let conditions = certificate.pointer("/status/conditions").and_then(Value::as_array);
-    match conditions.into_iter().flatten().find(|condition| condition["type"] == "Ready") {
-        Some(ready) if ready["status"] == "True" => None,
+    match Condition::of(certificate, "Ready") {
+        Some(ready) if ready.is_true() => None,
         ready => Some(format!(
             "cert-manager hasn't issued the Certificate {name} ({}): see kubectl describe certificaterequests",
-            ready.and_then(|ready| ready["message"].as_str()).unwrap_or("it has no status")
+            ready.and_then(|ready| ready.message).unwrap_or("it has no status")
         )),
     }
 }

@@ -58,7 +58,7 @@ impl Takeover<'_> {
                 ),
             ),
             ("the spec can be carried out", self.unsupported()),
-            ("the certificates fit", self.misfit_certificate()),
+            ("the certificates fit", self.unfit_certificate()),
             ("backups work, and go on", self.no_backup()),
         ]
     }
@@ -142,7 +142,7 @@ impl Takeover<'_> {
             .or_else(|| self.config().err())
     }
 
-    fn misfit_certificate(self) -> Option<String> {
+    fn unfit_certificate(self) -> Option<String> {
         let (secrets, wanted) = (Secrets::of(self.observed)?, Protection::wanted(self.etcd));
         let config = self.config().ok()?;
         Port::ALL

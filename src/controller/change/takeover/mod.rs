@@ -17,6 +17,7 @@ use serde_json::{Value, json};
 
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::condition::Condition;
 use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
@@ -146,9 +147,8 @@ fn label<'v>(object: &'v Value, name: &str) -> &'v str {
 }
 
 fn is_ready(pod: &Value) -> bool {
-    let mut conditions = items_of(at(pod, "status.conditions")).iter();
     at(pod, "metadata.deletionTimestamp").is_null()
-        && conditions.any(|condition| at(condition, "type") == "Ready" && at(condition, "status") == "True")
+        && Condition::of(pod, "Ready").is_some_and(|ready| ready.is_true())
 }
 
 fn has_agent(pod: &Value) -> bool {

@@ -7,7 +7,7 @@ use super::reason::Reason;
 use super::{Finding, STALLED, finding, stopped};
 use crate::controller::observe::membership::new_members;
 use crate::controller::observe::{CORRUPT, Derived, NOSPACE, Observed};
-use crate::controller::plan::{Farewell, Mechanism, Plan, Progress, check_other_votes};
+use crate::controller::plan::{DeletionStage, Mechanism, Plan, Progress, check_other_votes};
 use crate::controller::status::Phase;
 use crate::controller::status::phase::{departure, updates};
 
@@ -107,12 +107,12 @@ pub(super) fn scale_operation_complete(observed: &Observed, plan: &Plan) -> Opti
 
 /// How far the members of an Etcd that is being deleted are with leaving.
 pub(super) fn left(_: &Observed, plan: &Plan) -> Option<Finding> {
-    let reason = match plan.farewell? {
-        Farewell::MembersLeave => Reason::LeaveInProgress,
-        Farewell::VotesNeeded => Reason::VotesNeeded,
-        Farewell::GivingUp => Reason::GivingUp,
-        Farewell::ObjectsGo => Reason::ObjectsBeingDeleted,
-        Farewell::NothingIsLeft => Reason::AllObjectsDeleted,
+    let reason = match plan.deletion? {
+        DeletionStage::MembersLeave => Reason::LeaveInProgress,
+        DeletionStage::VotesNeeded => Reason::VotesNeeded,
+        DeletionStage::GivingUp => Reason::GivingUp,
+        DeletionStage::ObjectsGo => Reason::ObjectsBeingDeleted,
+        DeletionStage::NothingIsLeft => Reason::AllObjectsDeleted,
     };
     Some(finding(reason, plan.progress(Mechanism::Deletion).message()?))
 }

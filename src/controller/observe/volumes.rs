@@ -17,7 +17,7 @@ impl Derived {
     }
 
     /// Returns the claim of a pod if it is to be replaced. Without a class in the spec, every class fits.
-    pub(in crate::controller) fn misfit(&self, pod: &str) -> Option<&Claim> {
+    pub(in crate::controller) fn claim_to_replace(&self, pod: &str) -> Option<&Claim> {
         self.claims.get(pod).filter(|claim| {
             let is_larger =
                 claim.requested().zip(self.wanted_size()).is_some_and(|(size, wanted)| size > wanted);
@@ -28,7 +28,7 @@ impl Derived {
     }
 
     /// Whether a StatefulSet would create claims of another class, or of a size for which `differs` holds.
-    pub(in crate::controller) fn creates_misfits(
+    pub(in crate::controller) fn creates_other_claims(
         &self,
         set: &Value,
         differs: fn(&Quantity, &Quantity) -> bool,
@@ -43,7 +43,9 @@ impl Derived {
         let mut staying = self.pods.iter().filter(|pod| !self.is_to_leave(pod));
         self.etcd.spec.replace_volumes
             && self.target.members > 0
-            && (staying.any(|pod| self.misfit(&pod.name).is_some())
-                || self.stateful_set().is_some_and(|set| self.creates_misfits(&set.object, Quantity::gt)))
+            && (staying.any(|pod| self.claim_to_replace(&pod.name).is_some())
+                || self
+                    .stateful_set()
+                    .is_some_and(|set| self.creates_other_claims(&set.object, Quantity::gt)))
     }
 }
