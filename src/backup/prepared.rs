@@ -350,6 +350,7 @@ async fn recover_of_druid(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::backup::timeline::Timeline;
 
     #[test]
     fn overlapping_part_says_nothing_about_the_last_entry() {

@@ -147,11 +147,8 @@ impl Endpoint {
 
     /// Reads a key at a revision. 0 is the present one.
     pub(crate) async fn get_at(&self, key: &[u8], revision: i64) -> Result<Option<KeyValue>, Fault> {
-        Ok(self
-            .range(RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() })
-            .await?
-            .pairs
-            .pop())
+        let request = RangeRequest { key: key.to_vec(), revision, ..RangeRequest::default() };
+        Ok(self.range(request).await?.pairs.pop())
     }
 
     /// Reads the first keys with a prefix, from a key on.

@@ -22,17 +22,14 @@ pub(super) const PAGE: u32 = 100;
 pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -> io::Result<()> {
     let events = watcher(Api::<Watched>::all(client), Config::default().page_size(PAGE)).default_backoff();
     let mut events = pin!(events);
-    loop {
-        let event = tokio::select! {
-            () = stop.cancelled() => return Ok(()),
-            event = events.next() => event,
-        };
+    while let Some(event) = stop.run_until_cancelled(events.next()).await {
         match event {
             Some(Ok(event)) => etcds.take(event),
             Some(Err(error)) => failed(&etcds, error),
             None => return Err(io::Error::other("the watch of Etcds has ended")),
         }
     }
+    Ok(())
 }
 
 fn failed(etcds: &Etcds, error: Error) {

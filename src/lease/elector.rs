@@ -160,10 +160,7 @@ impl<S: Store> Elector<S> {
                     Err(StoreError::Failed(_)) => backoff.failed(),
                 },
             };
-            tokio::select! {
-                () = stop.cancelled() => return false,
-                () = sleep(wait) => {}
-            }
+            stop.run_until_cancelled(sleep(wait)).await;
         }
     }
 

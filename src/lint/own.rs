@@ -1,14 +1,12 @@
 //! Findings that only `lint` has, about problems that never reach a server.
 
 use super::placeholder;
-use super::select::described;
-use super::select::{Foreign, narrow};
+use super::select::{Foreign, described, narrow};
 use crate::diagnostics::{Finding, Level, Sentence, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
 use crate::rules::{Entry, Kind, NOT_VALIDATED};
-use crate::text::counted;
-use crate::text::{escaped, quoted, shortened};
+use crate::text::{counted, escaped, quoted, shortened};
 use serde_json::Value;
 
 /// A rule that only `lint` has.
@@ -108,17 +106,8 @@ pub(super) const ALWAYS: [&str; 4] = [SYNTAX, UNREADABLE, LEFT_OUT, NOT_VALIDATE
 
 /// Returns a finding at a place in the text that is about no field.
 pub(super) fn at(level: Level, rule: &str, span: Span, message: String, help: Option<String>) -> Finding {
-    let place = Location { span, alias: None, key: None, missing: false };
-    Finding {
-        level,
-        rule: rule.to_owned(),
-        message,
-        help,
-        field: None,
-        pointer: None,
-        object: None,
-        place: Some(place),
-    }
+    let place = Some(Location { span, alias: None, key: None, missing: false });
+    Finding { help, place, ..nowhere(level, rule, message) }
 }
 
 pub(super) fn syntax(error: &SyntaxError) -> Finding {
@@ -126,24 +115,31 @@ pub(super) fn syntax(error: &SyntaxError) -> Finding {
 }
 
 pub(super) fn unreadable(why: &str) -> Finding {
-    Finding {
-        level: Level::Error,
-        rule: UNREADABLE.to_owned(),
-        message: why.to_owned(),
-        help: None,
-        field: None,
-        pointer: None,
-        object: None,
-        place: None,
-    }
+    nowhere(Level::Error, UNREADABLE, why.to_owned())
+}
+
+/// Returns a finding without a place.
+pub(super) fn nowhere(level: Level, rule: &str, message: String) -> Finding {
+    let rule = rule.to_owned();
+    Finding { level, rule, message, help: None, field: None, pointer: None, object: None, place: None }
+}
+
+/// Returns an error about a whole object, at its kind.
+fn at_kind(part: Part<'_>, rule: &str, message: String, help: &str) -> Finding {
+    let place = part.field("kind").unwrap_or(part).location();
+    at(Level::Error, rule, place.span, message, Some(help.to_owned()))
+}
+
+/// Reports at its name that an Etcd isn't validated.
+fn at_name(part: Part<'_>, message: String, help: &str) -> Finding {
+    let place = part.field("metadata").and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
+    at(Level::Error, NOT_VALIDATED, place.span, message, Some(help.to_owned()))
 }
 
 /// Reports that an object has more violations than are kept.
 pub(super) fn left_out(count: usize, part: Part<'_>) -> Finding {
-    let place = part.field("kind").unwrap_or(part).location();
     let message = format!("{} of this object are not shown", counted(count, "more violation"));
-    let help = "fix those that are, and lint again";
-    at(Level::Error, LEFT_OUT, place.span, message, Some(help.to_owned()))
+    at_kind(part, LEFT_OUT, message, "fix those that are, and lint again")
 }
 
 pub(super) fn text_after_end(span: Span, text: &str) -> Finding {
@@ -206,10 +202,8 @@ pub(super) fn may_be_update(part: Part<'_>, placeholder: &str) -> Finding {
 
 /// Reports an Etcd without a namespace that a rule rejects in this namespace, and not everywhere.
 pub(super) fn level_unknown(part: Part<'_>, namespace: &str, rule: &str) -> Finding {
-    let place = part.field("metadata").and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
     let message = format!("this Etcd names no namespace, and in {namespace}, {rule} would reject it");
-    let help = "say with --namespace where it is applied, or write metadata.namespace".to_owned();
-    at(Level::Error, NOT_VALIDATED, place.span, message, Some(help))
+    at_name(part, message, "say with --namespace where it is applied, or write metadata.namespace")
 }
 
 /// Reports an Etcd within an object of this kind.
@@ -264,23 +258,15 @@ fn is_of_others(version: &str) -> bool {
 
 /// Reports an Etcd with more values than the server reads.
 pub(super) fn too_large(part: Part<'_>, most: usize) -> Finding {
-    let place = part.field("kind").unwrap_or(part).location();
     let message = format!("this Etcd has more than {most} values: the server rejects it unread");
-    at(
-        Level::Error,
-        NOT_VALIDATED,
-        place.span,
-        message,
-        Some("look for a list or an alias that is too long".to_owned()),
-    )
+    at_kind(part, NOT_VALIDATED, message, "look for a list or an alias that is too long")
 }
 
 /// Reports the first object that isn't validated because its file has too many findings.
 pub(super) fn too_many_findings(part: Part<'_>, most: usize) -> Finding {
     let message =
         format!("the file has more than {most} findings, so this object and later ones aren't validated");
-    let help = Some("fix those above, or split the file".to_owned());
-    at(Level::Error, NOT_VALIDATED, part.field("kind").unwrap_or(part).location().span, message, help)
+    at_kind(part, NOT_VALIDATED, message, "fix those above, or split the file")
 }
 
 /// Explains what is wrong with a field that should be a string.
@@ -308,31 +294,24 @@ pub(super) enum Ambiguous<'s> {
 
 /// Reports that a manifest may replace one of several stored objects.
 pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
-    let metadata = part.field("metadata");
-    let place = metadata.and_then(|metadata| metadata.field("name")).unwrap_or(part).location();
     let (message, help) = match ambiguous {
         Ambiguous::Namespaces(namespaces) => {
-            let shown: Vec<String> = namespaces.iter().map(|namespace| quoted(namespace)).collect();
             let message = format!(
                 "this Etcd names no namespace, and what is stored has its name in the namespaces {}: it isn't validated",
-                listed(&shown)
+                listed(namespaces)
             );
             (message, "say with --namespace which it replaces, or write metadata.namespace")
         }
         Ambiguous::Files(files) => {
-            let shown: Vec<String> = files.iter().map(|file| quoted(file)).collect();
             let message = format!(
                 "several Etcds with this name have moved or are new, and it isn't clear which of them was in {}: it isn't \
                  validated",
-                listed(&shown)
+                listed(files)
             );
             (message, "move the files in a change of their own, or compare this one with --old")
         }
     };
-    Finding {
-        object: Some(described(part, None)),
-        ..at(Level::Error, NOT_VALIDATED, place.span, message, Some(help.to_owned()))
-    }
+    Finding { object: Some(described(part, None)), ..at_name(part, message, help) }
 }
 
 /// Turns the violation of a rule that holds only during a join into a warning.
@@ -382,9 +361,10 @@ pub(super) fn replaced_etcd(document: &Document, root: Part<'_>, source: &Source
     Some(at(Level::Error, DUPLICATE_KEY, duplicate.second, message, Some(help)))
 }
 
-/// Joins names in a sentence: `a, b and c`.
-fn listed(names: &[String]) -> String {
-    match names {
+/// Quotes names, and joins them in a sentence: `"a", "b" and "c"`.
+fn listed(names: &[impl AsRef<str>]) -> String {
+    let names: Vec<String> = names.iter().map(|name| quoted(name.as_ref())).collect();
+    match names.as_slice() {
         [before @ .., last] if !before.is_empty() => format!("{} and {last}", before.join(", ")),
         names => names.concat(),
     }

@@ -1,7 +1,7 @@
 //! Validates an AdmissionReview as the server would.
 
 use super::select::described;
-use super::{Lint, Validated};
+use super::{Lint, Validated, own};
 use crate::admission::check_review;
 use crate::diagnostics::{Finding, Level, Sentence};
 use crate::manifest::Part;
@@ -59,14 +59,5 @@ fn object(part: Part<'_>) -> Option<Part<'_>> {
 
 fn not_validated(part: Part<'_>, message: &str) -> Finding {
     let Sentence { what, help } = Sentence::read(message, NOT_VALIDATED);
-    Finding {
-        level: Level::Error,
-        rule: NOT_VALIDATED.to_owned(),
-        message: what,
-        help,
-        field: None,
-        pointer: None,
-        object: None,
-        place: Some(part.location()),
-    }
+    Finding { help, place: Some(part.location()), ..own::nowhere(Level::Error, NOT_VALIDATED, what) }
 }

@@ -120,8 +120,8 @@ fn votes(votes: Votes) -> Line {
     };
     let down = if down > 0 { format!(", not answering: {down}") } else { String::new() };
     let unseen = if unseen > 0 { format!(", not seen from here: {unseen}") } else { String::new() };
-    let voters = counted(voters, "voter");
-    line(mark, format!("votes    {voters}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"))
+    let all = counted(voters, "voter");
+    line(mark, format!("votes    {all}, {needed} needed; ready here: {ready}{down}{unseen}; {proof}"))
 }
 
 const HEADINGS: [&str; 6] = ["MEMBER", "OF", "ROLE", "READY", "ETCD", "ID"];

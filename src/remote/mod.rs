@@ -13,6 +13,8 @@ mod summary;
 pub(crate) mod takeover;
 pub(crate) mod tunnel;
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
@@ -127,24 +129,21 @@ impl Named {
     }
 
     /// Reads one value of a Secret in its namespace.
-    pub(crate) async fn secret(
-        &self,
-        PasswordRef { secret, key, .. }: &PasswordRef,
-    ) -> Result<Vec<u8>, RemoteError> {
+    pub(crate) async fn secret(&self, password: &PasswordRef) -> Result<Vec<u8>, RemoteError> {
+        let PasswordRef { secret, key, .. } = password;
+        let missing = || RemoteError::NoKey { secret: secret.clone(), key: key.clone() };
+        Ok(self.secret_data(secret).await?.remove(key).ok_or_else(missing)?.0)
+    }
+
+    async fn secret_data(&self, name: &str) -> Result<BTreeMap<String, ByteString>, CallError> {
         let secrets: Api<Secret> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
-        let target = Target::in_namespace("get", "secrets", &self.namespace, secret);
-        let value = target.call(secrets.get(secret)).await?.data.unwrap_or_default().remove(key);
-        value
-            .map(|value| value.0)
-            .ok_or_else(|| RemoteError::NoKey { secret: secret.clone(), key: key.clone() })
+        let target = Target::in_namespace("get", "secrets", &self.namespace, name);
+        Ok(target.call(secrets.get(name)).await?.data.unwrap_or_default())
     }
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, RemoteError> {
-        let secrets: Api<Secret> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
-        let target = Target::in_namespace("get", "secrets", &self.namespace, secret);
-        let files = target.call(secrets.get(secret)).await?.data.unwrap_or_default();
         let text = |value: ByteString| String::from_utf8_lossy(&value.0).into_owned();
-        let files = files.into_iter().map(|(name, value)| (name, text(value)));
+        let files = self.secret_data(secret).await?.into_iter().map(|(name, value)| (name, text(value)));
         let found = Credentials::of_files(&format!("the Secret {secret}"), files);
         found.map_err(|error| RemoteError::Store(error.to_string()))
     }

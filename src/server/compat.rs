@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::decide::Validator;
-use crate::admission::{self, Audited, Enforcement, NoReview, Outcome, Policy, Stage, Stored};
+use crate::admission::{self, Audited, Enforcement, NoReview, Outcome, Policy, Stored};
+use crate::audit::Stage;
 use crate::rules::Settings;
 
 /// Validates reviews with the catalogue of rules, through [`admission`].

@@ -46,22 +46,16 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
     /// Runs until `stop` is cancelled.
     pub async fn run(mut self, stop: CancellationToken) -> io::Result<()> {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
-        loop {
-            let result = tokio::select! {
-                () = stop.cancelled() => return Ok(()),
-                result = self.reconcile() => result,
-            };
+        while let Some(result) = stop.run_until_cancelled(self.reconcile()).await {
             let wait = match &result {
                 Err(_) if !self.trusted => backoff.failed(),
                 _ => self.pause(),
             };
             let fault = result.unwrap_or_else(|problem| Some(problem.to_string()));
             self.status.came_to(Part::Leaf, fault);
-            tokio::select! {
-                () = stop.cancelled() => return Ok(()),
-                () = sleep(wait) => {}
-            }
+            stop.run_until_cancelled(sleep(wait)).await;
         }
+        Ok(())
     }
 
     fn pause(&self) -> Duration {

@@ -41,18 +41,12 @@ impl Sight<'_> {
         let next = next.as_ref().filter(|authority| self.is_good(&authority.certificate));
         match (current, next) {
             (None, None) => self.start_over(),
-            (_, Some(_)) => {
-                if self.settled {
-                    Step::Promote
-                } else {
-                    Step::Keep
-                }
-            }
+            (_, Some(_)) if self.settled => Step::Promote,
             (Some(current), None) if self.is_due(current) => Step::Announce(self.good(previous)),
             (Some(_), None) if self.good(previous).len() < previous.len() => {
                 Step::Forget(self.good(previous))
             }
-            (Some(_), None) => Step::Keep,
+            (_, Some(_)) | (Some(_), None) => Step::Keep,
         }
     }
 

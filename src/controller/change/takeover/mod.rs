@@ -22,7 +22,7 @@ use crate::controller::observe::{Derived, Inputs, Inventory, LiveObject};
 use crate::controller::plan::{Mechanism, MergePatch, Plan, Progress, Write};
 use crate::controller::render::{DRUID, MANAGED_BY, PART_OF, agent_of_pod, names, role_name};
 use crate::etcd::annotations::{HAND_BACK, TAKEOVER};
-use crate::etcd::raw::{at, items_of};
+use crate::etcd::raw::at;
 use crate::member::Config;
 
 pub(crate) use checks::Check;
