@@ -21,8 +21,9 @@ pub(super) fn scope(inputs: &Inputs) -> Scope {
 
     let reported = inputs.pods.iter().filter_map(Pod::report).flat_map(clusters);
     scope.extend(reported.map(|id| Key::Cluster(id.to_string())));
-    let recorded =
-        inputs.cluster_record().and_then(|record| record.object["data"][ClusterRecord::KEY].as_str());
+    let recorded = inputs
+        .cluster_record()
+        .and_then(|record| record.object.get("data")?.get(ClusterRecord::KEY)?.as_str());
     scope.extend(recorded.map(|id| Key::Cluster(id.to_owned())));
 
     scope.extend(own_sources(&inputs.etcd));

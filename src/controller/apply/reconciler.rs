@@ -316,7 +316,7 @@ mod tests {
     fn etcds_of_one_cluster_exclude_each_other() {
         let one = || inputs("one", Some("7"), Some("http://src:2380"));
         let related = vec![RelatedEtcd { etcd: "shop/one".to_owned(), ..RelatedEtcd::default() }];
-        for (case, two) in [
+        let cases = vec![
             ("same id", inputs("two", Some("7"), None)),
             ("same source", inputs("two", None, Some("http://SRC.:2380"))),
             (
@@ -325,7 +325,8 @@ mod tests {
             ),
             ("by a further URL", inputs("two", None, Some("http://one.example:2380"))),
             ("related", Inputs { related_etcds: related, ..inputs("two", None, None) }),
-        ] {
+        ];
+        for (case, two) in cases {
             assert!(waits(one(), two.clone()) && waits(two, one()), "{case}");
         }
     }

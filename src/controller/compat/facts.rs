@@ -56,6 +56,7 @@ pub struct MoreFacts {
     /// What its members report about TLS and authentication, by pod.
     pub security: BTreeMap<String, SecurityReport>,
     /// More about its pods, by name.
+    #[allow(clippy::zero_sized_map_values, reason = "the type is released")]
     pub pods: BTreeMap<String, PodFacts>,
     /// The claims of its pods, and that of a spare member whose pod is gone, by pod.
     pub claims: BTreeMap<String, ClaimFacts>,

@@ -242,7 +242,7 @@ impl RelatedEtcd {
         let own = observe::RelatedEtcd::new(
             etcd,
             config,
-            &Vec::from_iter(pods.iter().map(Pod::to_own)),
+            &pods.iter().map(Pod::to_own).collect::<Vec<_>>(),
             None,
             None,
         );
@@ -269,7 +269,7 @@ pub struct Neighbour {
 impl Neighbour {
     /// Derives it from its pods and its `PodDisruptionBudget`, which must have been read before the pods.
     pub fn new(etcd: &Etcd, pods: &[Pod], budget: Option<&Value>) -> Self {
-        let pods = Vec::from_iter(pods.iter().map(Pod::to_own));
+        let pods = pods.iter().map(Pod::to_own).collect::<Vec<_>>();
         Self { own: observe::RelatedEtcd::new(etcd, None, &pods, budget, None) }
     }
 }

@@ -46,7 +46,7 @@ impl<F: FnMut(Leaf) + Send> Leaves<F> {
     /// Runs until `stop` is cancelled.
     pub async fn run(mut self, stop: CancellationToken) -> io::Result<()> {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
-        while let Some(result) = stop.run_until_cancelled(self.reconcile()).await {
+        while let Some(result) = stop.run_until_cancelled(Box::pin(self.reconcile())).await {
             let wait = match &result {
                 Err(_) if !self.trusted => backoff.failed(),
                 _ => self.pause(),
