@@ -17,7 +17,7 @@
 //! | [`pb`] | generated: messages of etcd's API, of its log, and of the log in backups | |
 //! | [`member`] | the data that the controller and the members' agents exchange | |
 //! | [`manifest`] | parses files as kubectl does, and keeps the position of every value | |
-//! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names and the effects of a change from it | |
+//! | [`etcd`] | reads the `Etcd` resource from JSON, and derives names and the effects of a change from it | `tree` |
 //! | `renamed` | the former names of flags, variables, JSON keys, metrics and annotations | `member` |
 //! | `moment` | a moment to recover, as text | `member`, `time` |
 //! | [`diagnostics`] | shows findings in a text, to people and to CI systems | `manifest` |

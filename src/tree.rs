@@ -43,6 +43,23 @@ impl<'a> Tree<'a> {
     }
 }
 
+/// Begins the key for which a [`Value`] replaces an object by the JSON in that key's string, or fails. Anybody can write it
+/// into a map of a manifest.
+const RESERVED: &str = "$serde_json::private";
+
+/// Parses a [`Value`] in which that key is like any other. Returns `null` if the text isn't JSON.
+pub(crate) fn parse_value(json: &str) -> Value {
+    if json.contains(RESERVED) {
+        return serde_json::from_str(json).as_ref().map(Tree::to_value).unwrap_or_default();
+    }
+    serde_json::from_str(json).unwrap_or_default()
+}
+
+/// Deserializes a field likewise. It is `Some` even if it is `null`.
+pub(crate) fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Tree::deserialize(deserializer).map(|tree| Some(tree.to_value()))
+}
+
 impl<'de> Deserialize<'de> for Tree<'de> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Without(&[]).deserialize(deserializer)

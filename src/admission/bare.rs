@@ -1,18 +1,18 @@
 //! Finds the keys without a value in a review. Few have one, so a search in the text decides whether to parse it again.
 
 use memchr::memmem::find_iter;
-use serde_json::Value;
 
 use crate::etcd::raw::at;
 use crate::etcd::switches;
 use crate::rules::{self, Warning};
+use crate::tree::parse_value;
 
 pub(super) fn bare_keys(body: &str) -> Vec<Warning> {
     let before = |null| body.as_bytes().get(..null).unwrap_or_default();
     if !find_iter(body.as_bytes(), "null").map(before).any(ends_with_switch) {
         return Vec::new();
     }
-    let review: Value = serde_json::from_str(body).unwrap_or_default();
+    let review = parse_value(body);
     rules::bare_keys(at(&review, "request.object"), Some(at(&review, "request.oldObject")))
 }
 

@@ -77,6 +77,14 @@ mod tests {
     }
 
     #[test]
+    fn key_that_serde_json_reserves_hides_nothing() {
+        for text in ["no JSON", r#"{"a": "b"}"#] {
+            let object = json!({"spec": {"labels": {"$serde_json::private::RawValue": text}}});
+            assert_eq!(new(&object), Some(object.clone()));
+        }
+    }
+
+    #[test]
     fn a_value_in_the_place_of_an_object_is_kept() {
         for value in [json!(1), json!(-1), json!(0.5), json!("a"), json!(true), json!([{"a": [null]}])] {
             assert_eq!(new(&value), Some(value.clone()));

@@ -1,10 +1,10 @@
 //! Records what an update replaced: the places where the stored object differs from the manifest.
 
 use jsonptr::{PointerBuf, Token};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::tree::Tree;
+use crate::tree::{Tree, present};
 
 /// Maximum number of recorded differences. Beyond it, the whole stored object is recorded instead.
 const PLACES_MAX: usize = 256;
@@ -21,11 +21,6 @@ pub struct Before {
     /// The stored value, or `None` if nothing was stored there. A stored `null` is a value.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "present")]
     pub value: Option<Value>,
-}
-
-/// Deserializes a present field as `Some`, even if it is `null`: by default, serde reads `null` as `None`.
-fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
-    Value::deserialize(deserializer).map(Some)
 }
 
 /// Returns the places where `old` differs from `manifest`. If there are too many, returns the whole of `old` instead,

@@ -85,7 +85,7 @@ impl Manifest {
 
     /// Returns the manifest as a value.
     pub fn value(&self) -> Value {
-        serde_json::from_str(self.json()).unwrap_or_default()
+        crate::tree::parse_value(self.json())
     }
 }
 

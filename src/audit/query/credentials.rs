@@ -3,11 +3,11 @@
 use serde_json::Value;
 
 use crate::credentials::Credentials;
-use crate::tree::Tree;
+use crate::tree::{Tree, parse_value};
 
 /// Returns the line of a record without its credentials, or `None` if it has none.
 pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
-    let mut record: Value = serde_json::from_slice(line).ok()?;
+    let mut record = parse_value(str::from_utf8(line).ok()?);
     let (mut credentials, mut is_changed) = (Credentials::default(), false);
     if let Some(manifest) = record.get_mut("manifest") {
         let mut tree = Tree::of(&*manifest);

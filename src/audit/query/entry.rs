@@ -85,7 +85,7 @@ pub struct Time {
 #[serde(rename_all = "camelCase")]
 pub struct Evidence {
     /// The manifest.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "manifest")]
     pub manifest: Option<Value>,
     /// Its length, if it was too long for the record.
     #[serde(default)]
@@ -94,6 +94,10 @@ pub struct Evidence {
     /// earlier release wrote the record.
     #[serde(default)]
     pub before: Option<Vec<Before>>,
+}
+
+fn manifest<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
+    Ok(crate::tree::present(deserializer)?.filter(|manifest| !manifest.is_null()))
 }
 
 impl<'de> Deserialize<'de> for Time {
@@ -198,6 +202,16 @@ pub(in crate::audit) mod tests {
             before: Some(vec![]),
             ..record()
         }
+    }
+
+    #[test]
+    fn key_that_serde_json_reserves_is_read_as_written() {
+        let map = json!({"$serde_json::private::RawValue": "1"});
+        let before = vec![Before { path: "/a".parse().unwrap(), value: Some(map.clone()) }];
+        let written = Record { manifest: Manifest::of(&map), before: Some(before), ..record() };
+        let evidence: Evidence = serde_json::from_str(&serde_json::to_string(&written).unwrap()).unwrap();
+        assert_eq!(written.manifest.unwrap().value(), map);
+        assert_eq!((evidence.manifest, evidence.before), (Some(map), written.before));
     }
 
     #[test]

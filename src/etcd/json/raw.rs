@@ -7,6 +7,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::field::{Decode, Field};
+use crate::tree::parse_value;
 
 /// A value that is kept as JSON text, and parsed only by the rules that read it.
 #[derive(Clone, Debug)]
@@ -38,7 +39,7 @@ impl Raw {
 
     /// Returns the same, which is parsed only once.
     pub(crate) fn parsed(&self) -> &Value {
-        self.parsed.get_or_init(|| serde_json::from_str(self.text.get()).unwrap_or_default())
+        self.parsed.get_or_init(|| Box::new(parse_value(self.text.get())))
     }
 }
 
