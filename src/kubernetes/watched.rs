@@ -36,7 +36,7 @@ impl Watched {
                 resource_version: text("resourceVersion"),
                 ..ObjectMeta::default()
             },
-            json: reduce(&object),
+            json: reduce(&object, metadata),
         }
     }
 
@@ -87,8 +87,7 @@ enum Part<'a> {
     Other(&'a RawValue),
 }
 
-fn reduce(object: &Fields<'_>) -> String {
-    let metadata = object.get("metadata").map(|raw| fields(raw.get())).unwrap_or_default();
+fn reduce(object: &Fields<'_>, metadata: Fields<'_>) -> String {
     // Of the others, rules only check the form, which the API server has done for a stored object.
     let maps = ["labels", "annotations"].map(|name| (name, metadata.get(name).and_then(|map| own(map))));
     let mut metadata = known(metadata, Metadata::FIELDS);

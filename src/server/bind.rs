@@ -97,7 +97,8 @@ impl Server {
     pub(crate) fn bind_with_levels(config: Config, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
-        let (audit_log, trail_end) = open_audit_log(&config, levels)?.unzip();
+        let opened = config.audit.as_ref().map(|audit| AuditLog::open(&config, audit, levels));
+        let (audit_log, trail_end) = opened.transpose()?.unzip();
         let audit_log = audit_log.map(Arc::new);
         let metrics =
             Arc::new(Metrics::new(audit_log.as_deref().map(AuditLog::counters), &config.attached.metrics));
@@ -116,7 +117,13 @@ impl Server {
             connections: connections.into(),
             handshakes: Turns::new(half_of_the_workers()),
             addresses: Addresses { https: https_address, probes: probes_address },
-            webhooks: Arc::new(webhooks(&config, audit_log.as_ref(), &metrics)),
+            webhooks: Arc::new(Webhooks {
+                validate: Arc::clone(&config.validate),
+                audit_log: audit_log.clone(),
+                short: Turns::new(half_of_the_workers()),
+                long: Turns::new(config.limits.max_concurrent),
+                metrics: Arc::clone(&metrics),
+            }),
             config,
             closing,
             shutdown,
@@ -132,7 +139,7 @@ impl Server {
     /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
     /// If it ends earlier, the server drains and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
-        self.attached.push(AttachedTask { name, task });
+        self.attached.push((name, task));
     }
 
     /// Returns the addresses on which the server listens.
@@ -162,27 +169,10 @@ pub(super) fn listen(
     listening().map_err(|cause| StartError::Listen { address, flag, cause })
 }
 
-fn open_audit_log(
-    config: &Config,
-    levels: &Levels,
-) -> Result<Option<(AuditLog, oneshot::Receiver<()>)>, StartError> {
-    Ok(config.audit.as_ref().map(|audit| AuditLog::open(config, audit, levels)).transpose()?)
-}
-
 fn readiness(config: &Config, shutdown: &Shutdown, audit_log: Option<&AuditLog>) -> Readiness {
     let required = config.audit.as_ref().is_some_and(|audit| audit.required);
     let audit = audit_log.map(|audit_log| Audit { counters: audit_log.counters().clone(), required });
     Readiness::new(shutdown.draining(), audit, config.attached.conditions.clone())
-}
-
-fn webhooks(config: &Config, audit_log: Option<&Arc<AuditLog>>, metrics: &Arc<Metrics>) -> Webhooks {
-    Webhooks {
-        validate: Arc::clone(&config.validate),
-        audit_log: audit_log.cloned(),
-        short: Turns::new(half_of_the_workers()),
-        long: Turns::new(config.limits.max_concurrent),
-        metrics: Arc::clone(metrics),
-    }
 }
 
 /// Returns how many tasks of one kind may keep a thread busy at once: reviews get one half of the threads, handshakes

@@ -13,7 +13,7 @@ use super::limits::{BODY_BYTES, DISCARD_TIME, DISCARDED_BYTES, LONG_BODY_TIME, S
 /// Checks the content type and the announced length before the server reads the body.
 pub(super) fn check(headers: &HeaderMap, body: &Body) -> Result<(), Rejection> {
     check_type(headers)?;
-    check_length(body)
+    if announced(body) > BODY_BYTES { Err(Rejection::LongBody) } else { Ok(()) }
 }
 
 /// Checks that the content type is `application/json`, with or without parameters.
@@ -21,11 +21,6 @@ fn check_type(headers: &HeaderMap) -> Result<(), Rejection> {
     let found = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let media_type = found.split(';').next().unwrap_or_default().trim();
     if media_type.eq_ignore_ascii_case("application/json") { Ok(()) } else { Err(Rejection::NotJson) }
-}
-
-/// Rejects a body that is too long by its announced length.
-fn check_length(body: &Body) -> Result<(), Rejection> {
-    if announced(body) > BODY_BYTES { Err(Rejection::LongBody) } else { Ok(()) }
 }
 
 /// What has been read of a body.

@@ -71,15 +71,6 @@ pub(super) fn path(stage: Stage) -> &'static str {
     }
 }
 
-pub(super) fn decision_name(decision: Decision) -> &'static str {
-    match decision {
-        Decision::Allowed => "allowed",
-        Decision::Rejected => "rejected",
-        Decision::Warned => "warned",
-        Decision::Found => "found",
-    }
-}
-
 pub(super) fn decided(facts: &Facts) -> Decided {
     let closed =
         |set: &[&'static str], value| set.iter().copied().find(|known| *known == value).unwrap_or("other");
@@ -87,7 +78,7 @@ pub(super) fn decided(facts: &Facts) -> Decided {
         webhook: path(facts.stage),
         operation: closed(&OPERATIONS, facts.operation),
         resource: closed(&RESOURCES, facts.resource),
-        decision: decision_name(facts.decision),
+        decision: facts.decision.word(),
     }
 }
 
@@ -100,7 +91,7 @@ pub(super) fn all_decisions() -> impl Iterator<Item = Decided> {
         (Stage::Mutate, Decision::Found),
     ];
     decisions.into_iter().flat_map(|(stage, decision)| {
-        let (webhook, decision) = (path(stage), decision_name(decision));
+        let (webhook, decision) = (path(stage), decision.word());
         OPERATIONS.into_iter().flat_map(move |operation| {
             RESOURCES.map(|resource| Decided { webhook, operation, resource, decision })
         })

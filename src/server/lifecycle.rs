@@ -47,7 +47,6 @@ pub enum RunError {
 
 /// Shuts a server down, step by step.
 struct Drain {
-    shutdown: Shutdown,
     draining: CancellationToken,
     closing: Closing,
     handle: Handle<Peer>,
@@ -58,23 +57,20 @@ struct Drain {
 
 impl Server {
     /// Answers requests until the server is shut down and has drained, or until one of its tasks ends early.
-    pub async fn run(self) -> Result<(), RunError> {
+    pub async fn run(mut self) -> Result<(), RunError> {
         let handle = Handle::new();
-        let (draining, audit_log) = (self.shutdown.draining(), self.audit_log.clone());
+        let (shutdown, audit_log) = (self.shutdown.clone(), self.audit_log.clone());
         let drain = Drain {
-            shutdown: self.shutdown.clone(),
-            draining: draining.clone(),
+            draining: shutdown.draining(),
             closing: self.closing.clone(),
             handle: handle.clone(),
             closing_time: self.config.drain_time,
             grace: self.config.shutdown_grace,
             limits: self.config.limits,
         };
-        let (mut server, shutdown) = (self, drain.shutdown.clone());
-        let attached = spawn_attached(std::mem::take(&mut server.attached));
-        let watched = AbortOnDropHandle::new(tokio::spawn(watch(attached, shutdown.clone())));
-        let mut tasks = server.spawn(handle);
-        let ended = run(&mut tasks, draining, drain.run()).await;
+        let watched = spawn_attached(std::mem::take(&mut self.attached), shutdown.clone());
+        let mut tasks = self.spawn(handle);
+        let ended = run(&mut tasks, shutdown.draining(), drain.run()).await;
         shutdown.drain();
         let attached = finish_attached(watched).await;
         finish_audit(&mut tasks, audit_log.as_deref()).await;
@@ -172,17 +168,20 @@ impl Drain {
     }
 }
 
-pub(super) fn spawn_attached(attached: Vec<AttachedTask>) -> Tasks {
+/// The task that watches the additional ones.
+type Watcher = AbortOnDropHandle<Result<(), RunError>>;
+
+pub(super) fn spawn_attached(attached: Vec<AttachedTask>, shutdown: Shutdown) -> Watcher {
     let mut tasks = Tasks::default();
-    for AttachedTask { name, task } in attached {
+    for (name, task) in attached {
         tasks.spawn(name, task);
     }
-    tasks
+    AbortOnDropHandle::new(tokio::spawn(watch(tasks, shutdown)))
 }
 
 /// Waits until all additional tasks have ended. If one ends without a shutdown signal, the server drains, so that
 /// requests in flight are still answered.
-pub(super) async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
+async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(), RunError> {
     let (mut early, draining) = (Ok(()), shutdown.draining());
     while let Some(Ended { name, result }) = attached.next().await {
         let cause = match result {
@@ -198,9 +197,7 @@ pub(super) async fn watch(mut attached: Tasks, shutdown: Shutdown) -> Result<(),
 }
 
 /// Waits briefly for the additional tasks. They got the shutdown signal long ago: a task that still runs won't end.
-pub(super) async fn finish_attached(
-    watched: AbortOnDropHandle<Result<(), RunError>>,
-) -> Result<(), RunError> {
+pub(super) async fn finish_attached(watched: Watcher) -> Result<(), RunError> {
     match timeout(ATTACHED_END, watched).await {
         Ok(Ok(ended)) => ended,
         Ok(Err(error)) => Err(RunError::Ended { name: "attached", cause: error.to_string() }),

@@ -115,20 +115,6 @@ impl Listener {
         Self { phase, connections, gauge, closing }
     }
 
-    async fn next(&self) -> io::Result<(Stream, Peer)> {
-        tokio::select! {
-            biased;
-            () = self.closing.stop.cancelled() => {}
-            accepted = self.accept() => return accepted,
-        }
-        match self.next_queued()? {
-            Some((socket, address)) => {
-                Ok(self.connection(socket, address, self.connections.add_last(address)))
-            }
-            None => std::future::pending().await,
-        }
-    }
-
     /// Accepts a connection. Waits for room first, since an accepted connection can't be returned to the kernel.
     async fn accept(&self) -> io::Result<(Stream, Peer)> {
         let Some(listener) = self.open() else { return std::future::pending().await };
@@ -149,9 +135,7 @@ impl Listener {
     /// connections yet.
     fn next_queued(&self) -> io::Result<Option<(TcpStream, IpAddr)>> {
         let mut phase = self.phase();
-        if let Phase::Open(_) = *phase {
-            *phase = std::mem::replace(&mut *phase, Phase::Closed).stop_waiting()?;
-        }
+        *phase = std::mem::replace(&mut *phase, Phase::Closed).stop_waiting()?;
         let Phase::Emptying(socket) = &*phase else { return Ok(None) };
         match socket.accept() {
             Ok((socket, address)) => {
@@ -208,7 +192,13 @@ impl AddrListener<Stream, Peer> for Listener {
     }
 
     async fn accept_stream(&self) -> io::Result<(Stream, Peer)> {
-        self.next().await
+        tokio::select! {
+            biased;
+            () = self.closing.stop.cancelled() => {}
+            accepted = self.accept() => return accepted,
+        }
+        let Some((socket, address)) = self.next_queued()? else { return std::future::pending().await };
+        Ok(self.connection(socket, address, self.connections.add_last(address)))
     }
 
     // Never called: the code that bound the socket knows the address.

@@ -6,12 +6,11 @@ use std::sync::Arc;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use tokio_util::task::AbortOnDropHandle;
 
 use super::attached::{Attached, AttachedTask, Work};
 use super::bind::{StartError, listen};
 use super::connections::Connections;
-use super::lifecycle::{RunError, close_late, finish_attached, serve_probes, spawn_attached, watch};
+use super::lifecycle::{RunError, close_late, finish_attached, serve_probes, spawn_attached};
 use super::limits::{Limits, PROBE_CONNECTIONS};
 use super::listener::{Closing, Listener};
 use super::metrics::{encode, register_build};
@@ -61,14 +60,13 @@ impl ProbeServer {
     /// Adds a task that the server runs and supervises. The task must end soon after the signal of [`Self::shutdown`].
     /// If it ends earlier, the server shuts down and returns an error.
     pub fn attach(&mut self, name: &'static str, task: Work) {
-        self.attached.push(AttachedTask { name, task });
+        self.attached.push((name, task));
     }
 
     /// Answers requests until the server is shut down and the tasks have ended, or until a task ends early.
     pub async fn run(self) -> Result<(), RunError> {
         let (draining, limits) = (self.shutdown.draining(), Limits::default());
-        let attached = watch(spawn_attached(self.attached), self.shutdown.clone());
-        let attached = AbortOnDropHandle::new(tokio::spawn(attached));
+        let attached = spawn_attached(self.attached, self.shutdown.clone());
         // The probe port stays open until the tasks have ended, so that no probe fails earlier.
         let mut own = Tasks::default();
         own.spawn("probes", serve_probes(self.listener, probes::router(self.probes), limits));

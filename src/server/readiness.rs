@@ -28,16 +28,9 @@ pub(super) struct Audit {
     pub(super) required: bool,
 }
 
-/// A condition and its current state.
-#[derive(Debug, PartialEq, Eq)]
-struct Reported {
-    name: &'static str,
-    state: State,
-}
-
-/// The content of `/readyz`.
+/// The content of `/readyz`: the name and the current state of each condition.
 #[derive(Debug)]
-pub(super) struct Report(Vec<Reported>);
+pub(super) struct Report(Vec<(&'static str, State)>);
 
 impl Readiness {
     pub(super) fn new(
@@ -65,16 +58,13 @@ impl Readiness {
 
     /// Checks the conditions at `now`, by the wall clock.
     pub(super) fn report(&self, now: SystemTime) -> Report {
-        let served = self.certificate.as_ref().map(|served| certificate(served.load().as_deref(), now));
-        let served = served.map(|state| Reported { name: "certificate", state });
-        let mut conditions: Vec<Reported> = served.into_iter().collect();
-        conditions.push(Reported { name: "serving", state: self.serving() });
-        let audit = self.audit.as_ref().map(Audit::state);
-        conditions.extend(audit.map(|state| Reported { name: "audit", state }));
-        let attached = self.attached.iter();
-        conditions.extend(
-            attached.map(|condition| Reported { name: condition.name(), state: condition.state(now) }),
-        );
+        let mut conditions = Vec::new();
+        if let Some(served) = &self.certificate {
+            conditions.push(("certificate", certificate(served.load().as_deref(), now)));
+        }
+        conditions.push(("serving", self.serving()));
+        conditions.extend(self.audit.as_ref().map(|audit| ("audit", audit.state())));
+        conditions.extend(self.attached.iter().map(|condition| (condition.name(), condition.state(now))));
         Report(conditions)
     }
 
@@ -114,14 +104,14 @@ impl Audit {
 
 impl Report {
     pub(super) fn is_ready(&self) -> bool {
-        !self.0.iter().any(|condition| matches!(condition.state, State::Failed(_)))
+        !self.0.iter().any(|(_, state)| matches!(state, State::Failed(_)))
     }
 
     /// Returns a line for each condition that isn't met, or with `verbose` for every condition, and a line for the
     /// result.
     pub(super) fn text(&self, verbose: bool) -> String {
         let mut text = String::new();
-        for Reported { name, state } in &self.0 {
+        for (name, state) in &self.0 {
             // Writing to a string can't fail.
             let _ = match state {
                 State::Good if verbose => writeln!(text, "[+] {name}: ok"),

@@ -65,7 +65,7 @@ pub enum TlsError {
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Bytes {
     /// `None` until this process has provided a certificate.
-    pair: Option<(Vec<u8>, Zeroizing<Vec<u8>>)>,
+    pair: Option<Pair>,
     client_ca: Option<Vec<u8>>,
 }
 
@@ -99,18 +99,16 @@ impl Bytes {
         let pair = match &tls.source {
             Source::Files { certificate, key } => {
                 let (certificate, key) = one_directory(certificate, key);
-                Some((read(&certificate)?, Zeroizing::new(read(&key)?)))
+                Some(Pair { certificate: read(&certificate)?, key: Zeroizing::new(read(&key)?) })
             }
-            Source::CertificateHandle(handle) => {
-                handle.pair().map(|Pair { certificate, key }| (certificate, key))
-            }
+            Source::CertificateHandle(handle) => handle.pair(),
         };
         Ok(Self { pair, client_ca: tls.clients.as_ref().map(|clients| read(&clients.ca)).transpose()? })
     }
 
     /// Creates the TLS configuration. Checks everything that can be checked before a handshake.
     pub(super) fn check(&self, tls: &Tls) -> Result<Material, TlsError> {
-        let Some((certificate, key)) = &self.pair else {
+        let Some(Pair { certificate, key }) = &self.pair else {
             let config = finished(self.builder(tls)?.with_cert_resolver(Arc::new(NoCertificate)));
             return Ok(Material { config, validity: None });
         };

@@ -124,11 +124,9 @@ pub fn colours() -> bool {
 /// Logs each panic. A panic in the hook would abort the process, so the hook doesn't write to standard error itself.
 fn log_panics() {
     panic::set_hook(Box::new(|panicked| {
-        let text = panicked.payload().downcast_ref::<&str>().copied();
-        let message = text.or_else(|| panicked.payload().downcast_ref::<String>().map(String::as_str));
         let place = panicked.location().map(ToString::to_string).unwrap_or_default();
         tracing::error!(
-            panicked = message.unwrap_or("without a text"),
+            panicked = panicked.payload_as_str().unwrap_or("without a text"),
             place,
             "a defect in etcd-warden: please report it"
         );
