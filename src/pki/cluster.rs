@@ -74,9 +74,7 @@ impl Authority {
     /// Whether its key belongs to its certificate.
     pub(crate) fn is_usable(&self) -> bool {
         let key = KeyPair::from_pem(&self.key).map(Zeroizing::new);
-        let public = der(&self.certificate)
-            .and_then(|der| Some(inspect::parse(&der)?.public_key().subject_public_key.data.to_vec()));
-        key.is_ok_and(|key| public.is_some_and(|public| public == key.public_key_raw()))
+        key.is_ok_and(|key| der(&self.certificate).is_some_and(|der| inspect::has_key(&der, &key)))
     }
 
     /// Returns everything that is to be trusted.
@@ -121,9 +119,9 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         // etcd also connects with a serving certificate: to its peers, and to itself for the JSON gateway.
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        params
-            .extended_key_usages
-            .extend((!subject.hosts.is_empty()).then_some(ExtendedKeyUsagePurpose::ServerAuth));
+        if !subject.hosts.is_empty() {
+            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+        }
         Ok((self.sign(&params, &key)? + &self.links, key.serialize_pem().into()))
     }
 

@@ -12,7 +12,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
 use super::files::{CertsError, Done, Files, foreign, read, write};
-use super::issue::{self, CA_LIFE, CA_NAME, SERVER_LIFE, SERVER_NAME};
+use super::issue::{self, CA_NAME, SERVER_NAME};
 use super::{Validity, inspect, validity};
 
 /// The four existing files, once it is known that etcd-warden made them.
@@ -43,9 +43,9 @@ impl Found {
         if !renew_ca && !self.validity.has_expired(now) {
             return Ok(Done::Reused);
         }
-        let ca_pem = if renew_ca { issue::ca(&self.ca_key, now, CA_LIFE)? } else { self.ca_pem };
+        let ca_pem = if renew_ca { issue::ca(&self.ca_key, now)? } else { self.ca_pem };
         let issuer = Issuer::from_ca_cert_pem(&ca_pem, self.ca_key)?;
-        let certificate = issue::server(&self.key, &issuer, now, SERVER_LIFE)?;
+        let certificate = issue::server(&self.key, &issuer, now)?;
         if renew_ca {
             write(&files.ca_certificate, &ca_pem, 0o644)?;
         }
@@ -66,9 +66,7 @@ fn certificate(path: &Path, pem: &str, name: &str) -> Result<CertificateDer<'sta
 
 fn key(path: &Path, certificate: &CertificateDer<'_>, fault: &'static str) -> Result<KeyPair, CertsError> {
     let key = KeyPair::from_pem(&read(path)?).map_err(|_| foreign(path, "holds no readable private key"))?;
-    let public =
-        inspect::parse(certificate).map(|parsed| parsed.public_key().subject_public_key.data.to_vec());
-    if public.as_deref() == Some(key.public_key_raw()) { Ok(key) } else { Err(foreign(path, fault)) }
+    if inspect::has_key(certificate, &key) { Ok(key) } else { Err(foreign(path, fault)) }
 }
 
 /// Returns the validity of `own` after checking that `ca` signed it. Both may have expired.

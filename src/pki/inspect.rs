@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use rcgen::KeyPair;
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject as _;
 use x509_parser::prelude::{FromDer, GeneralName, X509Certificate};
@@ -63,6 +64,11 @@ pub(crate) fn is_automatic(certificate: &[u8]) -> bool {
     parse(certificate).is_some_and(|it| it.subject() == it.issuer() && it.subject().to_string() == "O=etcd")
 }
 
+/// Whether a key belongs to a certificate in DER.
+pub(super) fn has_key(certificate: &[u8], key: &KeyPair) -> bool {
+    parse(certificate).is_some_and(|it| *it.public_key().subject_public_key.data == *key.public_key_raw())
+}
+
 pub(super) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
     X509Certificate::from_der(certificate).ok().map(|(_, certificate)| certificate)
 }
@@ -106,7 +112,7 @@ mod tests {
         let mut params =
             rcgen::CertificateParams::new(["api.example".into(), "10.0.0.1".into(), "::1".into()]).unwrap();
         params.distinguished_name.push(rcgen::DnType::CommonName, "kube-apiserver");
-        let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+        let certificate = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
         let found = names(certificate.der());
         for name in ["kube-apiserver", "api.example", "10.0.0.1", "::1"] {
             assert!(found.iter().any(|found| found == name), "{name} in {found:?}");

@@ -22,10 +22,10 @@ pub(super) const BACKDATED: Duration = Duration::from_hours(1);
 const DAY: Duration = Duration::from_hours(24);
 
 /// Long, because users who put the CA into a webhook configuration should not have to do so again soon.
-pub(super) const CA_LIFE: Duration = DAY.saturating_mul(3650);
+const CA_LIFE: Duration = DAY.saturating_mul(3650);
 
 /// Clients reject serving certificates that are valid for much longer than a year.
-pub(super) const SERVER_LIFE: Duration = DAY.saturating_mul(365);
+const SERVER_LIFE: Duration = DAY.saturating_mul(365);
 
 /// Generates a key for ECDSA on P-256, which every API server and similar client supports.
 pub(super) fn key() -> Result<KeyPair, rcgen::Error> {
@@ -33,8 +33,8 @@ pub(super) fn key() -> Result<KeyPair, rcgen::Error> {
 }
 
 /// Creates the certificate of this machine's own CA, as PEM.
-pub(super) fn ca(key: &KeyPair, now: SystemTime, life: Duration) -> Result<String, rcgen::Error> {
-    authority(CA_NAME, key, now, life)
+pub(super) fn ca(key: &KeyPair, now: SystemTime) -> Result<String, rcgen::Error> {
+    authority(CA_NAME, key, now, CA_LIFE)
 }
 
 /// Creates the certificate of a CA, as PEM.
@@ -55,9 +55,8 @@ pub(super) fn server(
     key: &KeyPair,
     ca: &Issuer<'_, KeyPair>,
     now: SystemTime,
-    life: Duration,
 ) -> Result<String, rcgen::Error> {
-    serving(SERVER_NAME, own_names(), key, ca, now, life)
+    serving(SERVER_NAME, own_names(), key, ca, now, SERVER_LIFE)
 }
 
 /// Creates a serving certificate, as PEM.

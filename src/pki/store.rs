@@ -9,7 +9,7 @@ use rcgen::Issuer;
 
 use super::files::{CertsError, Done, Files, unusable, write};
 use super::found::Found;
-use super::issue::{self, CA_LIFE, SERVER_LIFE};
+use super::issue;
 
 /// Makes sure that `directory` contains a CA and a serving certificate that are valid at `now`. Uses existing files
 /// again, and replaces only expired certificates made by etcd-warden.
@@ -47,9 +47,9 @@ fn lock(directory: &Path) -> Result<File, CertsError> {
 
 fn make(files: &Files, now: SystemTime) -> Result<Done, CertsError> {
     let (ca_key, key) = (issue::key()?, issue::key()?);
-    let ca = issue::ca(&ca_key, now, CA_LIFE)?;
+    let ca = issue::ca(&ca_key, now)?;
     let (ca_key_pem, key_pem) = (ca_key.serialize_pem(), key.serialize_pem());
-    let certificate = issue::server(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now, SERVER_LIFE)?;
+    let certificate = issue::server(&key, &Issuer::from_ca_cert_pem(&ca, ca_key)?, now)?;
     write(&files.ca_key, &ca_key_pem, 0o600)?;
     write(&files.ca_certificate, &ca, 0o644)?;
     write(&files.key, &key_pem, 0o600)?;

@@ -103,8 +103,7 @@ impl Access {
     /// failure to watch it. It never ends.
     pub(super) fn changes(&self, kind: Kind) -> impl Stream<Item = Result<(), CallError>> + Send + use<> {
         let name = self.settings.configuration.clone();
-        let target = Target::of_cluster("watch", kind.resource, &name);
-        let target = Target { verb: "list and watch", ..target };
+        let target = Target::of_cluster("list and watch", kind.resource, &name);
         watch_object(self.api(kind), &name).default_backoff().map(move |change| {
             use kube::runtime::watcher::Error;
             change.map(drop).map_err(|error| match error {

@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use rcgen::{Issuer, KeyPair};
 use rustls_pki_types::CertificateDer;
 use rustls_pki_types::pem::PemObject;
-use zeroize::{Zeroize, Zeroizing};
+use zeroize::Zeroizing;
 
 use crate::pki::issue::{self, BACKDATED, MANAGED_CA_NAME};
 use crate::pki::{Validity, inspect, validity};
@@ -74,21 +74,13 @@ impl Certificate {
         inspect::parse(&self.der)
             .is_some_and(|parsed| parsed.is_ca() && inspect::common_names(&parsed).iter().any(|n| n == name))
     }
-
-    fn belongs_to(&self, key: &KeyPair) -> bool {
-        inspect::parse(&self.der).is_some_and(|parsed| {
-            parsed.public_key().subject_public_key.data.as_ref() == rcgen::PublicKeyData::der_bytes(key)
-        })
-    }
 }
 
 impl Authority {
     pub(super) fn make(now: SystemTime, life: Duration) -> Result<Self, rcgen::Error> {
-        let mut key = issue::key()?;
-        let pem = issue::authority(MANAGED_CA_NAME, &key, now, life);
-        let text = Zeroizing::new(key.serialize_pem());
-        key.zeroize();
-        Self::read(&pem?, text).map_err(|_| rcgen::Error::CouldNotParseCertificate)
+        let key = Zeroizing::new(issue::key()?);
+        let pem = issue::authority(MANAGED_CA_NAME, &key, now, life)?;
+        Self::read(&pem, key.serialize_pem().into()).map_err(|_| rcgen::Error::CouldNotParseCertificate)
     }
 
     /// Reads a CA made by etcd-warden. The error explains what is wrong with the certificate or with the key.
@@ -97,10 +89,8 @@ impl Authority {
         if !certificate.is_ca_named(MANAGED_CA_NAME) {
             return Err(Fault::Foreign);
         }
-        let mut pair = KeyPair::from_pem(&key).map_err(|_| Fault::NoKey)?;
-        let belongs = certificate.belongs_to(&pair);
-        pair.zeroize();
-        if !belongs {
+        let pair = Zeroizing::new(KeyPair::from_pem(&key).map_err(|_| Fault::NoKey)?);
+        if !inspect::has_key(&certificate.der, &pair) {
             return Err(Fault::OtherKey);
         }
         Ok(Self { pem: certificate.pem(), certificate, key })
@@ -108,19 +98,14 @@ impl Authority {
 
     /// Signs a leaf certificate with a new key. It expires no later than this CA.
     pub(super) fn sign(&self, name: &str, now: SystemTime, life: Duration) -> Result<Leaf, rcgen::Error> {
-        let mut ca_key = KeyPair::from_pem(&self.key)?;
-        let mut key = issue::key()?;
-        let signed = Issuer::from_ca_cert_pem(&self.pem, &ca_key).and_then(|issuer| {
-            let life = life.min(self.left(now));
-            issue::serving(name, vec![name.to_owned()], &key, &issuer, now, life)
-        });
-        let text = Zeroizing::new(key.serialize_pem());
-        key.zeroize();
-        ca_key.zeroize();
-        let certificate = signed?;
+        let ca_key = Zeroizing::new(KeyPair::from_pem(&self.key)?);
+        let key = Zeroizing::new(issue::key()?);
+        let issuer = Issuer::from_ca_cert_pem(&self.pem, &*ca_key)?;
+        let life = life.min(self.left(now));
+        let certificate = issue::serving(name, vec![name.to_owned()], &key, &issuer, now, life)?;
         let validity =
             Certificate::read(&certificate).ok_or(rcgen::Error::CouldNotParseCertificate)?.validity;
-        Ok(Leaf { certificate, key: text, validity })
+        Ok(Leaf { certificate, key: key.serialize_pem().into(), validity })
     }
 
     fn left(&self, now: SystemTime) -> Duration {

@@ -79,12 +79,12 @@ impl Keeper {
     }
 
     fn wait_after(&self, round: &Result<bool, Problem>, term: &Term, backoff: &mut Backoff) -> Duration {
-        match round {
+        let Ok(has_more) = round else {
             // A delayed repair isn't a failure, so the back-off must not delay it further.
-            Err(_) => return term.until_due().map_or_else(|| backoff.failed(), |due| due.min(ROUND)),
-            Ok(_) => backoff.succeeded(),
-        }
-        if matches!(round, Ok(true)) { Duration::ZERO } else { self.pause(term) }
+            return term.until_due().map_or_else(|| backoff.failed(), |due| due.min(ROUND));
+        };
+        backoff.succeeded();
+        if *has_more { Duration::ZERO } else { self.pause(term) }
     }
 
     fn pause(&self, term: &Term) -> Duration {
