@@ -1,14 +1,10 @@
 //! Writes findings as GitHub's workflow commands, which become annotations of a pull request.
 
-use super::{Finding, Level, Source};
+use super::{Finding, Source};
 use crate::text::escaped;
 
 /// Returns a finding as one line, without its line break.
 pub fn line(source: &Source, finding: &Finding) -> String {
-    let command = match finding.level {
-        Level::Error => "error",
-        Level::Warning => "warning",
-    };
     let mut properties = vec![("file", escaped(&source.name))];
     if let Some(place) = finding.place {
         let region = source.region(place.span);
@@ -17,16 +13,14 @@ pub fn line(source: &Source, finding: &Finding) -> String {
         // GitHub shows columns only within one line, and counts the end column as part of the range.
         if region.start.line == region.end.line {
             properties.push(("col", region.start.column.to_string()));
-            properties.push((
-                "endColumn",
-                region.end.column.saturating_sub(1).max(region.start.column).to_string(),
-            ));
+            let last = region.end.column.saturating_sub(1).max(region.start.column);
+            properties.push(("endColumn", last.to_string()));
         }
     }
     properties.push(("title", finding.rule.clone()));
     let properties: Vec<String> =
         properties.into_iter().map(|(name, value)| format!("{name}={}", property(&value))).collect();
-    format!("::{command} {}::{}", properties.join(","), data(&message(finding)))
+    format!("::{} {}::{}", finding.level.name(), properties.join(","), data(&message(finding)))
 }
 
 /// Returns what is wrong, where, and the help.

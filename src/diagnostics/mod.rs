@@ -59,6 +59,17 @@ pub struct Finding {
 }
 
 impl Finding {
+    /// Returns a finding about a whole file.
+    pub(crate) fn new(level: Level, rule: &str, message: String, help: Option<String>) -> Self {
+        let rule = rule.to_owned();
+        Self { level, rule, message, help, field: None, pointer: None, object: None, place: None }
+    }
+
+    /// Names the object that it is about.
+    pub(crate) fn about(self, object: &str) -> Self {
+        Self { object: Some(object.to_owned()), ..self }
+    }
+
     /// Adds advice after the help that it has.
     pub(crate) fn add_help(&mut self, more: &str) {
         self.help = Some(self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")));
@@ -71,16 +82,7 @@ impl Finding {
         let Sentence { what, help } = Sentence::read(message, rule);
         let place = if is_about_its_key(field, &what) { place.at_key() } else { place };
         let message = if what == sentence::REQUIRED_VALUE { required(field, place) } else { what };
-        Self {
-            level,
-            rule: rule.to_owned(),
-            message,
-            help,
-            field: Some(field.to_owned()),
-            pointer: None,
-            object: None,
-            place: Some(place),
-        }
+        Self { field: Some(field.to_owned()), place: Some(place), ..Self::new(level, rule, message, help) }
     }
 }
 

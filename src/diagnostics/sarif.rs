@@ -1,6 +1,6 @@
 //! Writes findings as SARIF 2.1.0 (OASIS), which code scanning services read.
 
-use super::{Finding, Level, Report, Source};
+use super::{Finding, Level, Region, Report, Source};
 use crate::manifest::Span;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -76,18 +76,11 @@ struct SarifResult<'f> {
 #[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Place {
-    physical_location: PhysicalLocation,
+    physical_location: Value,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     logical_locations: Vec<Value>,
     #[serde(skip_serializing_if = "Option::is_none")]
     message: Option<Value>,
-}
-
-#[derive(Default, Serialize)]
-#[serde(rename_all = "camelCase")]
-struct PhysicalLocation {
-    artifact_location: Value,
-    region: Value,
 }
 
 fn result<'f>(source: &Source, finding: &'f Finding, rules: &[Rule<'_>]) -> SarifResult<'f> {
@@ -127,20 +120,18 @@ fn without_links(message: String) -> String {
     message.replace('\\', "\\\\").replace('[', "\\[").replace(']', "\\]")
 }
 
-fn physical(source: &Source, span: Option<Span>) -> PhysicalLocation {
-    // GitHub shows only results with a region. A finding about a whole file is shown at its first line.
-    let region = span.map(|span| source.region(span)).map_or_else(
-        || json!({"startLine": 1}),
-        |region| {
-            json!({
-                "startLine": region.start.line,
-                "startColumn": region.start.column,
-                "endLine": region.end.line,
-                "endColumn": region.end.column,
-            })
-        },
-    );
-    PhysicalLocation { artifact_location: json!({"uri": uri(&source.name)}), region }
+fn physical(source: &Source, span: Option<Span>) -> Value {
+    let region = match span.map(|span| source.region(span)) {
+        Some(Region { start, end }) => json!({
+            "startLine": start.line,
+            "startColumn": start.column,
+            "endLine": end.line,
+            "endColumn": end.column,
+        }),
+        // GitHub shows only results with a region. A finding about a whole file is shown at its first line.
+        None => json!({"startLine": 1}),
+    };
+    json!({"artifactLocation": {"uri": uri(&source.name)}, "region": region})
 }
 
 /// Converts a path to a URI reference: relative as it is given, absolute with its scheme.

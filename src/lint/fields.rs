@@ -115,8 +115,7 @@ fn metadata(part: Part<'_>, found: &mut Vec<Finding>) {
 }
 
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
-    let location = part.location();
-    let span = location.key.unwrap_or(location.span);
+    let span = part.location().at_key().span;
     if let Some(placeholder) = placeholder::find(name) {
         return own::variable(span, &own::not_replaced(placeholder));
     }

@@ -5,9 +5,8 @@ use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
 use crate::admission::{mutate, validate_write};
 use crate::diagnostics::{Finding, Level};
-use crate::etcd::Operator;
 use crate::etcd::crd::{self, TYPE_RULE};
-use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
+use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator};
 use crate::manifest::Part;
 use crate::rules::{self, Findings, Settings, Verdict, View, Violation, bare_keys, overlapping_prefix};
 use serde_json::Value;
@@ -46,9 +45,8 @@ impl Lint {
         }
         let verdict = validated(manifest);
         let object = described(part, self.namespace.as_deref());
-        let finding = |level, rule: &str, field: &str, message: &str| Finding {
-            object: Some(object.clone()),
-            ..Finding::of_field(level, rule, field, message, part.at_field(field))
+        let finding = |level, rule: &str, field: &str, message: &str| {
+            Finding::of_field(level, rule, field, message, part.at_field(field)).about(&object)
         };
         let violations = verdict.violations.iter();
         let known = violations.filter(|violation| !namespace.is_empty() || !violation.needs_namespace());
@@ -66,7 +64,7 @@ impl Lint {
         advice::name_enforcers(&mut findings, &self.settings);
         if namespace.is_empty() {
             let found = self.find_stricter_namespace(part, old.as_ref());
-            findings.extend(found.map(|found| Finding { object: Some(object.clone()), ..found }));
+            findings.extend(found.map(|found| found.about(&object)));
         }
         findings.extend(verdict.warnings.iter().map(|warning| {
             finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)

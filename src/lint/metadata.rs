@@ -6,24 +6,17 @@ use crate::manifest::Part;
 
 /// Returns the fields that have a wrong type, each with the message that the rule `type` would have.
 pub(super) fn wrong_types(etcd: Part<'_>) -> Vec<(String, String)> {
-    let mut found = Vec::new();
     let owners = etcd.field("metadata").and_then(|metadata| metadata.field("ownerReferences"));
-    if let Some(owners) = owners.filter(|owners| !owners.is_null()) {
-        let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
-        shape.find_misfits(
-            &owners.value(),
-            &Path::Field(&Path::Root, "metadata.ownerReferences"),
-            &mut |path, misfit| {
-                if let Misfit::Type(wrong) = misfit {
-                    let message = format!(
-                        "Invalid value: {}: write {}; this is {}",
-                        wrong.shown, wrong.expected, wrong.found
-                    );
-                    found.push((path.to_string(), message));
-                }
-            },
-        );
-    }
+    let Some(owners) = owners.filter(|owners| !owners.is_null()) else { return Vec::new() };
+    let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
+    let field = Path::Field(&Path::Root, "metadata.ownerReferences");
+    let mut found = Vec::new();
+    shape.find_misfits(&owners.value(), &field, &mut |path, misfit| {
+        let Misfit::Type(wrong) = misfit else { return };
+        let message =
+            format!("Invalid value: {}: write {}; this is {}", wrong.shown, wrong.expected, wrong.found);
+        found.push((path.to_string(), message));
+    });
     found
 }
 

@@ -126,8 +126,7 @@ impl Lint {
         if found_backups.compare() {
             Run { findings, counts, .. } = Run::of(self, &file, &source, stored, &found_backups);
         }
-        let (report, unreadable) = self.report(source, findings, &file);
-        (Linted { report, counts, unreadable }, keys)
+        (self.report(source, findings, counts, &file), keys)
     }
 
     /// Validates only the syntax of a text with patches: they contain parts of objects.
@@ -151,21 +150,25 @@ impl Lint {
         Linted { report, counts: Counts::default(), unreadable: true }
     }
 
-    /// Returns the report on a text: the findings and those of the parser, filtered and sorted. Also returns whether a
-    /// part of the text can't be read.
-    fn report(&self, source: Source, mut findings: Vec<Finding>, file: &reader::File) -> (Report, bool) {
+    /// Returns the result for a text: the findings and those of the parser, filtered and sorted.
+    fn report(
+        &self,
+        source: Source,
+        mut findings: Vec<Finding>,
+        counts: Counts,
+        file: &reader::File,
+    ) -> Linted {
         findings.extend(file.unread.iter().map(|span| own::text_after_end(*span, source.text())));
         findings.extend(file.errors.iter().map(own::syntax));
         findings.retain(|finding| self.filter.lets(&finding.rule));
         findings.sort_by_key(|finding| finding.place.map(|place| (place.span, place.alias)));
         advice::merge_encrypted(&mut findings);
-        for finding in findings
-            .iter_mut()
-            .filter(|finding| self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()))
-        {
-            finding.level = Level::Error;
+        for finding in &mut findings {
+            if self.deny_warnings && !ANNOUNCEMENTS.contains(&finding.rule.as_str()) {
+                finding.level = Level::Error;
+            }
         }
-        (Report { source, findings }, !file.errors.is_empty())
+        Linted { report: Report { source, findings }, counts, unreadable: !file.errors.is_empty() }
     }
 }
 
@@ -268,12 +271,8 @@ impl<'l> Run<'l> {
             }
         }
         found.extend(own::replaced_etcd(document, document.root(text), source));
-        self.findings.extend(allow::apply(
-            found,
-            &document.comments,
-            source,
-            &self.lint.filter.options.levels,
-        ));
+        let levels = &self.lint.filter.options.levels;
+        self.findings.extend(allow::apply(found, &document.comments, source, levels));
     }
 
     /// Returns the findings of the rules about an Etcd, and those about its text.
@@ -287,8 +286,8 @@ impl<'l> Run<'l> {
         let own = fields::unknown(part).into_iter();
         let own = own.chain(own::duplicate_keys(document, part, source));
         let own = own.chain(own::replaced_bytes(document, part));
-        let object = Some(select::described(part, self.lint.namespace.as_deref()));
-        found.extend(own.map(|finding| Finding { object: object.clone(), ..finding }));
+        let object = select::described(part, self.lint.namespace.as_deref());
+        found.extend(own.map(|finding| finding.about(&object)));
         advice::merge_mistyped(&mut found);
         advice::merge_variables(&mut found);
         for finding in &mut found {
@@ -319,16 +318,13 @@ impl<'l> Run<'l> {
             let key = stored::key(etcd, self.lint.namespace.as_deref());
             let candidates = self.stored.candidates(&key);
             for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
-                validated.keep_errors_of(&self.lint.manifest(
-                    part,
-                    Some(candidate),
-                    self.backups,
-                    &mut BackupPlaces::default(),
-                ));
+                let update =
+                    self.lint.manifest(part, Some(candidate), self.backups, &mut BackupPlaces::default());
+                validated.keep_errors_of(&update);
             }
-            validated
-                .findings
-                .extend(candidates.first().map(|(placeholder, _)| own::may_be_update(part, placeholder)));
+            if let Some((placeholder, _)) = candidates.first() {
+                validated.findings.push(own::may_be_update(part, placeholder));
+            }
         }
         self.counted(validated, part)
     }

@@ -107,7 +107,7 @@ pub(super) const ALWAYS: [&str; 4] = [SYNTAX, UNREADABLE, LEFT_OUT, NOT_VALIDATE
 /// Returns a finding at a place in the text that is about no field.
 pub(super) fn at(level: Level, rule: &str, span: Span, message: String, help: Option<String>) -> Finding {
     let place = Some(Location { span, alias: None, key: None, missing: false });
-    Finding { help, place, ..nowhere(level, rule, message) }
+    Finding { place, ..Finding::new(level, rule, message, help) }
 }
 
 pub(super) fn syntax(error: &SyntaxError) -> Finding {
@@ -115,13 +115,7 @@ pub(super) fn syntax(error: &SyntaxError) -> Finding {
 }
 
 pub(super) fn unreadable(why: &str) -> Finding {
-    nowhere(Level::Error, UNREADABLE, why.to_owned())
-}
-
-/// Returns a finding without a place.
-pub(super) fn nowhere(level: Level, rule: &str, message: String) -> Finding {
-    let rule = rule.to_owned();
-    Finding { level, rule, message, help: None, field: None, pointer: None, object: None, place: None }
+    Finding::new(Level::Error, UNREADABLE, why.to_owned(), None)
 }
 
 /// Returns an error about a whole object, at its kind.
@@ -143,8 +137,7 @@ pub(super) fn left_out(count: usize, part: Part<'_>) -> Finding {
 }
 
 pub(super) fn text_after_end(span: Span, text: &str) -> Finding {
-    let first_line = span.of(text).lines().next().unwrap_or_default();
-    let span = Span::new(span.start, span.start + first_line.len());
+    let span = span.first_line(text);
     let message = "kubectl reads nothing behind \"...\"".to_owned();
     at(Level::Warning, TEXT_AFTER_END, span, message, Some("begin another document with \"---\"".to_owned()))
 }
@@ -311,7 +304,7 @@ pub(super) fn ambiguous(part: Part<'_>, ambiguous: &Ambiguous<'_>) -> Finding {
             (message, "move the files in a change of their own, or compare this one with --old")
         }
     };
-    Finding { object: Some(described(part, None)), ..at_name(part, message, help) }
+    at_name(part, message, help).about(&described(part, None))
 }
 
 /// Turns the violation of a rule that holds only during a join into a warning.

@@ -3,8 +3,7 @@
 use std::collections::HashSet;
 use std::path::Path;
 
-use super::select::described;
-use super::select::{self, Subject};
+use super::select::{self, Subject, described};
 use super::stored::{Key, Stored, hiding_placeholder, key, shown};
 use super::{Counts, Lint, Linted, own};
 use crate::diagnostics::{Finding, Level, Source};
@@ -81,13 +80,10 @@ impl Lint {
                 Some(placeholder) => (own::VARIABLE, own::may_be_renamed(placeholder)),
                 None => (ID, format!("{} {}", escaped(&object), removed.fate(gone))),
             };
-            Some(Finding {
-                object: Some(object),
-                ..Finding::of_field(Level::Warning, id, NAME, &message, manifest.part.at_field(NAME))
-            })
+            let place = manifest.part.at_field(NAME);
+            Some(Finding::of_field(Level::Warning, id, NAME, &message, place).about(&object))
         });
         let findings = findings.collect();
-        let (report, _) = self.report(former, findings, &reader::read(""));
-        Linted { report, counts: Counts::default(), unreadable: false }
+        self.report(former, findings, Counts::default(), &reader::File::default())
     }
 }

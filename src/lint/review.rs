@@ -1,7 +1,7 @@
 //! Validates an AdmissionReview as the server would.
 
 use super::select::described;
-use super::{Lint, Validated, own};
+use super::{Lint, Validated};
 use crate::admission::check_review;
 use crate::diagnostics::{Finding, Level, Sentence};
 use crate::manifest::Part;
@@ -13,19 +13,15 @@ pub(super) fn validated(lint: &Lint, part: Part<'_>) -> Validated {
     let checked = match check_review(body(part).as_bytes(), &lint.settings, &lint.filter.options) {
         Ok(checked) => checked,
         Err(no_review) => {
-            return Validated {
-                findings: vec![not_validated(part, &no_review.to_string())],
-                left_out: 0,
-                is_rejected: true,
-            };
+            let findings = vec![not_validated(part, &no_review.to_string())];
+            return Validated { findings, left_out: 0, is_rejected: true };
         }
     };
     let object = object(part).unwrap_or(part);
-    let namespace = part.field("request").and_then(|request| request.field("namespace")?.text());
+    let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
     let name = described(object, namespace);
-    let finding = |level, rule: &str, field: &str, message: &str| Finding {
-        object: Some(name.clone()),
-        ..Finding::of_field(level, rule, field, message, object.at_field(field))
+    let finding = |level, rule: &str, field: &str, message: &str| {
+        Finding::of_field(level, rule, field, message, object.at_field(field)).about(&name)
     };
     let rejection = checked.not_validated().map(|message| not_validated(part, message));
     let violation = |level, found: &Violation| finding(level, found.rule, &found.field, &found.message);
@@ -59,5 +55,5 @@ fn object(part: Part<'_>) -> Option<Part<'_>> {
 
 fn not_validated(part: Part<'_>, message: &str) -> Finding {
     let Sentence { what, help } = Sentence::read(message, NOT_VALIDATED);
-    Finding { help, place: Some(part.location()), ..own::nowhere(Level::Error, NOT_VALIDATED, what) }
+    Finding { place: Some(part.location()), ..Finding::new(Level::Error, NOT_VALIDATED, what, help) }
 }

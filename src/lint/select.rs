@@ -189,7 +189,7 @@ fn listed<'d>(part: Part<'d>, kind: Option<&str>) -> Option<Part<'d>> {
 /// Describes an object, such as `Etcd prod/main`. `namespace` is its namespace if it names none.
 pub(super) fn described(part: Part<'_>, namespace: Option<&str>) -> String {
     let metadata = part.field("metadata");
-    let text = |field| metadata.and_then(|metadata| metadata.field(field)).and_then(|field| field.text());
+    let text = |field| metadata?.text_of(field);
     let name = text("name").map(str::to_owned);
     let name = name.or_else(|| text("generateName").map(|name| format!("{name}…")));
     match (text("namespace").or(namespace), name) {

@@ -143,8 +143,7 @@ impl Lint {
                 Subject::Etcd(_) | Subject::Review(_) | Subject::Other(_) => {}
             }
         }
-        let (report, unreadable) = self.report(source, findings, &file);
-        (Stored { objects, ..Stored::default() }, Linted { report, counts: Counts::default(), unreadable })
+        (Stored { objects, ..Stored::default() }, self.report(source, findings, Counts::default(), &file))
     }
 }
 
@@ -191,7 +190,7 @@ pub(super) fn shown((namespace, name): &Key) -> String {
 
 fn own_key(object: Part<'_>, namespace: Option<&str>) -> Key {
     let metadata = object.field("metadata");
-    let text = |name: &str| metadata?.field(name)?.text().filter(|text| !text.is_empty());
+    let text = |name: &str| metadata?.text_of(name).filter(|text| !text.is_empty());
     let namespace = text("namespace").or(namespace).unwrap_or_default();
     // One placeholder may stand for all metadata.
     let name = text("name").or_else(|| metadata?.text());

@@ -121,8 +121,7 @@ impl<'t> Builder<'t> {
 
     fn too_many(&self, at: Span) -> SyntaxError {
         let message = format!("the file has more than {VALUES_MAX} keys, values and comments");
-        let help = Some("split it into several files".to_owned());
-        SyntaxError { help, ..SyntaxError::at(self.text, at.start, message) }
+        SyntaxError::at(self.text, at.start, message).with_help("split it into several files")
     }
 
     fn scan_error(&self, error: &granit_parser::ScanError) -> SyntaxError {
@@ -190,8 +189,8 @@ impl<'t> Builder<'t> {
                 Err(error) => break error.span.start,
             }
         };
-        let rest = Span::new(start, self.chunk.end).of(self.text).trim_end();
-        Ok((!rest.is_empty()).then(|| Span::new(start, start + rest.len())))
+        let rest = Span::new(start, self.chunk.end).trim_end(self.text);
+        Ok((!rest.is_empty()).then_some(rest))
     }
 
     /// Whether a line between two positions ends the document.
@@ -224,27 +223,24 @@ impl<'t> Builder<'t> {
     }
 
     fn bounded(&self, child: Child) -> Result<Child, SyntaxError> {
+        let place = child.place();
+        let error = |message, help| SyntaxError::at(self.text, place.start, message).with_help(help);
         if child.node.depth > DEPTH_MAX {
-            let place = child.alias.unwrap_or(child.node.span);
             return Err(SyntaxError::too_deep(self.text, place.start));
         }
-        self.check_size(&child).map(|()| child)
-    }
-
-    fn check_size(&self, child: &Child) -> Result<(), SyntaxError> {
-        let (message, help) = if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
+        if child.node.size.saturating_sub(self.written) > ALIASED_MAX {
             let help = "kubectl rejects that too: use fewer aliases of values that contain aliases";
-            (format!("aliases repeat more than {ALIASED_MAX} values"), help)
-        } else if self.spent.repeated > ALIASED_BYTES_MAX {
+            return Err(error(format!("aliases repeat more than {ALIASED_MAX} values"), help));
+        }
+        if self.spent.repeated > ALIASED_BYTES_MAX {
             let help = "no API server accepts such an object: use fewer aliases of long values";
-            (format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20), help)
-        } else if self.spent.values > VALUES_MAX {
-            return Err(self.too_many(child.alias.unwrap_or(child.node.span)));
-        } else {
-            return Ok(());
-        };
-        let place = child.alias.unwrap_or(child.node.span);
-        Err(SyntaxError { help: Some(help.to_owned()), ..SyntaxError::at(self.text, place.start, message) })
+            let message = format!("aliases repeat more than {} MiB of text", ALIASED_BYTES_MAX >> 20);
+            return Err(error(message, help));
+        }
+        if self.spent.values > VALUES_MAX {
+            return Err(self.too_many(place));
+        }
+        Ok(child)
     }
 
     fn scalar(
@@ -256,10 +252,8 @@ impl<'t> Builder<'t> {
     ) -> Result<Node, SyntaxError> {
         // The parser returns `~` for a missing value.
         let text = if span.is_empty() && style == ScalarStyle::Plain { "" } else { text };
-        let value =
-            scalar::resolve(text, style, tag).map_err(|message| SyntaxError { span, message, help: None })?;
-        let end = span.start + span.of(self.text).trim_end().len();
-        Ok(Node::new(Span::new(span.start, end), Content::Scalar(value), true))
+        let value = scalar::resolve(text, style, tag).map_err(|message| SyntaxError::new(span, &message))?;
+        Ok(Node::new(span.trim_end(self.text), Content::Scalar(value), true))
     }
 
     fn list(&mut self, style: StructureStyle, start: Span) -> Result<Node, SyntaxError> {
@@ -282,11 +276,8 @@ impl<'t> Builder<'t> {
             if matches!(event, Event::MappingEnd) {
                 let covered = covered(style, start, key, mapping.last.as_ref(), self.text);
                 self.duplicates.append(&mut mapping.duplicates);
-                return Ok(Node::new(
-                    covered,
-                    Content::Object(mapping.fields.into_iter().collect()),
-                    style == StructureStyle::Flow,
-                ));
+                let content = Content::Object(mapping.fields.into_iter().collect());
+                return Ok(Node::new(covered, content, style == StructureStyle::Flow));
             }
             let is_merge = matches!(&event, Event::Scalar(text, style, _, tag)
                 if scalar::is_merge(text, *style, tag.as_deref()));
@@ -303,7 +294,7 @@ impl<'t> Builder<'t> {
 
     fn key(&mut self, event: Event<'t>, span: Span) -> Result<String, SyntaxError> {
         let child = self.child(event, span, None)?;
-        let place = child.alias.unwrap_or(child.node.span);
+        let place = child.place();
         scalar::key(child.node.value()).map_err(|message| SyntaxError {
             span: place,
             message,
@@ -317,10 +308,8 @@ impl<'t> Builder<'t> {
         let start = before.rfind('\n').map_or(0, |line_break| line_break + 1);
         let line = self.text.get(start..).and_then(|rest| rest.lines().next()).unwrap_or_default();
         if line.contains("{{") {
-            Some(
-                "this is a Helm template: lint the result with `helm template . | etcd-warden lint -`"
-                    .to_owned(),
-            )
+            let help = "this is a Helm template: lint the result with `helm template . | etcd-warden lint -`";
+            Some(help.to_owned())
         } else if line.contains("${") {
             Some(format!("this has a variable: {REPLACE_VARIABLES}"))
         } else {
@@ -371,8 +360,7 @@ impl Mapping {
     /// Adds the fields of a merge. Adds the later mappings of a list first, so that the earlier ones take precedence.
     /// As for kubectl, merged fields replace those that the mapping itself has before the merge.
     fn merge_from(&mut self, value: &Child, key: Span) -> Result<(), SyntaxError> {
-        let place = value.alias.unwrap_or(value.node.span);
-        let wrong = || SyntaxError::new(place, "\"<<\" takes a mapping, or a list of mappings");
+        let wrong = || SyntaxError::new(value.place(), "\"<<\" takes a mapping, or a list of mappings");
         match &value.node.content {
             Content::Object(fields) => self.take_over(fields, value.alias, key),
             Content::List(items) if value.alias.is_none() => {
@@ -402,9 +390,8 @@ fn covered(style: StructureStyle, start: Span, end: Span, last: Option<&Child>, 
     if style == StructureStyle::Flow {
         return Span::new(start.start, end.end);
     }
-    let end = last.map_or(end.end, |last| last.alias.unwrap_or(last.node.span).end);
-    let covered = Span::new(start.start, end.max(start.start));
-    Span::new(covered.start, covered.start + covered.of(text).trim_end().len())
+    let end = last.map_or(end.end, |last| last.place().end);
+    Span::new(start.start, end.max(start.start)).trim_end(text)
 }
 
 /// Whether go-yaml rejects a character everywhere, even in quotes.

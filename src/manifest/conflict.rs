@@ -13,14 +13,10 @@ pub(super) fn found(text: &str, chunk: Span) -> Option<SyntaxError> {
     for line in chunk.of(text).split_inclusive('\n') {
         let content = line.trim_end();
         if is_marker(content) {
-            let message = "this is a merge conflict that isn't resolved".to_owned();
+            let message = "this is a merge conflict that isn't resolved";
             let help =
                 "keep what is meant of the two sides, and remove the lines with <<<<<<<, ======= and >>>>>>>";
-            return Some(SyntaxError {
-                span: Span::new(at, at + content.len()),
-                message,
-                help: Some(help.to_owned()),
-            });
+            return Some(SyntaxError::new(Span::new(at, at + content.len()), message).with_help(help));
         }
         at += line.len();
     }

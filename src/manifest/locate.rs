@@ -119,16 +119,13 @@ impl<'d> Part<'d> {
 
     /// Returns the position of the value at a JSON pointer.
     pub fn at_pointer(&self, pointer: &Pointer) -> Location {
-        let steps: Vec<Cow<'_, str>> =
-            pointer.tokens().map(|token| token.decoded().into_owned().into()).collect();
-        self.at(steps.iter().map(AsRef::as_ref))
+        self.at(pointer.tokens().map(|token| token.decoded().into_owned()))
     }
 
     /// Returns the position of the value at a Kubernetes field path, such as
     /// `spec.etcd.peerUrls[0]` or `spec.labels[a.b/c]`.
     pub fn at_field(&self, path: &str) -> Location {
-        let steps = self.steps(path);
-        self.at(steps.iter().map(AsRef::as_ref))
+        self.at(self.steps(path))
     }
 
     /// Converts a Kubernetes field path to a JSON pointer.
@@ -140,10 +137,10 @@ impl<'d> Part<'d> {
         Self { child, text: self.text }
     }
 
-    fn at<'s>(&self, steps: impl Iterator<Item = &'s str>) -> Location {
+    fn at(&self, steps: impl IntoIterator<Item = impl AsRef<str>>) -> Location {
         let (mut child, mut alias, mut key) = (self.child, self.child.alias, self.child.key);
         for step in steps {
-            let Some(next) = step_into(&child.node, step) else {
+            let Some(next) = step_into(&child.node, step.as_ref()) else {
                 return locate(self.text, child, alias, key, true);
             };
             child = next;
@@ -200,12 +197,7 @@ fn locate(text: &str, child: &Child, alias: Option<Span>, key: Option<Span>, mis
     let span = match key {
         _ if !missing && !value.is_empty() && (is_on_one_line || is_scalar) => value,
         Some(key) => key,
-        None => first_line(text, value),
+        None => value.first_line(text),
     };
     Location { span, alias, key, missing }
-}
-
-fn first_line(text: &str, span: Span) -> Span {
-    let line = span.of(text).lines().next().unwrap_or_default();
-    Span::new(span.start, span.start + line.len())
 }

@@ -88,14 +88,15 @@ impl SyntaxError {
     /// Returns the error for more nesting than the server accepts.
     fn too_deep(text: &str, at: usize) -> Self {
         let message = format!("lists and mappings are nested deeper than {DEPTH_MAX}");
-        Self {
-            help: Some("no Etcd is: look for a bracket too many".to_owned()),
-            ..Self::at(text, at, message)
-        }
+        Self::at(text, at, message).with_help("no Etcd is: look for a bracket too many")
     }
 
     fn new(span: Span, message: &str) -> Self {
         Self { span, message: message.to_owned(), help: None }
+    }
+
+    fn with_help(self, help: &str) -> Self {
+        Self { help: Some(help.to_owned()), ..self }
     }
 
     /// Returns an error at one character.

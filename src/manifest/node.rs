@@ -1,6 +1,6 @@
 //! A value, with the position of everything in it.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 use std::rc::Rc;
 
 /// A part of a text, in bytes.
@@ -26,6 +26,17 @@ impl Span {
     /// Returns the span's text, or an empty string if `text` is a different text that doesn't have this span.
     pub fn of(self, text: &str) -> &str {
         text.get(self.start..self.end).unwrap_or_default()
+    }
+
+    /// Returns the span up to the end of its first line.
+    pub(crate) fn first_line(self, text: &str) -> Self {
+        let line = self.of(text).lines().next().unwrap_or_default();
+        Self::new(self.start, self.start + line.len())
+    }
+
+    /// Returns the span without the white space at its end.
+    pub(super) fn trim_end(self, text: &str) -> Self {
+        Self::new(self.start, self.start + self.of(text).trim_end().len())
     }
 }
 
@@ -63,6 +74,13 @@ pub(super) struct Child {
     pub(super) node: Rc<Node>,
 }
 
+impl Child {
+    /// Returns where it is written: its alias, or the value itself.
+    pub(super) fn place(&self) -> Span {
+        self.alias.unwrap_or(self.node.span)
+    }
+}
+
 impl Node {
     pub(super) fn new(span: Span, content: Content, compact: bool) -> Self {
         let sum = |children: &mut dyn Iterator<Item = &Child>| {
@@ -89,9 +107,7 @@ impl Node {
         match &self.content {
             Content::Scalar(value) => value.clone(),
             Content::List(items) => items.iter().map(|item| item.node.value()).collect(),
-            Content::Object(fields) => Value::Object(
-                fields.iter().map(|(key, field)| (key.clone(), field.node.value())).collect::<Map<_, _>>(),
-            ),
+            Content::Object(fields) => fields.iter().map(|(key, field)| (key, field.node.value())).collect(),
         }
     }
 

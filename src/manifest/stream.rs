@@ -30,18 +30,15 @@ impl Chunk {
 /// still separates documents here.
 pub(super) fn split(text: &str) -> (Vec<Chunk>, Vec<SyntaxError>) {
     let (mut chunks, at, not_json) = json_values(text);
-    let json = chunks.len();
+    let begins_with_json = !chunks.is_empty();
     let mut errors = Vec::new();
     yaml_documents(text, at, &mut chunks, &mut errors);
-    if let Some(first) = chunks.get_mut(json).filter(|_| json == 0) {
+    if let Some(first) = chunks.first_mut().filter(|_| !begins_with_json) {
         first.not_json = not_json;
     }
     if chunks.len() + errors.len() > DOCUMENTS_MAX {
         let error = SyntaxError::at(text, 0, format!("the file has more than {DOCUMENTS_MAX} documents"));
-        return (
-            Vec::new(),
-            vec![SyntaxError { help: Some("split it into several files".to_owned()), ..error }],
-        );
+        return (Vec::new(), vec![error.with_help("split it into several files")]);
     }
     (chunks, errors)
 }
@@ -106,9 +103,7 @@ fn bad_separator(rest: &str, line: usize) -> Option<SyntaxError> {
         return None;
     }
     let start = line + SEPARATOR.len() + (rest.len() - rest.trim_start().len());
-    Some(SyntaxError {
-        span: Span::new(start, start + content.len()),
-        message: "kubectl takes nothing but a comment behind \"---\"".to_owned(),
-        help: Some("begin the document on the next line".to_owned()),
-    })
+    let span = Span::new(start, start + content.len());
+    let error = SyntaxError::new(span, "kubectl takes nothing but a comment behind \"---\"");
+    Some(error.with_help("begin the document on the next line"))
 }

@@ -157,8 +157,8 @@ fn in_folder(folder: &Path) -> Vec<Input> {
         })
         .collect();
     if found.is_empty() {
-        found
-            .push(Input::failed(folder, "contains no .yaml, .yml or .json file: nothing to lint".to_owned()));
+        let why = "contains no .yaml, .yml or .json file: nothing to lint";
+        found.push(Input::failed(folder, why.to_owned()));
     }
     found
 }

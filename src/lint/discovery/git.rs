@@ -20,8 +20,7 @@ use std::thread;
 /// Names the inputs by their paths in the repository, as code scanning and pull requests need them. Outside of a
 /// repository, the names stay as they are.
 pub(crate) fn name_by_repository(inputs: &mut [Input]) {
-    let arguments = ["rev-parse", "--show-toplevel"].map(OsStr::new);
-    let Ok(root) = git(Path::new("."), arguments) else { return };
+    let Ok(root) = git(Path::new("."), &["rev-parse", "--show-toplevel"]) else { return };
     let root = Path::new(OsStr::from_bytes(root.trim_ascii_end()));
     for input in inputs {
         let in_repository = input.path().and_then(|path| {
@@ -168,7 +167,7 @@ impl Revision {
             (Some(false), None) => return Ok(present.to_owned()),
             (Some(false), Some(former)) => former.clone(),
             // An unchanged link may lead to a changed file.
-            (Some(true), _) => self.follow(repository, file.as_os_str())?,
+            (Some(true), _) => self.follow(repository, &file)?,
         };
         manifest::decode(bytes).map_err(|why| format!("at {}, this file {why}", self.name))
     }
@@ -180,14 +179,10 @@ impl Revision {
 
     /// Returns what the target of a link contained at the revision. Git follows the link, also through other links and
     /// folders.
-    fn follow(
-        &self,
-        Repository { root: folder, commit, .. }: &Repository,
-        name: &OsStr,
-    ) -> Result<Vec<u8>, String> {
-        let object = format!("{commit}:./{}\n", name.to_string_lossy());
+    fn follow(&self, repository: &Repository, file: &Path) -> Result<Vec<u8>, String> {
+        let object = format!("{}:./{}\n", repository.commit, file.to_string_lossy());
         let answer =
-            git_with_input(folder, ["cat-file", "--batch", "--follow-symlinks"].map(OsStr::new), &object)?;
+            git_with_input(&repository.root, &["cat-file", "--batch", "--follow-symlinks"], &object)?;
         let end = answer.iter().position(|byte| *byte == b'\n').unwrap_or(answer.len());
         let (line, rest) = answer.split_at(end);
         let line = String::from_utf8_lossy(line).into_owned();
@@ -205,7 +200,7 @@ impl Revision {
 
 /// Runs Git, and returns the line that it prints.
 fn git_line(folder: &Path, arguments: &[&str]) -> Result<OsString, String> {
-    let line = git(folder, arguments.iter().map(OsStr::new))?;
+    let line = git(folder, arguments)?;
     Ok(OsStr::from_bytes(line.strip_suffix(b"\n").unwrap_or(&line)).to_owned())
 }
 
@@ -241,12 +236,11 @@ impl Repository {
     /// Reads what has changed since a revision. `inputs` are paths in the repository.
     fn read(revision: &str, root: PathBuf, inputs: Vec<PathBuf>) -> Result<Self, String> {
         let commit = find_commit(revision, &root)?;
-        let tree = git(&root, ["ls-tree", "-r", "-z", &commit].map(OsStr::new));
+        let tree = git(&root, &["ls-tree", "-r", "-z", &commit]);
         // Only a submodule can lack the commit.
         let tree = tree.map_err(|_| unknown(&commit, &root, ""))?;
         let blobs: HashMap<&Path, (bool, &str)> = names(&tree).filter_map(listed).collect();
-        let differing = ["diff", "--name-only", "--no-renames", "-z", &commit, "--"];
-        let differing = git(&root, differing.map(OsStr::new))?;
+        let differing = git(&root, &["diff", "--name-only", "--no-renames", "-z", &commit, "--"])?;
         let inputs: HashSet<PathBuf> = inputs.into_iter().collect();
         let differing = names(&differing).filter(|file| is_manifest(file) || inputs.contains(*file));
         let new = inputs.iter().map(PathBuf::as_path).filter(|file| !blobs.contains_key(file));
@@ -259,7 +253,7 @@ impl Repository {
                 changed.insert(file.to_owned(), Vec::new());
             }
         }
-        let answer = git_with_input(&root, ["cat-file", "--batch"].map(OsStr::new), &hashes)?;
+        let answer = git_with_input(&root, &["cat-file", "--batch"], &hashes)?;
         let mut contents = contents(&answer);
         for file in wanted {
             let missing = || format!("--against {revision}: Git has no content of {}", file.display());
@@ -308,7 +302,7 @@ impl Repository {
 fn checked_out(root: &Path, commit: &str, file: &Path) -> Option<Vec<u8>> {
     let mut object = OsString::from(format!("{commit}:"));
     object.push(file);
-    git(root, [OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
+    git(root, &[OsStr::new("cat-file"), OsStr::new("--filters"), &object]).ok()
 }
 
 /// Returns the contents in the output of `git cat-file --batch`: for each object a line with its type and size, the
@@ -379,16 +373,12 @@ fn listed(line: &Path) -> Option<(&Path, (bool, &str))> {
 }
 
 /// Runs Git and returns its standard output. The error is Git's own message.
-fn git<'a>(folder: &Path, arguments: impl IntoIterator<Item = &'a OsStr>) -> Result<Vec<u8>, String> {
+fn git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, String> {
     git_with_input(folder, arguments, "")
 }
 
 /// Runs Git with a text on its standard input, and returns its standard output.
-fn git_with_input<'a>(
-    folder: &Path,
-    arguments: impl IntoIterator<Item = &'a OsStr>,
-    input: &str,
-) -> Result<Vec<u8>, String> {
+fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<Vec<u8>, String> {
     let mut command = Command::new("git");
     // `unknown` compares Git's messages, so they must be in English.
     command.arg("-C").arg(folder).args(arguments).env("LC_ALL", "C");
