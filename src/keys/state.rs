@@ -214,10 +214,8 @@ impl Reader<'_> {
                 }
                 match found.get_mut(pair.key) {
                     None => {
-                        found.insert(
-                            pair.key.to_vec(),
-                            (!change.is_deletion).then(|| self.version(pair)).transpose()?,
-                        );
+                        let version = (!change.is_deletion).then(|| self.version(pair)).transpose()?;
+                        found.insert(pair.key.to_vec(), version);
                     }
                     Some(Some(last))
                         if last.restorable().is_ending() && last.create_revision == pair.create_revision =>

@@ -83,10 +83,8 @@ impl Undo<'_> {
                     let needs_time =
                         step.change.object().is_some_and(|it| !it.owners.is_empty() || it.custom().is_some());
                     let create_revision = self.live.get(key).map_or(revision, |live| live.create_revision);
-                    written.insert(
-                        key,
-                        Written { create_revision, known_at: needs_time.then(|| Instant::now() + NOTICED) },
-                    );
+                    let known_at = needs_time.then(|| Instant::now() + NOTICED);
+                    written.insert(key, Written { create_revision, known_at });
                     Verdict::Done
                 }
                 Ok(None) => step.overtaken("it, or a key that it needs, was written after the plan was made"),

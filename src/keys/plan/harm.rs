@@ -133,12 +133,8 @@ impl Cluster<'_> {
                 };
                 let address = addresses.iter().find(|it| used.contains(it)).map(|it| format!("address {it}"));
                 let port = node_ports.iter().find(|it| open.contains(it)).map(|it| format!("node port {it}"));
-                Some(format!(
-                    "the Service {}/{} has its {} now",
-                    other.namespace,
-                    other.name,
-                    address.or(port)?
-                ))
+                let taken = address.or(port)?;
+                Some(format!("the Service {}/{} has its {taken} now", other.namespace, other.name))
             }),
             _ => (object.resource == SERVICES).then(unknown),
         };

@@ -244,10 +244,8 @@ impl<'k> Cluster<'k> {
             } else {
                 String::new()
             };
-            Some((
-                key.to_vec(),
-                Verdict::Refused(format!("needs {}, which {what}{advice}", printable(&need.key))),
-            ))
+            let why = format!("needs {}, which {what}{advice}", printable(&need.key));
+            Some((key.to_vec(), Verdict::Refused(why)))
         });
         unmet.collect()
     }
