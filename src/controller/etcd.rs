@@ -87,6 +87,11 @@ impl Etcd {
         }
     }
 
+    /// Returns the name of a member's pod.
+    pub(crate) fn pod_name(&self, ordinal: u32) -> String {
+        format!("{}-{ordinal}", self.name)
+    }
+
     /// Returns the ordinal of a member, or `None` if the name isn't that of a member of this Etcd.
     pub fn ordinal(&self, member: &str) -> Option<u32> {
         let names = MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };

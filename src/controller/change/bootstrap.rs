@@ -5,13 +5,11 @@
 //! notes on its volume that it uses a permit before it does so. So an empty volume of that very claim was never started,
 //! whatever became of pods, writes and controllers in between.
 
-use std::collections::BTreeSet;
-
 use super::record::record_write;
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::render::{restore_request, selector};
-use crate::member::{BootstrapPermit, ClusterId, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
+use crate::member::{BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
 
 /// Whether, and how, a cluster is bootstrapped.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,17 +40,13 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         BootstrapPlan::RecordAttempt(attempt, volumes) => {
             (plan.status.bootstrap_attempt, plan.status.bootstrap_volumes) = (Some(attempt), volumes);
         }
-        BootstrapPlan::Revoke(pods) => plan.provide(
-            observed,
-            Need::Requests,
-            pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into())),
-        ),
+        BootstrapPlan::Revoke(pods) => {
+            let writes = pods.into_iter().map(|pod| Write::RevokeBootstrap(pod.into()));
+            plan.provide(observed, Need::Requests, writes);
+        }
         BootstrapPlan::Grant(permit, pods) => {
-            plan.provide(
-                observed,
-                Need::Requests,
-                pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone())),
-            );
+            let writes = pods.into_iter().map(|pod| Write::GrantBootstrap(pod.into(), permit.clone()));
+            plan.provide(observed, Need::Requests, writes);
         }
         BootstrapPlan::Granted => {
             let restores = |pod: &&Pod| {
@@ -64,16 +58,13 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         }
     }
     plan.provide(observed, Need::Configuration, record_write(observed));
-    match () {
-        () if observed.target.pods == 0
-            || observed.has_members && (observed.record.is_some() || observed.is_joined()) =>
-        {
-            Progress::Done
-        }
-        () if observed.security.is_pending => {
-            Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
-        }
-        () => Progress::Working(message),
+    let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
+    if observed.target.pods == 0 || is_formed {
+        Progress::Done
+    } else if observed.security.is_pending {
+        Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
+    } else {
+        Progress::Working(message)
     }
 }
 
@@ -140,8 +131,7 @@ fn may_bootstrap(observed: &Observed) -> bool {
 
 /// Whether any report, the status or the noted starts show a member.
 fn has_begun(observed: &Observed) -> bool {
-    let reports = || observed.pods.iter().filter_map(Pod::report);
-    let is_reported = reports().any(|report| clusters(report).next().is_some());
+    let is_reported = observed.reports().any(|report| clusters(report).next().is_some());
     is_reported || !observed.etcd.status.members.is_empty() || observed.target.starts.has_any()
 }
 
@@ -158,20 +148,16 @@ fn late<'a>(observed: &'a Observed, config: &Config) -> BootstrapPlan<'a> {
 /// that they report. If all that began are lost, the others start by it without them.
 fn begun(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
     let token = BootstrapPermit::token(&observed.etcd.uid, observed.etcd.status.bootstrap_attempt?);
-    let held = observed.pods.iter().find_map(|pod| match &pod.permit {
-        Some(HeldPermit::Valid(permit)) if permit.token == token => Some(permit.clone()),
-        Some(HeldPermit::Valid(_) | HeldPermit::Invalid) | None => None,
-    });
+    let held = observed.pods.iter().filter_map(valid_permit).find(|permit| permit.token == token);
     let permit = if let Some(permit) = held {
-        permit
+        permit.clone()
     } else {
         let restore = restore_request(&observed.etcd).ok()?;
         let initial_cluster = config.initial_cluster_of(bootstrapping(config, restore.as_ref()));
         BootstrapPermit { token, initial_cluster, restore }
     };
-    let reported: BTreeSet<ClusterId> =
-        observed.pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
-    reported.iter().all(|cluster| Some(*cluster) == permit.cluster()).then_some(permit)
+    let mut reported = observed.reports().flat_map(clusters);
+    reported.all(|cluster| Some(cluster) == permit.cluster()).then_some(permit)
 }
 
 /// Whether a member has no permit, and was never started on one of the volumes that the attempt is for.
@@ -252,20 +238,23 @@ fn not_ready(pod: &Pod) -> String {
     pod.waits_for().unwrap_or_else(|| format!("{} {has}", pod.name))
 }
 
+fn valid_permit(pod: &Pod) -> Option<&BootstrapPermit> {
+    match pod.permit.as_ref()? {
+        HeldPermit::Valid(permit) => Some(permit),
+        HeldPermit::Invalid => None,
+    }
+}
+
 /// Whether an attempt is used up: a pod has used its token, or holds it for another cluster.
 fn is_spent(pod: &Pod, permit: &BootstrapPermit) -> bool {
     let is_used = pod.report().is_some_and(|report| report.used_permit.as_ref() == Some(&permit.token));
-    let differs =
-        matches!(&pod.permit, Some(HeldPermit::Valid(held)) if held.token == permit.token && held != permit);
+    let differs = valid_permit(pod).is_some_and(|held| held.token == permit.token && held != permit);
     is_used || differs
 }
 
 /// Returns the latest attempt that a pod knows of.
 fn last_attempt(pod: &Pod, uid: &str) -> Option<u32> {
-    let held = match &pod.permit {
-        Some(HeldPermit::Valid(permit)) => Some(&permit.token),
-        Some(HeldPermit::Invalid) | None => None,
-    };
+    let held = valid_permit(pod).map(|permit| &permit.token);
     let used = pod.report().and_then(|report| report.used_permit.as_ref());
     let number = |token: &String| token.strip_prefix(uid)?.strip_prefix('/')?.parse().ok();
     held.into_iter().chain(used).filter_map(number).max()

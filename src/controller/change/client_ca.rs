@@ -57,11 +57,8 @@ pub(super) fn advance(
         target.ca =
             Issuer::CertManager(issuer).secret(&etcd.name, &etcd.desired().bindings().next()?.holder());
         if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
-            return Some(Changeover {
-                stage: ChangeoverStage::Trust,
-                keeps_certificates: true,
-                trusted: format!("{}\n", cas(&present)),
-            });
+            let trusted = format!("{}\n", cas(&present));
+            return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });
         }
     }
     let (former, new) = (cas(&present), cas(&target));

@@ -48,11 +48,11 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let before = plan.writes().len();
     let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
     let (stage, message, writes) = match decide(observed, plan) {
-        DeletionPlan::StopJoins(writes) => (
-            DeletionStage::MembersLeave,
-            format!("the members' configuration is changed, so that none joins any more{failed}"),
-            writes,
-        ),
+        DeletionPlan::StopJoins(writes) => {
+            let message =
+                format!("the members' configuration is changed, so that none joins any more{failed}");
+            (DeletionStage::MembersLeave, message, writes)
+        }
         DeletionPlan::Waits(why) => {
             let refusal = observed.refusal.as_ref().map(|refusal| format!("; {KEPT}: {refusal}"));
             (DeletionStage::MembersLeave, why + &refusal.unwrap_or_default(), Vec::new())
@@ -60,11 +60,10 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         DeletionPlan::RequestRemoval(why) => (DeletionStage::MembersLeave, why, Vec::new()),
         DeletionPlan::VotesNeeded(why) => (DeletionStage::VotesNeeded, why, Vec::new()),
         DeletionPlan::GivesUp(why, writes) => (DeletionStage::GivingUp, why, writes),
-        DeletionPlan::RepairPods(writes) => (
-            DeletionStage::MembersLeave,
-            format!("pods are created that can take their members out{failed}"),
-            writes,
-        ),
+        DeletionPlan::RepairPods(writes) => {
+            let message = format!("pods are created that can take their members out{failed}");
+            (DeletionStage::MembersLeave, message, writes)
+        }
         DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
         DeletionPlan::DeleteObjects(writes) => {
             (DeletionStage::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
@@ -119,17 +118,14 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
 }
 
 /// Plans what comes next while members have to leave; nothing once none has to.
-fn let_members_leave<'a>(observed: &'a Observed, plan: &mut Plan) -> Option<DeletionPlan> {
-    if let Some(first) = stop_joins(observed) {
+fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPlan> {
+    if let Some(first) = stop_joins(observed).or_else(|| unrecorded_member(observed)) {
         return Some(first);
-    }
-    if let Some(wait) = unrecorded_member(observed) {
-        return Some(wait);
     }
     if !is_combined(observed) {
         return None;
     }
-    let staying: Vec<&'a Pod> = observed.pods.iter().filter(|pod| !observed.is_outside(pod)).collect();
+    let staying: Vec<&Pod> = observed.pods.iter().filter(|pod| !observed.is_outside(pod)).collect();
     let without_pod = members_without_pod(observed);
     if let Some(member) = without_pod.first().filter(|_| !observed.namespace_ends || staying.is_empty()) {
         return Some(
@@ -208,8 +204,7 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
     let entry = listed.into_iter().find(|listed| listed.learner && listed.name.is_empty())?;
     let is_created =
         observed.stateful_set().is_some_and(|set| !set.is_terminating) && !observed.namespace_ends;
-    let mut ordinals = 0..Some(observed.target.pods).filter(|_| is_created)?;
-    let without_pod = ordinals.find(|ordinal| observed.pod(*ordinal).is_none())?;
+    let without_pod = observed.missing_pod().filter(|_| is_created)?;
     Some(DeletionPlan::Waits(format!(
         "{} has no pod, and may have added the member {}, which never started",
         observed.etcd.member(without_pod),
@@ -272,11 +267,8 @@ fn is_combined(observed: &Observed) -> bool {
 
 /// Lists the members that are in the cluster and have no pod that could take them out.
 fn members_without_pod(observed: &Observed) -> Vec<String> {
-    let members = observed.etcd.status.members.iter();
-    members
-        .filter(|member| observed.pod_of(&member.name).is_none())
-        .map(|member| member.name.clone())
-        .collect()
+    let names = observed.etcd.status.members.iter().map(|member| &member.name);
+    names.filter(|name| observed.pod_of(name).is_none()).cloned().collect()
 }
 
 fn stays(observed: &Observed, member: &str) -> bool {
@@ -309,7 +301,7 @@ fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
 
 /// Replaces a pod whose member can't leave since the pod, or etcd in it, doesn't run (an image that can't be pulled, a node
 /// that is too small), if the spec has been corrected since.
-fn repair_pods<'a>(observed: &'a Observed, plan: &mut Plan, staying: &[&'a Pod]) -> Option<DeletionPlan> {
+fn repair_pods(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> Option<DeletionPlan> {
     // A pod that is deleted there isn't created again.
     if observed.namespace_ends {
         return None;
@@ -329,7 +321,7 @@ fn repair_pods<'a>(observed: &'a Observed, plan: &mut Plan, staying: &[&'a Pod])
 }
 
 /// Asks one member at a time to leave.
-fn request_removal<'a>(observed: &'a Observed, plan: &mut Plan, staying: &[&'a Pod]) -> DeletionPlan {
+fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> DeletionPlan {
     let granted = next_to_leave(staying).and_then(|(pod, request)| {
         // If the others may be given up, a member goes as soon as its agent finds that they keep the quorum.
         let (proposal, message) = propose_removal(pod, request, may_be_given_up(observed));
@@ -347,11 +339,10 @@ fn request_removal<'a>(observed: &'a Observed, plan: &mut Plan, staying: &[&'a P
 }
 
 /// Deletes the StatefulSet with its pods, then all other objects.
-fn delete_objects<'a>(observed: &'a Observed) -> DeletionPlan {
+fn delete_objects(observed: &Observed) -> DeletionPlan {
     let own = observed.objects.iter().filter(|object| object.belongs_to(&observed.etcd.uid));
-    let (sets, others): (Vec<&'a LiveObject>, Vec<&'a LiveObject>) =
-        own.partition(|object| object.kind == Kind::StatefulSet);
-    let delete = |objects: Vec<&'a LiveObject>, which: &str| {
+    let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
+    let delete = |objects: Vec<&LiveObject>, which: &str| {
         let remaining: Vec<_> =
             objects.into_iter().filter(|object| !object.is_terminating).map(Write::delete).collect();
         if remaining.is_empty() {

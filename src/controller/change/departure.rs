@@ -21,10 +21,8 @@ pub(super) fn propose_removal(pod: &Pod, request: RemovalRequest, gives_up: bool
     let cost = if has_vote(pod) && !pod.is_unlisted() && !gives_up { Cost::Voter } else { Cost::Nothing };
     let message = format!("{} ({}) is asked to leave the cluster", pod.name, request.member);
     let proposal = Proposal::new(Write::RequestRemoval(pod.into(), request), cost, Priority::Departure);
-    (
-        Proposal { preface: "a voter leaves only while all others are healthy: ".to_owned(), ..proposal },
-        message,
-    )
+    let preface = "a voter leaves only while all others are healthy: ".to_owned();
+    (Proposal { preface, ..proposal }, message)
 }
 
 pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
@@ -125,11 +123,8 @@ fn evict(observed: &Observed, draft: &mut Draft, evictions: &[Eviction]) -> Prog
         preface: format!("{} is removed once all others are healthy: ", request.name),
         ..Proposal::new(Write::RequestEviction(pod.into(), request.clone()), Cost::Voter, Priority::Departure)
     };
-    draft.propose(
-        Mechanism::Departure,
-        proposal,
-        format!("{} is asked to remove {} ({})", pod.name, request.name, request.member),
-    )
+    let message = format!("{} is asked to remove {} ({})", pod.name, request.name, request.member);
+    draft.propose(Mechanism::Departure, proposal, message)
 }
 
 /// Why no member can be asked to leave now.

@@ -29,14 +29,11 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
         return GrowthPlan::default();
     };
     // One that is large enough is left alone, whatever its claim requests.
-    let too_small = observed
-        .pods
-        .iter()
-        .filter(|pod| !observed.is_to_leave(pod) && observed.claim_to_replace(&pod.name).is_none())
-        .filter_map(|pod| {
-            let claim = pod.claim.as_ref()?;
-            (claim.capacity()? < wanted).then_some((pod, claim))
-        });
+    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let too_small = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
+        let claim = pod.claim.as_ref()?;
+        (claim.capacity()? < wanted).then_some((pod, claim))
+    });
     // A request that was too large for the storage is corrected, too.
     let (requested, wrong): (Vec<_>, Vec<_>) =
         too_small.partition(|(_, claim)| claim.requested() == Some(wanted));

@@ -29,8 +29,6 @@ pub(super) fn next(observed: &Observed, draft: &mut Draft) -> Progress {
 pub(super) fn propose_stop(observed: &Derived, write: Write) -> Proposal {
     let is_shared = observed.is_joining() || !other_voters(observed).is_empty();
     let cost = if is_shared && !observed.etcd.allows_quorum_loss() { Cost::AllVoters } else { Cost::Nothing };
-    Proposal {
-        preface: "the members keep running: ".to_owned(),
-        ..Proposal::new(write, cost, Priority::Stop)
-    }
+    let preface = "the members keep running: ".to_owned();
+    Proposal { preface, ..Proposal::new(write, cost, Priority::Stop) }
 }

@@ -5,7 +5,6 @@
 use super::snapshot_first::{awaited_snapshot, unreadable_log};
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::Progress;
-use crate::controller::render::image;
 use crate::etcd::Minor;
 use crate::etcd::operation::{Stage, State};
 
@@ -14,7 +13,7 @@ pub(in crate::controller) const DOWNGRADE: &str = "downgrade";
 
 /// Returns the earlier minor that the spec wants, while the pod template has the later one.
 pub(in crate::controller) fn downgrade_target(observed: &Derived) -> Option<Minor> {
-    let before = Minor::of_image(observed.stateful_set().and_then(|set| image(&set.object))?)?;
+    let before = Minor::of_image(observed.present_image()?)?;
     let after = Minor::of_image(observed.wanted_image()?)?;
     // While a voter has the earlier minor, so has the cluster: an update is only taken back.
     let is_there = observed.pods.iter().any(|pod| pod.proves_quorum() && pod.minor() == Some(after));
@@ -31,7 +30,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 
 /// Returns the image that stays until every member has reported that the wanted etcd can read its log, and a full snapshot is taken.
 fn retained(observed: &Derived) -> Option<(&str, Progress)> {
-    let current = observed.stateful_set().and_then(|set| image(&set.object))?;
+    let current = observed.present_image()?;
     let before = Minor::of_image(current)?;
     let after = Minor::of_image(observed.wanted_image()?).filter(|after| *after != before)?;
     let stays = |progress: fn(String) -> Progress, why: String| {

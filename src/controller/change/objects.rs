@@ -30,11 +30,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         plan.lack(Need::Configuration, Some(&problem.message));
     }
     plan.problems.append(&mut problems);
-    let problem = plan
-        .problems
-        .iter()
-        .find(|problem| problem.code.hinders_others())
-        .map(|problem| problem.message.clone());
+    let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
+    let problem = hindering.map(|problem| problem.message.clone());
     plan.is_applied = writes.is_empty() && problem.is_none() && observed.refusal.is_none();
     for write in writes {
         match need_of(observed, &write) {
@@ -45,9 +42,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     // An Etcd that hibernates has used the permission. It must not find it again when it wakes up.
     let is_hibernated =
         observed.target.pods == 0 && observed.succession().is_none() && observed.pods.is_empty();
-    plan.write(
-        (is_hibernated && observed.etcd.allows_quorum_loss()).then_some(Write::ClearQuorumLossPermission),
-    );
+    if is_hibernated && observed.etcd.allows_quorum_loss() {
+        plan.write([Write::ClearQuorumLossPermission]);
+    }
 
     // The ConfigMap also changes by itself, with the members' progress.
     let is_new = observed.etcd.status.observed_generation != Some(observed.etcd.generation);
@@ -125,10 +122,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
     };
     if (present.restores, &present.source_endpoints) != (target.restores, &target.source_endpoints) {
         let as_before = rendered(&present)?;
-        if as_before
-            .iter()
-            .all(|wanted| wanted.kind != Kind::StatefulSet || has_same_pods(&wanted.object, live))
-        {
+        let mut sets = as_before.iter().filter(|wanted| wanted.kind == Kind::StatefulSet);
+        if sets.all(|set| has_same_pods(&set.object, live)) {
             return Ok(as_before);
         }
     }

@@ -8,7 +8,7 @@ use super::operation::has_discarded;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::succession::Succession;
-use crate::controller::observe::{Join, Observed, Pod, clusters};
+use crate::controller::observe::{Join, Observed, clusters};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels};
 use crate::etcd::{FormerCluster, OwnedStatus};
@@ -24,14 +24,11 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
         return cluster_to_record(observed).map(Write::RecordCluster);
     };
     let (kind, name) = (Kind::ConfigMap, ClusterRecord::name(&observed.etcd.name));
-    match (observed.cluster_record(), &observed.record) {
-        (None, _) => Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) }),
-        // Only the status knows this cluster afterwards.
-        (Some(object), Some(Ok(ClusterRecord { cluster }))) if is_former(&observed.etcd, *cluster) => {
-            Some(Write::Delete { kind, name, uid: object.uid.clone() })
-        }
-        (Some(_), _) => None,
-    }
+    let Some(object) = observed.cluster_record() else {
+        return Some(Write::Apply { kind, name, uid: None, object: record_object(&observed.etcd, new) });
+    };
+    // Only the status knows this cluster afterwards.
+    is_former(&observed.etcd, observed.cluster()?).then(|| Write::delete(object))
 }
 
 fn is_former(etcd: &Etcd, cluster: ClusterId) -> bool {
@@ -55,7 +52,7 @@ pub(in crate::controller) fn record_object(etcd: &Etcd, cluster: ClusterId) -> V
 pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedStatus) -> Vec<FormerCluster> {
     let status = &observed.etcd.status;
     let mut all = status.former_clusters.clone();
-    if let Some(Ok(ClusterRecord { cluster })) = observed.record {
+    if let Some(cluster) = observed.cluster() {
         let ends =
             !observed.is_new && observed.succession().and_then(Succession::cluster_to_record).is_some();
         if !ends {
@@ -63,12 +60,8 @@ pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedSt
             all.retain(|former| former.id != cluster.to_string());
         } else if !is_former(&observed.etcd, cluster) {
             let members = u32::try_from(status.members.len()).unwrap_or(u32::MAX);
-            all.push(FormerCluster {
-                id: cluster.to_string(),
-                members,
-                ended_at: format!("{:.0}", observed.now),
-                discarded: false,
-            });
+            let ended_at = format!("{:.0}", observed.now);
+            all.push(FormerCluster { id: cluster.to_string(), members, ended_at, discarded: false });
         }
     }
     for former in &mut all {
@@ -94,8 +87,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
             Join::Waits { .. } => None,
         };
     }
-    let reports = || observed.pods.iter().filter_map(Pod::report);
-    let ids: BTreeSet<ClusterId> = reports().flat_map(clusters).collect();
+    let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
     // Only a cluster with quorum returns a linearizable list.
     let has_quorum = observed.pods.iter().any(|pod| {
         pod.is_voter()

@@ -5,7 +5,6 @@ use super::tls::failed_handshake;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
-use crate::controller::render::image;
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::Minor;
 use crate::member::{Role, Volume};
@@ -17,9 +16,8 @@ pub(super) fn check_replaceable(observed: &Observed) -> Result<(), Progress> {
             "the namespace is being deleted, and no pod can be created in it any more".to_owned(),
         ));
     }
-    let missing = (0..observed.target.pods).find(|ordinal| observed.pod(*ordinal).is_none());
     let terminating = || observed.pods.iter().find(|pod| pod.is_terminating).map(|pod| pod.name.clone());
-    let pod = missing.map(|ordinal| format!("{}-{ordinal}", observed.etcd.name)).or_else(terminating);
+    let pod = observed.missing_pod().map(|ordinal| observed.etcd.pod_name(ordinal)).or_else(terminating);
     pod.map_or(Ok(()), |pod| Err(Progress::Waits(format!("{pod} is being replaced"))))
 }
 
@@ -31,13 +29,12 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(pod) = idle.or_else(|| pods().rfind(|pod| needs_repair(observed, pod))) {
         return Ok(pod);
     }
-    let hazard = || {
-        observed.security.hazard.as_ref().map(|why| format!("a member that restarts wouldn't return: {why}"))
-    };
     if let Some(why) = awaited_snapshot(observed) {
         return Err(Progress::Waits(why));
     }
-    if let Some(why) = image_jumps(observed).or_else(hazard).or_else(|| failed_handshake(observed)) {
+    let hazard = observed.security.hazard.as_ref();
+    let hazard = hazard.map(|why| format!("a member that restarts wouldn't return: {why}"));
+    if let Some(why) = image_jumps(observed).or(hazard).or_else(|| failed_handshake(observed)) {
         return Err(Progress::Stalled(why));
     }
     let next = pods()
@@ -60,7 +57,7 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
 /// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.
 pub(super) fn is_down(observed: &Derived, pod: &Pod) -> bool {
     // A pod that is as the spec wants it, and isn't ready, may show that the spec is wrong.
-    let is_unready = |pod: &Pod| Some(pod.revision.as_str()) == observed.revision() && !pod.is_ready;
+    let is_unready = |pod: &Pod| observed.is_current(pod) && !pod.is_ready;
     let spec_may_be_wrong = || observed.pods.iter().any(is_unready);
     !pod.is_running
         || pod.runs_no_etcd() && !spec_may_be_wrong() && image_jumps(observed).is_none()
@@ -73,7 +70,7 @@ fn may_restore_quorum(observed: &Derived, pod: &Pod) -> bool {
     let is_waiting = |pod: &Pod| !pod.is_ready && pod.wait_reason().is_some();
     let mut current =
         observed.pods.iter().filter(|other| other.outdated.is_none() && !observed.is_stranded(other));
-    let minor = observed.stateful_set().and_then(|set| Minor::of_image(image(&set.object)?));
+    let minor = observed.present_image().and_then(Minor::of_image);
     let has_data = pod.report().is_some_and(|report| matches!(report.volume, Volume::Data { .. }));
     pod.outdated.is_some()
         && is_waiting(pod)

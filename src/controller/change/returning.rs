@@ -20,7 +20,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 /// Says how far a member is that hasn't returned.
 pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
     let Some(pod) = observed.pod(ordinal) else {
-        let name = format!("{}-{ordinal}", observed.etcd.name);
+        let name = observed.etcd.pod_name(ordinal);
         return Some(match observed.check_successor(&name) {
             Ok(()) => Progress::Working(format!(
                 "{} of {} pods exist as the spec wants them",

@@ -9,8 +9,7 @@ use crate::controller::render::Target;
 use crate::member::MemberId;
 
 pub(super) fn shape(observed: &mut Derived) {
-    let is_held = observed.succession().and_then(|succession| succession.pods(&observed.etcd)).is_some();
-    if observed.target.members > 0 && !is_held {
+    if observed.target.members > 0 && observed.held_pods().is_none() {
         observed.target.pods = needed_pods(observed);
     }
     // Until the cluster is recorded, its quorum may need every member that has begun it.

@@ -1,78 +1,60 @@
 //! The full snapshot that is taken before a hibernation, and before another minor of etcd. The change waits for it for a limited
 //! time, and not at all if the members can't take it.
 
-use serde_json::Value;
-
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::ops_task::{OpsTask, snapshot_time};
 use crate::controller::plan::{Plan, Progress, Write};
 use crate::controller::problem::ProblemCode;
-use crate::controller::render::{Destination, image};
+use crate::controller::render::Destination;
 use crate::etcd::Minor;
 use crate::member::Volume;
 
 /// A full snapshot that is taken before a change.
-#[derive(Clone, Debug, PartialEq, Eq)]
 struct SnapshotFirst {
     /// Name of its `EtcdOpsTask`.
     task: String,
     /// Whether the task exists.
     is_requested: bool,
-    /// Whether the change waits for it. It doesn't if the task can't be created.
-    is_awaited: bool,
-    change: Change,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change {
-    /// No member runs any more.
-    Hibernation,
-    /// The members run this minor of etcd.
-    Update(Minor),
+    /// Says that the change waits for it. It doesn't if the task can't be created.
+    wait: Option<String>,
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let Some(first) = SnapshotFirst::of(observed) else { return Progress::Done };
-    plan.write((!first.is_requested).then(|| Write::CreateOpsTask(first.task.clone())));
-    first.why().map_or(Progress::Done, Progress::Waits)
+    plan.write((!first.is_requested).then_some(Write::CreateOpsTask(first.task)));
+    first.wait.map_or(Progress::Done, Progress::Waits)
 }
 
 /// Says for which snapshot a change waits.
 pub(super) fn awaited_snapshot(observed: &Derived) -> Option<String> {
-    SnapshotFirst::of(observed)?.why()
+    SnapshotFirst::of(observed)?.wait
 }
 
 impl SnapshotFirst {
     /// Returns the snapshot to take before the change that the spec asks for.
     fn of(observed: &Derived) -> Option<Self> {
         let (etcd, tasks) = (&observed.etcd, observed.tasks.as_ref()?);
-        let is_held = observed.succession().and_then(|succession| succession.pods(etcd)).is_some();
-        if etcd.is_terminating || is_held || !matches!(Destination::of(etcd), Destination::Store(..)) {
+        let has_store = matches!(Destination::of(etcd), Destination::Store(..));
+        if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
             return None;
         }
-        let change = Change::of(observed, &observed.stateful_set()?.object)?;
-        let name = match change {
-            Change::Hibernation => "hibernation".to_owned(),
-            Change::Update(minor) => format!("etcd-{minor}"),
+        let (occasion, what) = if etcd.spec.replicas == 0 {
+            is_hibernating(observed)
+                .then(|| ("before-hibernation".to_owned(), "the hibernation".to_owned()))?
+        } else {
+            let minor = next_minor(observed)?;
+            (format!("before-etcd-{minor}"), format!("the update to etcd {minor}"))
         };
-        let task = snapshot_task(etcd, &format!("before-{name}"));
+        let task = snapshot_task(etcd, &occasion);
         let (is_requested, is_awaited) = match tasks.iter().find(|known| known.name == task) {
             Some(known) if !known.is_active() || is_late(observed, known) => return None,
             Some(_) => (true, true),
             None if !observed.pods.iter().any(Pod::can_take_snapshot) => return None,
             None => (false, observed.failure(ProblemCode::CreateOpsTask).is_none()),
         };
-        Some(Self { task, is_requested, is_awaited, change })
-    }
-
-    /// Says what a change waits for.
-    fn why(&self) -> Option<String> {
-        let what = match self.change {
-            Change::Hibernation => "the hibernation".to_owned(),
-            Change::Update(minor) => format!("the update to etcd {minor}"),
-        };
-        self.is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {}", self.task))
+        let wait = is_awaited.then(|| format!("a full snapshot is taken before {what}: EtcdOpsTask {task}"));
+        Some(Self { task, is_requested, wait })
     }
 }
 
@@ -91,18 +73,19 @@ fn is_late(observed: &Derived, task: &OpsTask) -> bool {
     u64::try_from(passed).is_ok_and(|passed| passed > snapshot_time(&observed.etcd))
 }
 
-impl Change {
-    fn of(observed: &Derived, set: &Value) -> Option<Self> {
-        if observed.etcd.spec.replicas == 0 {
-            let last = observed.pods_to_stop()? - 1;
-            // Members that are about to leave would be wanted again.
-            return observed.config()?.wants(last).then_some(Self::Hibernation);
-        }
-        let before = Minor::of_image(image(set)?)?;
-        let after = Minor::of_image(observed.wanted_image()?)?;
-        // The image stays until every log can be read, which may take days.
-        (before != after && unreadable_log(observed, before, after).is_none()).then_some(Self::Update(after))
-    }
+/// Whether the pods of the StatefulSet are to stop.
+fn is_hibernating(observed: &Derived) -> bool {
+    let Some(pods) = observed.stateful_set().and_then(|_| observed.pods_to_stop()) else { return false };
+    // Members that are about to leave would be wanted again.
+    observed.config().is_some_and(|config| config.wants(pods - 1))
+}
+
+/// Returns the other minor of etcd that the members are about to run.
+fn next_minor(observed: &Derived) -> Option<Minor> {
+    let before = Minor::of_image(observed.present_image()?)?;
+    let after = Minor::of_image(observed.wanted_image()?)?;
+    // The image stays until every log can be read, which may take days.
+    (before != after && unreadable_log(observed, before, after).is_none()).then_some(after)
 }
 
 /// Names a member whose log etcd of the minor `after` can't read, or may not be able to read.
@@ -117,7 +100,7 @@ pub(super) fn unreadable_log(observed: &Derived, before: Minor, after: Minor) ->
         );
     }
     (0..observed.target.pods).find_map(|ordinal| {
-        let name = format!("{}-{ordinal}", observed.etcd.name);
+        let name = observed.etcd.pod_name(ordinal);
         match observed.pod(ordinal).and_then(Pod::report) {
             // A member that joins again begins with a log that the others can read.
             Some(report) if report.volume == Volume::Empty || report.holds_v2 == Some(false) => None,

@@ -9,11 +9,11 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
+use crate::controller::render::config;
 use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH, Side};
-use crate::controller::render::{config, current_revision};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::desired::{Certificates, Port};
-use crate::member::{Authentication, ClusterId, Config, Scheme};
+use crate::member::{Authentication, Config, Scheme};
 
 /// How the condition `Supported` names a reference that an earlier release has ignored. Those releases stored it nowhere else.
 pub(in crate::controller) const DORMANT: &str = "spec.etcd.authSecretRef: ";
@@ -37,7 +37,7 @@ pub(super) fn next(observed: &Observed) -> Progress {
 }
 
 /// Whether a restart gives a member other TLS settings, or other CAs.
-pub(super) fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
+fn has_former_tls(observed: &Derived, pod: &Pod) -> bool {
     observed.differs_in(pod, SECURITY_HASH) || pod.report().is_some_and(|report| report.ca_changed)
 }
 
@@ -97,11 +97,8 @@ impl Switch<'_> {
             let works = || self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
             return secrets.rejected_by_bindings(wanted).filter(|_| works()).map_or(Ok(()), Err);
         }
-        let differs = present
-            .certificates
-            .as_ref()
-            .zip(wanted.certificates.as_ref())
-            .is_some_and(|(one, other)| one != other);
+        let both = present.certificates.as_ref().zip(wanted.certificates.as_ref());
+        let differs = both.is_some_and(|(one, other)| one != other);
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
         if self.port != Port::Peers || !differs || present.shared_scheme() == Scheme::Http || is_broken() {
             return Ok(());
@@ -118,9 +115,9 @@ impl Switch<'_> {
 
     /// Whether members are being registered with the present peer URLs, by a permit or a join.
     fn is_forming(&self) -> bool {
-        let Derived { record, target, .. } = self.observed;
-        let has_begun = self.observed.etcd.status.bootstrap_attempt.is_some() || self.observed.is_joining();
-        target.frozen.is_some() && !matches!(record, Some(Ok(_))) && has_begun
+        let observed = self.observed;
+        let has_begun = observed.etcd.status.bootstrap_attempt.is_some() || observed.is_joining();
+        observed.target.frozen.is_some() && observed.cluster().is_none() && has_begun
     }
 }
 
@@ -128,11 +125,9 @@ impl Security {
     fn of(observed: &Derived) -> Self {
         let (etcd, stored) =
             (&observed.etcd, observed.target.frozen.as_ref().map(|frozen| &frozen.protection));
+        let supported = etcd.status.condition("Supported");
         let was_dormant = stored.is_some_and(|stored| stored.is_dormant)
-            || etcd
-                .status
-                .condition("Supported")
-                .is_some_and(|condition| condition.message.contains(DORMANT));
+            || supported.is_some_and(|condition| condition.message.contains(DORMANT));
         let is_dormant = was_dormant
             && etcd.spec.security.authentication.is_none()
             && etcd.spec.etcd.auth_secret_ref.is_some();
@@ -150,20 +145,13 @@ impl Security {
         let secrets = Secrets::of(observed).zip(config.as_ref());
         [security.next.peers, security.next.clients] =
             Port::ALL.map(|port| security.next_side(&Switch { observed, port, secrets, was_rolled_out }));
-        security.next_credentials(
-            observed,
-            Secrets::of(observed),
-            observed.record.iter().flatten().next().map(|record| record.cluster),
-        );
+        security.next_credentials(observed);
         // Other Secrets in the spec put an end to it.
         let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
         let mut same = observed.pods.iter().filter(|pod| is_same && !observed.differs_in(pod, SECURITY_HASH));
         let rejected = same.find_map(|pod| {
-            Some(format!(
-                "{} keeps its former certificates: {}",
-                pod.name,
-                pod.security()?.rejected.as_ref()?
-            ))
+            let why = pod.security()?.rejected.as_ref()?;
+            Some(format!("{} keeps its former certificates: {why}", pod.name))
         });
         security.hazard = security.hazard.take().or(rejected);
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
@@ -255,15 +243,9 @@ impl Security {
         }
     }
 
-    fn next_credentials(
-        &mut self,
-        observed: &Derived,
-        secrets: Option<Secrets<'_>>,
-        cluster: Option<ClusterId>,
-    ) {
-        let key = secrets
-            .ok_or_else(|| "the Secrets can't be read".to_owned())
-            .and_then(Secrets::revision_of_token_key);
+    fn next_credentials(&mut self, observed: &Derived) {
+        let secrets = Secrets::of(observed).ok_or_else(|| "the Secrets can't be read".to_owned());
+        let key = secrets.clone().and_then(Secrets::revision_of_token_key);
         let Some(Credentials { root, .. }) = self.wanted.authentication.clone() else {
             // Agents need the key until authentication is known to be disabled.
             let status = &observed.etcd.status;
@@ -277,9 +259,8 @@ impl Security {
         if let Ok(revision) = &key {
             self.next.authentication = Some(Credentials { root: root.clone(), revision: revision.clone() });
         }
-        let passwords = key.and_then(|_| {
-            secrets.map_or_else(|| Ok(String::new()), |secrets| secrets.revision_of_passwords(&root))
-        });
+        let passwords = key.and(secrets).and_then(|secrets| secrets.revision_of_passwords(&root));
+        let cluster = observed.cluster();
         self.passwords =
             passwords.map(|passwords| cluster.map(|cluster| format!("{cluster}/{passwords}"))).transpose();
     }
@@ -290,14 +271,11 @@ fn is_rolled_out(observed: &Derived, protection: &Protection) -> bool {
     let Some(set) = observed.stateful_set().map(|set| &set.object) else { return false };
     let hash =
         set.pointer("/spec/template/metadata/annotations").and_then(|all| all.get(SECURITY_HASH)?.as_str());
-    let is_current = |pod: &Pod| {
-        Some(pod.revision.as_str()) == current_revision(set) && pod.proves_quorum() && !pod.is_terminating
-    };
-    let replicas = observed.target.pods;
+    let is_back = |pod: &Pod| observed.is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
     hash == protection.hash().as_deref()
-        && replicas > 0
-        && (0..replicas).all(|ordinal| observed.pod(ordinal).is_some())
-        && observed.pods.iter().all(is_current)
+        && observed.target.pods > 0
+        && observed.missing_pod().is_none()
+        && observed.pods.iter().all(is_back)
 }
 
 /// Returns `Denied` if a voter reports it, and otherwise what all agree on. Members notice a change one after the other.

@@ -43,9 +43,8 @@ pub(super) fn shape(observed: &Derived, all: &mut Vec<Rendered>) -> Option<Upgra
     let upgrade = upgrade(observed, all);
     if awaits_turn(upgrade.as_ref()) && has_former_agent(observed) {
         keep_template(observed, all, |kept, rendered| {
-            for container in
-                kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut).into_iter().flatten()
-            {
+            let containers = kept.pointer_mut("/spec/containers").and_then(Value::as_array_mut);
+            for container in containers.into_iter().flatten() {
                 let mut wanted = items_of(at(rendered, "spec.containers")).iter();
                 if let Some(wanted) = wanted.find(|wanted| wanted["name"] == container["name"]) {
                     container["resources"] = wanted["resources"].clone();
@@ -63,10 +62,8 @@ pub(super) fn awaits_turn(upgrade: Option<&Upgrade>) -> bool {
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.status.upgrade.clone_from(&observed.upgrade);
-    let stall = [Mechanism::Template, Mechanism::Rollout]
-        .into_iter()
-        .map(|mechanism| plan.progress(mechanism))
-        .find(|it| it.is_stalled());
+    let restarts = [Mechanism::Template, Mechanism::Rollout].map(|mechanism| plan.progress(mechanism));
+    let stall = restarts.into_iter().find(|progress| progress.is_stalled());
     let stall =
         stall.and_then(Progress::message).filter(|_| Safeguard::ReturnTurn.is_on()).map(str::to_owned);
     let Some(upgrade) = &mut plan.status.upgrade else { return Progress::Done };
@@ -97,13 +94,10 @@ fn upgrade(observed: &Derived, rendered: &[Rendered]) -> Option<Upgrade> {
         return before.cloned();
     };
     let is_pending = has_former_agent(observed);
-    let is_current = |pod: &Pod| Some(pod.revision.as_str()) == observed.revision();
-    let is_back = |ordinal: &u32| {
-        observed
-            .pod(*ordinal)
-            .is_some_and(|pod| is_current(pod) && pod.proves_quorum() && !pod.is_terminating)
-    };
-    let mut left = (0..observed.target.pods).filter(|ordinal| !is_back(ordinal)).peekable();
+    let is_current = |pod: &Pod| observed.is_current(pod);
+    let is_back = |pod: &Pod| is_current(pod) && pod.proves_quorum() && !pod.is_terminating;
+    let mut left =
+        (0..observed.target.pods).filter(|ordinal| !observed.pod(*ordinal).is_some_and(is_back)).peekable();
     if observed.target.pods == 0
         || etcd.is_terminating
         || !is_pending && (before.is_none() || left.peek().is_none())
@@ -174,7 +168,7 @@ fn needs_restart(observed: &Derived) -> bool {
         pod.report().is_some_and(|report| report.ca_changed)
             || pod.claim.as_ref().is_some_and(|claim| claim.needs_another_pod(pod.created, observed.now))
     };
-    let mut active = observed.etcd.status.operations.iter().filter(|operation| operation.is_active());
+    let mut active = observed.etcd.status.active_operations();
     observed.pods.iter().any(needs_one)
         || active.any(|operation| !WITHOUT_RESTART.contains(&operation.kind.as_str()))
 }

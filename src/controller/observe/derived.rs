@@ -14,7 +14,7 @@ use crate::controller::render::{
 };
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
-use crate::member::{ClusterRecord, Config, MemberId, Starts, Volume};
+use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
 
 /// The inputs, which it dereferences to, with what is derived from them, and the target that the mechanisms shape.
 #[derive(Clone, Debug)]
@@ -61,6 +61,16 @@ impl Derived {
         self.inputs.etcd
     }
 
+    /// Returns the recorded cluster, if its record can be read.
+    pub(in crate::controller) fn cluster(&self) -> Option<ClusterId> {
+        Some(self.record.as_ref()?.as_ref().ok()?.cluster)
+    }
+
+    /// Returns the ordinal of the first pod that is needed and doesn't exist.
+    pub(in crate::controller) fn missing_pod(&self) -> Option<u32> {
+        (0..self.target.pods).find(|ordinal| self.pod(*ordinal).is_none())
+    }
+
     /// Whether no member runs, because `spec.replicas` is 0.
     pub(in crate::controller) fn is_hibernated(&self) -> bool {
         self.etcd.spec.replicas == 0 && self.target.pods == 0
@@ -90,7 +100,7 @@ impl Derived {
     /// Returns the id by which the cluster lists a member although its pod reports none: the pod may have just got another
     /// volume. The id is the last that any pod of this name reported.
     pub(in crate::controller) fn listed_id(&self, ordinal: u32) -> Option<MemberId> {
-        let (name, pod) = (self.etcd.member(ordinal), format!("{}-{ordinal}", self.etcd.name));
+        let (name, pod) = (self.etcd.member(ordinal), self.etcd.pod_name(ordinal));
         if self.pod(ordinal).and_then(Pod::report).is_some_and(|report| report.id.is_some() || report.left) {
             return None;
         }
@@ -157,9 +167,7 @@ fn shows_members(inputs: &Inputs) -> bool {
 fn frozen(inputs: &Inputs, are_registered: bool) -> Result<Option<Frozen>, String> {
     let name = Config::name(&inputs.etcd.name);
     let set = inputs.stateful_set().map(|set| &set.object);
-    let config = inputs
-        .object(Kind::ConfigMap, &name)
-        .filter(|config| are_registered && config.belongs_to(&inputs.etcd.uid));
+    let config = inputs.own_object(Kind::ConfigMap, &name).filter(|_| are_registered);
     let read = |config: &LiveObject| {
         let starts = config.object.get("data").and_then(|data| data.get(Starts::KEY)?.as_str());
         crate::member::format::refuse_later(starts.unwrap_or_default())?;
@@ -175,8 +183,7 @@ fn frozen(inputs: &Inputs, are_registered: bool) -> Result<Option<Frozen>, Strin
 
 /// Merges the starts that the configuration holds with those that are reported now.
 fn starts(inputs: &Inputs) -> Starts {
-    let config = inputs.object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
-    let config = config.filter(|config| config.belongs_to(&inputs.etcd.uid));
+    let config = inputs.own_object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
     let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
     let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
     let reported = inputs.pods.iter().filter_map(|pod| Some((&pod.name, pod.report()?.seen()?)));

@@ -18,11 +18,11 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{Installation, annotation, current_revision};
+use crate::controller::render::{Installation, annotation, current_revision, image};
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
-use crate::member::{ClusterRecord, Config, MemberId, SeenStarts};
+use crate::member::{ClusterRecord, Config, MemberId, Report, SeenStarts};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
@@ -110,6 +110,16 @@ impl Inputs {
         current_revision(&self.stateful_set()?.object)
     }
 
+    /// Whether a pod is of that revision.
+    pub(in crate::controller) fn is_current(&self, pod: &Pod) -> bool {
+        Some(pod.revision.as_str()) == self.revision()
+    }
+
+    /// Returns the image of etcd that the StatefulSet has now.
+    pub(in crate::controller) fn present_image(&self) -> Option<&str> {
+        image(&self.stateful_set()?.object)
+    }
+
     /// Whether a pod has another hash in this annotation than the template.
     pub(in crate::controller) fn differs_in(&self, pod: &Pod, hash: &str) -> bool {
         pod.outdated
@@ -146,15 +156,21 @@ impl Inputs {
 
     /// Whether a member reports this alarm.
     pub(in crate::controller) fn has_alarm(&self, kind: &str) -> bool {
-        self.pods
-            .iter()
-            .filter_map(Pod::report)
-            .flat_map(|report| &report.alarms)
-            .any(|alarm| alarm.kind == kind)
+        self.reports().flat_map(|report| &report.alarms).any(|alarm| alarm.kind == kind)
+    }
+
+    /// Lists the reports that count.
+    pub(in crate::controller) fn reports(&self) -> impl Iterator<Item = &Report> {
+        self.pods.iter().filter_map(Pod::report)
     }
 
     pub(in crate::controller) fn succession(&self) -> Option<Succession<'_>> {
         Succession::of(&self.etcd)
+    }
+
+    /// Returns how many pods a succession needs, if it decides that.
+    pub(in crate::controller) fn held_pods(&self) -> Option<u32> {
+        self.succession()?.pods(&self.etcd)
     }
 
     /// Finds a member's pod by the member's name.
@@ -170,6 +186,11 @@ impl Inputs {
     /// Finds an object of any owner.
     pub(in crate::controller) fn object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
         self.objects.iter().find(|object| object.kind == kind && object.name == name)
+    }
+
+    /// Finds an object that was created for this Etcd.
+    pub(in crate::controller) fn own_object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
+        self.object(kind, name).filter(|object| object.belongs_to(&self.etcd.uid))
     }
 
     /// Returns the members' present configuration, if it can be read.
@@ -190,13 +211,12 @@ impl Inputs {
 
     /// Finds the Etcd's own StatefulSet.
     pub(in crate::controller) fn stateful_set(&self) -> Option<&LiveObject> {
-        self.object(Kind::StatefulSet, &self.etcd.name).filter(|set| set.belongs_to(&self.etcd.uid))
+        self.own_object(Kind::StatefulSet, &self.etcd.name)
     }
 
     /// Returns how many pods are kept, although `spec.replicas` is 0 and no operation needs them.
     pub(in crate::controller) fn pods_to_stop(&self) -> Option<u32> {
-        let is_held = self.succession().and_then(|succession| succession.pods(&self.etcd)).is_some();
-        if self.etcd.spec.replicas > 0 || is_held {
+        if self.etcd.spec.replicas > 0 || self.held_pods().is_some() {
             return None;
         }
         // While the StatefulSet is renewed, its pods run without it.

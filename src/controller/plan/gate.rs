@@ -36,8 +36,7 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 
 /// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
-    let budget = inputs.object(Kind::PodDisruptionBudget, &inputs.etcd.name);
-    budget.filter(|budget| budget.belongs_to(&inputs.etcd.uid)).map(|budget| Hold::of(&budget.object))
+    Some(Hold::of(&inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?.object))
 }
 
 /// Checks that the voters of others are a quorum without this Etcd's.
@@ -85,11 +84,8 @@ impl<'g> Gate<'g> {
         let mut absences = absences(observed);
         let has_request = absences.iter().any(|absence| absence.cause == Cause::Request);
         absences.extend(absences_elsewhere(observed));
-        let own = observed
-            .pods
-            .iter()
-            .filter(|pod| pod.awaits_alarm())
-            .map(|pod| observed.etcd.member(pod.ordinal));
+        let waiting = observed.pods.iter().filter(|pod| pod.awaits_alarm());
+        let own = waiting.map(|pod| observed.etcd.member(pod.ordinal));
         let others = observed.related_etcds.iter().flat_map(|related| related.await_alarm.clone());
         Self { observed, unmet, absences, has_request, await_alarm: own.chain(others).collect() }
     }
@@ -132,12 +128,8 @@ impl<'g> Gate<'g> {
                 *answer = other.or_else(|| wait.clone()).map_or(Ok(()), Err);
             }
         }
-        Verdict {
-            answers,
-            budget,
-            holds_evictions: hold.is_some_and(|hold| hold != Hold::None),
-            may_delete_pod,
-        }
+        let holds_evictions = hold.is_some_and(|hold| hold != Hold::None);
+        Verdict { answers, budget, holds_evictions, may_delete_pod }
     }
 
     fn unmet(&self, proposal: &Proposal) -> Option<Progress> {
@@ -166,15 +158,16 @@ impl<'g> Gate<'g> {
         is_changing: bool,
         unrendered: Option<&Problem>,
     ) -> Option<Progress> {
+        if !proposal.cost.takes_votes() {
+            return None;
+        }
+        if !is_changing {
+            let etcd = self.open_neighbour()?;
+            let why = format!("the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet");
+            return Some(Progress::Waits(why));
+        }
         let error = self.observed.failure(ProblemCode::Sync(Kind::PodDisruptionBudget));
-        let error = error.or_else(|| Some(&unrendered?.message));
-        match error {
-            _ if !proposal.cost.takes_votes() => None,
-            _ if !is_changing => self.open_neighbour().map(|etcd| {
-                Progress::Waits(format!(
-                    "the Etcd {etcd}, of the same cluster, doesn't hold evictions back yet"
-                ))
-            }),
+        match error.or_else(|| Some(&unrendered?.message)) {
             None => Some(Progress::Waits("node drains are being paused".to_owned())),
             Some(_) if proposal.priority == Priority::Succession => None,
             Some(error) => Some(Progress::Stalled(format!("evictions can't be held back: {error}"))),

@@ -90,11 +90,10 @@ impl Plan {
 
     /// Adds writes that disrupt nothing.
     pub(super) fn write(&mut self, writes: impl IntoIterator<Item = Write>) {
-        self.writes.extend(
-            writes
-                .into_iter()
-                .inspect(|write| debug_assert!(write.at_gate().is_none(), "{write:?} bypasses the gate")),
-        );
+        for write in writes {
+            debug_assert!(write.at_gate().is_none(), "{write:?} bypasses the gate");
+            self.writes.push(write);
+        }
     }
 
     /// Adds writes that others may have to wait for.

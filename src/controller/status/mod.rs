@@ -102,9 +102,8 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
 
     let set = observed.stateful_set();
     status.replicas = Some(set.and_then(|set| set.replicas()?.try_into().ok()).unwrap_or_default());
-    status.current_replicas = Some(count(
-        observed.pods.iter().filter(|pod| Some(pod.revision.as_str()) == observed.revision()).count(),
-    ));
+    status.current_replicas =
+        Some(count(observed.pods.iter().filter(|pod| observed.is_current(pod)).count()));
     status.ready_replicas = Some(count(observed.pods.iter().filter(|pod| pod.is_ready).count()));
     status.selector = Some(selector(&etcd.name));
     status.etcd = set.map(|_| CrossVersionRef {

@@ -77,11 +77,8 @@ impl Resource {
         let containers =
             observed.whole_pods().into_iter().flat_map(|pod| items_of(at(pod, "spec.containers")));
         let of_etcd = containers.filter(|container| container["name"] == CONTAINER);
-        of_etcd
-            .filter_map(|container| {
-                self.amount(at(container, "resources").get(kind)?.get(self.name)?.as_str()?)
-            })
-            .min()
+        let amounts = of_etcd.filter_map(|etcd| at(etcd, "resources").get(kind)?.get(self.name)?.as_str());
+        amounts.filter_map(|amount| self.amount(amount)).min()
     }
 
     /// Returns the highest request that the namespace allows for all members, and what sets that bound.
@@ -89,29 +86,22 @@ impl Resource {
         let (pods, name) = (observed.whole_pods(), format!("requests.{}", self.name));
         let present = self.in_pods(observed, "requests")?;
         let of_pod = pods.iter().map(|pod| Demand::of(pod).get(&name)).min()?;
-        let quotas = rooms(&observed.quotas, observed.template()?, &pods)
-            .into_iter()
-            .filter(|room| room.resource == name);
-        let quotas = quotas.map(|room| {
+        let rooms = rooms(&observed.quotas, observed.template()?, &pods);
+        let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
             let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();
             (most / self.step * self.step, format!("the ResourceQuota {}", room.quota))
         });
-        quotas
-            .chain(self.in_pods(observed, "limits").map(|limit| (limit, "the limit of the pods".to_owned())))
-            .min()
+        let limit = self.in_pods(observed, "limits").map(|limit| (limit, "the limit of the pods".to_owned()));
+        quotas.chain(limit).min()
     }
 }
 
 /// Says why no pod can be created with the requests that are in force. They then go back to those of the running pods.
 fn refusal(observed: &Observed) -> Option<String> {
     // A quota still counts a pod for a moment after it is gone.
-    let missing = (0..observed.target.pods)
-        .find(|ordinal| observed.pod(*ordinal).is_none() && observed.etcd.status.is_true("Stalled"));
-    observed
-        .refusal
-        .clone()
-        .or_else(|| observed.check_successor(&format!("{}-{}", observed.etcd.name, missing?)).err())
+    let missing = observed.missing_pod().filter(|_| observed.etcd.status.is_true("Stalled"));
+    observed.refusal.clone().or_else(|| observed.check_successor(&observed.etcd.pod_name(missing?)).err())
 }
 
 pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> {
@@ -145,15 +135,14 @@ pub(super) fn scale(observed: &Observed, status: &mut Autoscaled) -> Vec<Limit> 
         let rounded =
             |amount: u64| amount.div_ceil(resource.step).saturating_mul(resource.step).clamp(least, most);
         let (ceiling, bound) = resource.ceiling(observed).unwrap_or((u64::MAX, String::new()));
-        let next = match () {
-            () if refusal.is_some() => {
-                resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
-            }
-            () if exceeds(HIGH) && may_rise => rounded(used.saturating_mul(3) / 2).min(ceiling.max(request)),
-            () if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR) => {
-                rounded(request / 2).min(request)
-            }
-            () => request,
+        let next = if refusal.is_some() {
+            resource.in_pods(observed, "requests").unwrap_or(written).clamp(least, most)
+        } else if exceeds(HIGH) && may_rise {
+            rounded(used.saturating_mul(3) / 2).min(ceiling.max(request))
+        } else if may_fall && is_known && !is_within(busy_at.as_ref(), DAY + HOUR) {
+            rounded(request / 2).min(request)
+        } else {
+            request
         };
         *scaled = Some((resource.write)(next));
         if next != request {

@@ -8,7 +8,6 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Amount;
 
 use crate::controller::observe::{Derived, Observed};
 use crate::controller::plan::{Plan, Progress};
-use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::default_resources;
 use crate::etcd::{Autoscaled, IntOrText, Text};
@@ -19,12 +18,8 @@ pub(super) use storage::wants_defragmentation;
 /// Lays the stored result over the spec. Nothing is written back, so the spec never differs from a manifest in Git.
 pub(super) fn shape(observed: &mut Derived) {
     let scales_compute = observed.etcd.spec.autoscaling.compute.is_some();
-    if let Some(scaled) = observed.etcd.status.autoscaling.clone() {
-        put_in_force(&scaled, scales_compute, &mut observed.target);
-    }
-}
-
-fn put_in_force(scaled: &Autoscaled, scales_compute: bool, target: &mut Target) {
+    let Some(scaled) = observed.etcd.status.autoscaling.clone() else { return };
+    let target = &mut observed.target;
     for (written, scaled) in
         [(&mut target.quota, &scaled.quota), (&mut target.storage_capacity, &scaled.storage_capacity)]
     {
@@ -40,10 +35,8 @@ fn put_in_force(scaled: &Autoscaled, scales_compute: bool, target: &mut Target) 
         // The limit may just have been lowered, and a pod with a higher request is rejected.
         let limit = resources.limits.as_ref().and_then(|limits| limits.get(name));
         let request = limit.filter(|limit| Quantity::read(&limit.0) < Quantity::read(scaled)).cloned();
-        resources
-            .requests
-            .get_or_insert_default()
-            .insert(name.to_owned(), request.unwrap_or_else(|| Amount(scaled.clone())));
+        let request = request.unwrap_or_else(|| Amount(scaled.clone()));
+        resources.requests.get_or_insert_default().insert(name.to_owned(), request);
     }
 }
 

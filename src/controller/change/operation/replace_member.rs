@@ -209,8 +209,7 @@ impl ReplaceMember {
             replaces: own.filter(|pod| gets_volume && pod.is_ready).map(|pod| pod.name.clone()),
             ..Proposal::new(write, if is_dead { Cost::Turn } else { Cost::Voter }, Priority::Operation)
         };
-        let claim =
-            observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name)).filter(|_| self.delete_volume);
+        let claim = observed.claims.get(&observed.etcd.pod_name(ordinal)).filter(|_| self.delete_volume);
         if self.delete_volume && claim.is_none() {
             return Next::Waits(why_no_voter(observed, name));
         }

@@ -194,7 +194,7 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {
         return Next::Waits("the spare member leaves: see the condition ScaleOperationComplete".to_owned());
     }
-    let left = observed.claims.get(&format!("{}-{ordinal}", observed.etcd.name));
+    let left = observed.claims.get(&observed.etcd.pod_name(ordinal));
     left.filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()).map_or_else(done, |claim| {
         let stage = Entry::new(
             Stage::Retire,

@@ -45,7 +45,7 @@ pub(super) fn requested(observed: &Observed, tasks: Option<&[OpsTask]>) -> Vec<R
         tasks.into_iter().flatten().filter(|task| task.is_active()).map(of_task).collect();
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
-        if matches!(observed.record, Some(Ok(_))) {
+        if observed.cluster().is_some() {
             all.extend(scheduled(observed).into_iter().chain(full(observed)).chain(authentication(observed)));
             all.extend(changes_of_spec(observed).chain(before_source_stop(observed)));
         }
@@ -110,7 +110,7 @@ fn is_due(observed: &Observed, requested: &Requested) -> bool {
         let is_older = |created: Option<Timestamp>| created.is_some_and(|created| created < requested.time);
         return !age.is_negative() && observed.pods.iter().any(|pod| is_older(pod.created));
     }
-    (SignedDuration::ZERO..RECENT).contains(&age) && matches!(observed.record, Some(Ok(_)))
+    (SignedDuration::ZERO..RECENT).contains(&age) && observed.cluster().is_some()
 }
 
 fn scheduled(observed: &Observed) -> Option<Requested> {

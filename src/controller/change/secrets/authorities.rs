@@ -15,10 +15,8 @@ pub(super) const TYPE: &str = "etcd-warden.dev/ca";
 /// Parses a lifetime. One that admission would reject counts as the shortest.
 pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
     const LONGEST: Duration = Duration::from_hours(100 * 8760);
-    Duration::from_secs(
-        checks::Duration::read_with_days(text).and_then(checks::Duration::seconds).unwrap_or_default(),
-    )
-    .clamp(Duration::from_mins(least_minutes), LONGEST)
+    let seconds = checks::Duration::read_with_days(text).and_then(checks::Duration::seconds);
+    Duration::from_secs(seconds.unwrap_or_default()).clamp(Duration::from_mins(least_minutes), LONGEST)
 }
 
 impl Planner<'_> {

@@ -33,10 +33,8 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
             (0..pods.max(MEMBERS)).map(|ordinal| format!("{name}-{ordinal}.{name}-peer.{namespace}.svc"));
         let further = etcd.spec.etcd.additional_advertise_peer_urls.iter().flat_map(|entry| &entry.urls);
         let further = further.map(|url| MemberUrl::read(url).host().trim_matches(['[', ']']).to_owned());
-        return vec![(
-            Holder::Peer.as_ref().to_owned(),
-            subject("etcd-warden-peer", own.chain(further).map(canonical).collect()),
-        )];
+        let hosts = own.chain(further).map(canonical).collect();
+        return vec![(Holder::Peer.as_ref().to_owned(), subject("etcd-warden-peer", hosts))];
     }
     let services =
         [format!("{name}-client"), format!("*.{name}-peer"), format!("*.{}", members_service(name))];
@@ -55,17 +53,13 @@ fn subjects(etcd: &Etcd, pods: u32, port: Port, tls: &OwnedIssuedTls) -> Vec<(St
         (Holder::Server.as_ref().to_owned(), subject("", hosts.map(canonical).collect())),
         (Holder::Agent.as_ref().to_owned(), subject(ROOT, BTreeSet::new())),
     ];
-    all.extend(
-        etcd.desired()
-            .bindings()
-            .map(|binding| (binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new()))),
-    );
+    for binding in etcd.desired().bindings() {
+        all.push((binding.holder(), subject(binding.user.unwrap_or(APPLICATION), BTreeSet::new())));
+    }
     // With authentication, the gateway rejects a client with a common name. cert-manager demands some name.
-    all.extend(
-        etcd.spec.etcd.enable_grpc_gateway.then(|| {
-            (Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into()))
-        }),
-    );
+    if etcd.spec.etcd.enable_grpc_gateway {
+        all.push((Holder::Gateway.as_ref().to_owned(), subject("", ["gateway.invalid".to_owned()].into())));
+    }
     all
 }
 
@@ -76,13 +70,14 @@ fn canonical(host: String) -> String {
 
 /// Names the Certificates of cert-manager that an Etcd needs.
 pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
-    let named = Port::ALL.into_iter().filter_map(|port| Some((port, etcd.desired().issuer(port)?)));
-    let named = named.filter(|(_, (issuer, _))| *issuer != Issuer::Controller);
-    named
-        .flat_map(|(port, (issuer, tls))| {
-            subjects(etcd, 0, port, tls).into_iter().map(move |(part, _)| issuer.secret(&etcd.name, &part))
-        })
-        .collect()
+    let mut names = Vec::new();
+    for port in Port::ALL {
+        if let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) {
+            names
+                .extend(subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)));
+        }
+    }
+    names
 }
 
 impl Planner<'_> {
@@ -151,12 +146,9 @@ impl Planner<'_> {
     /// Whether members use this Secret, and clients may not trust another CA yet.
     fn keeps_issuer(&self, secret: &str) -> bool {
         let security = &self.observed.security;
-        security.changeover.as_ref().is_some_and(|it| it.keeps_certificates)
-            && security
-                .next
-                .clients
-                .secrets()
-                .is_some_and(|names| names.server == secret || names.client.as_deref() == Some(secret))
+        let Some(names) = security.next.clients.secrets() else { return false };
+        let is_used = names.server == secret || names.client.as_deref() == Some(secret);
+        is_used && security.changeover.as_ref().is_some_and(|it| it.keeps_certificates)
     }
 
     /// Plans a Certificate of cert-manager. Returns what that has issued.

@@ -23,8 +23,7 @@ use crate::controller::render::users::binding_of_source;
 use crate::controller::secret::{Data, Secret};
 use crate::etcd::desired::{Binding, CA_KEY, Holder, OwnSecret, Port};
 use crate::member::Scheme;
-use crate::member::security::APPLICATION;
-use crate::member::security::{PASSWORD, ROOT, TOKEN_KEY};
+use crate::member::security::{APPLICATION, PASSWORD, ROOT, TOKEN_KEY};
 use crate::pki::check::Pair;
 use crate::text::hexadecimal;
 
@@ -65,10 +64,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let working =
         (!planner.writes.is_empty()).then(|| Progress::Working("Secrets are being written".to_owned()));
     plan.write(planner.writes);
-    fault
-        .or_else(|| planner.faults.into_iter().next().map(Progress::Stalled))
-        .or(working)
-        .unwrap_or(Progress::Done)
+    let fault = fault.or_else(|| planner.faults.into_iter().next().map(Progress::Stalled));
+    fault.or(working).unwrap_or(Progress::Done)
 }
 
 fn data<const N: usize>(values: [(&str, &str); N]) -> Data {
@@ -94,10 +91,8 @@ impl Planner<'_> {
         };
         let secret = self.secrets.find(name).cloned().unwrap_or_else(new);
         // Etcds of one cluster share their CAs.
-        let is_own = secret
-            .etcd
-            .as_ref()
-            .is_some_and(|owner| owner == etcd || kind == authorities::TYPE && secret.kind == kind);
+        let is_shared = kind == authorities::TYPE && secret.kind == kind;
+        let is_own = secret.etcd.as_ref().is_some_and(|owner| owner == etcd || is_shared);
         if !is_own {
             self.faults.push(format!(
                 "the Secret {name} exists, and wasn't created for this Etcd: delete it, or rename the Etcd"
@@ -108,10 +103,8 @@ impl Planner<'_> {
     }
 
     fn value(&self, name: &str, key: &str) -> Option<Zeroizing<String>> {
-        self.secrets
-            .find(name)
-            .map(|secret| secret.text(key).to_owned().into())
-            .filter(|value: &Zeroizing<String>| !value.is_empty())
+        let value = self.secrets.find(name)?.text(key);
+        (!value.is_empty()).then(|| value.to_owned().into())
     }
 
     /// Generates the key that signs tokens, and the password of root unless the spec names one.
@@ -134,21 +127,15 @@ impl Planner<'_> {
 
     /// Whether the members reject what cert-manager has issued for an application, and accept what its binding has.
     fn is_premature(&self, issued: &Data, binding: Option<&Secret>) -> bool {
-        let names = self
-            .observed
-            .security
-            .next
-            .clients
-            .secrets()
-            .filter(|_| !self.observed.etcd.desired().has_own_ca(Port::Clients));
+        let has_own_ca = self.observed.etcd.desired().has_own_ca(Port::Clients);
+        let names = self.observed.security.next.clients.secrets().filter(|_| !has_own_ca);
         let Some(trusted) = names.and_then(|names| self.value(&names.ca, &names.ca_key)) else {
             return false;
         };
         let works = |data: &Data| {
             data.get(CERTIFICATE).zip(data.get(KEY)).is_some_and(|(certificate, key)| {
-                Pair { certificate, key, authorities: trusted.as_bytes() }
-                    .check_client(self.observed.now)
-                    .is_ok()
+                let pair = Pair { certificate, key, authorities: trusted.as_bytes() };
+                pair.check_client(self.observed.now).is_ok()
             })
         };
         !works(issued) && binding.is_some_and(|binding| works(&binding.data))
@@ -182,11 +169,10 @@ impl Planner<'_> {
             (Some(application), _) if is_trusted && !self.is_premature(application, before) => {
                 values.extend(application.clone());
                 values.extend(changeover.map(|it| data([(CA_KEY, &it.trusted)])).unwrap_or_default());
+                let gateway = issued.get(Holder::Gateway.as_ref());
                 for (key, from) in [(GATEWAY_CERTIFICATE, CERTIFICATE), (GATEWAY_KEY, KEY)] {
                     values.extend(
-                        issued
-                            .get(Holder::Gateway.as_ref())
-                            .and_then(|gateway| Some((key.to_owned(), gateway.get(from)?.clone()))),
+                        gateway.and_then(|gateway| Some((key.to_owned(), gateway.get(from)?.clone()))),
                     );
                 }
             }
@@ -207,11 +193,8 @@ impl Planner<'_> {
             values.extend(values.get(key).cloned().map(|value| (known.to_owned(), value)));
         }
         let of_source = || {
-            let source = self
-                .secrets
-                .find(&binding_of_source(etcd, binding)?)
-                .filter(|source| source.etcd.is_some() && security.is_shared)?;
-            self.value(&source.name, PASSWORD)
+            let source = self.secrets.find(&binding_of_source(etcd, binding)?)?;
+            self.value(&source.name, PASSWORD).filter(|_| source.etcd.is_some() && security.is_shared)
         };
         if let Some(password) =
             self.value(&name, PASSWORD).or_else(of_source).or_else(random::<16>).filter(|_| has_user)

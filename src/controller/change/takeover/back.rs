@@ -3,10 +3,10 @@
 
 use serde_json::json;
 
-use super::{Stage, Takeover, interim_role, relabel, stage};
+use super::{Stage, Takeover, hand_over, interim_role, relabel, stage};
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::LiveObject;
-use crate::controller::plan::{MergePatch, Write};
+use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, DRUID, MANAGED_BY, MANAGER, members_service};
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::at;
@@ -21,13 +21,12 @@ impl Takeover<'_> {
         let give_back = |object: &LiveObject| {
             let patch =
                 json!({"metadata": {"labels": {MANAGED_BY: DRUID}, "annotations": {BELONGS_TO: null}}});
-            let patch = Write::HandOver(MergePatch::of(Resource::Object(object.kind), &object.object, patch));
-            if unknown.contains(&object.name) { Write::delete(object) } else { patch }
+            if unknown.contains(&object.name) { Write::delete(object) } else { hand_over(object, patch) }
         };
         let claims = relabel(Resource::Claim, self.claims(), DRUID);
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
         stage("Services and budget serve old and new pods", own().filter_map(widen))
-            .or_else(|| self.own(Kind::StatefulSet, name).map(Self::orphan))
+            .or_else(|| self.observed.own_object(Kind::StatefulSet, name).map(Self::orphan))
             .or_else(|| stage("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID)))
             .or_else(|| {
                 stage("the objects get etcd-druid's label", claims.into_iter().chain(own().map(give_back)))
@@ -46,11 +45,5 @@ fn widen(live: &LiveObject) -> Option<Write> {
         _ => return None,
     };
     let is_narrow = at(&live.object, field).get(MANAGED_BY).is_some_and(|manager| manager == MANAGER);
-    is_narrow.then(|| {
-        Write::HandOver(MergePatch::of(
-            Resource::Object(live.kind),
-            &live.object,
-            json!({"spec": {"selector": patch}}),
-        ))
-    })
+    is_narrow.then(|| hand_over(live, json!({"spec": {"selector": patch}})))
 }

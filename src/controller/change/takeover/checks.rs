@@ -33,30 +33,21 @@ impl Takeover<'_> {
     /// Checks what the API server shows of a takeover.
     pub(super) fn checks(self) -> Vec<Check> {
         let spec = &self.etcd.spec;
-        let druid = self.inventory.druid.as_ref();
         let mut objects = self.observed.objects.iter();
         let foreign = objects.find(|object| !self.is_druids(object) && !object.belongs_to(&self.etcd.uid));
+        let foreign =
+            foreign.map(|it| format!("the {} {} has another owner: rename it", it.kind.name(), it.name));
+        let druid = self.inventory.druid.as_ref();
+        let druid = druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0"));
         let is_alone = spec.source().is_none() && spec.externally_managed_member_addresses.is_empty();
+        let join =
+            unless(is_alone, "the spec names members of others: end the join, and remove them from the spec");
         vec![
-            (
-                "etcd-druid is stopped",
-                druid.map(|pod| format!("the pod {pod} runs: scale etcd-druid's Deployment to 0")),
-            ),
-            (
-                "all objects are etcd-druid's",
-                foreign.map(|object| {
-                    format!("the {} {} has another owner: rename it", object.kind.name(), object.name)
-                }),
-            ),
+            ("etcd-druid is stopped", druid),
+            ("all objects are etcd-druid's", foreign),
             ("all pods are ready", self.unready()),
             ("the pods are as the spec says", self.unapplied()),
-            (
-                "no join is under way",
-                unless(
-                    is_alone,
-                    "the spec names members of others: end the join, and remove them from the spec",
-                ),
-            ),
+            ("no join is under way", join),
             ("the spec can be carried out", self.unsupported()),
             ("the certificates fit", self.unfit_certificate()),
             ("backups work, and go on", self.no_backup()),
@@ -68,7 +59,7 @@ impl Takeover<'_> {
             return Some("the cluster is hibernated: let etcd-druid wake it first".to_owned());
         }
         (0..self.etcd.spec.replicas).find_map(|ordinal| {
-            let name = self.pod_name(ordinal);
+            let name = self.etcd.pod_name(ordinal);
             let Some(pod) = self.pod(ordinal).filter(|pod| is_ready(pod)) else {
                 return Some(format!("{name} is not ready: let etcd-druid repair it first"));
             };
@@ -110,36 +101,27 @@ impl Takeover<'_> {
     }
 
     fn unsupported(self) -> Option<String> {
-        let spec = &self.etcd.spec;
-        let Some(minor) = spec.etcd.image.as_deref().and_then(Minor::of_image) else {
-            return Some(
-                "spec.etcd.image must name plain etcd of the running minor, with the version in its tag"
-                    .to_owned(),
-            );
+        let skips = self.etcd.desired().skips_san_verification();
+        let fault = match self.etcd.spec.etcd.image.as_deref().and_then(Minor::of_image) {
+            None => "spec.etcd.image must name plain etcd of the running minor, with the version in its tag",
+            _ if self.cluster().is_none() => {
+                "the annotation etcd-warden.dev/takeover must have the cluster's id"
+            }
+            Some(minor) if minor < Minor::new(3, 5) => {
+                "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first"
+            }
+            _ if self.has_own_security() => {
+                "remove spec.security and spec.etcd.authSecretRef until the takeover is complete"
+            }
+            Some(minor) if skips && !minor.can_skip_client_san_verification() => {
+                "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join"
+            }
+            _ if let Some(field) = self.etcd.unknown.first() => {
+                return Some(format!("{field} isn't known to this version: remove it"));
+            }
+            Some(_) => return self.config().err(),
         };
-        let skips = spec.etcd.peer_url_tls.as_ref().is_some_and(|tls| tls.skip_client_san_verification);
-        let unknown =
-            self.etcd.unknown.first().map(|field| format!("{field} isn't known to this version: remove it"));
-        unless(self.cluster().is_some(), "the annotation etcd-warden.dev/takeover must have the cluster's id")
-            .or_else(|| {
-                unless(
-                    minor >= Minor::new(3, 5),
-                    "etcd 3.4 isn't supported: let etcd-druid update it to 3.5 first",
-                )
-            })
-            .or_else(|| {
-                unless(
-                    !self.has_own_security(),
-                    "remove spec.security and spec.etcd.authSecretRef until the takeover is complete",
-                )
-            })
-            .or_else(|| {
-                let fault =
-                    "plain etcd has skipClientSANVerification from 3.6 on: move this cluster by a join";
-                unless(!skips || minor.can_skip_client_san_verification(), fault)
-            })
-            .or(unknown)
-            .or_else(|| self.config().err())
+        Some(fault.to_owned())
     }
 
     fn unfit_certificate(self) -> Option<String> {
@@ -157,10 +139,8 @@ impl Takeover<'_> {
                 Some(format!("etcd-warden takes no backups to {provider}: change the store first"))
             }
             Destination::Store(..) => self.observed.refused_store.clone().or_else(|| {
-                unless(
-                    self.etcd.status.is_true("BackupReady"),
-                    "BackupReady isn't True: let etcd-druid take a snapshot first",
-                )
+                let works = self.etcd.status.is_true("BackupReady");
+                unless(works, "BackupReady isn't True: let etcd-druid take a snapshot first")
             }),
         }
     }
@@ -170,7 +150,7 @@ impl Takeover<'_> {
         let (etcd, status) = (self.etcd, &self.etcd.status);
         let has_higher_quota = status.autoscaling.as_ref().is_some_and(|scaled| scaled.quota.is_some());
         let is_known = !self.has_own_security() && status.authentication_revision.is_none();
-        let active = status.operations.iter().find(|operation| operation.is_active());
+        let active = status.active_operations().next();
         let is_changing =
             etcd.status.condition("Reconciling").is_some_and(|condition| condition.status != "False");
         // etcd-druid's rollout begins with the last pod that isn't its own, whatever the earlier ones do.
@@ -192,7 +172,7 @@ impl Takeover<'_> {
                 active.map(|operation| format!("{} hasn't ended", operation.title()))
                     .or_else(|| unless(!is_changing, "a change of the spec is being carried out")),
             ),
-            ("a rollout keeps the quorum", down.map(|ordinal| format!("{} is not ready: repair it first", self.pod_name(ordinal)))),
+            ("a rollout keeps the quorum", down.map(|ordinal| format!("{} is not ready: repair it first", self.etcd.pod_name(ordinal)))),
         ]
     }
 }

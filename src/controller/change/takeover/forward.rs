@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 
-use super::{DRUID_FINALIZER, Stage, Takeover, has_agent, has_druid_finalizer, interim_role, relabel, stage};
+use super::{
+    DRUID_FINALIZER, Stage, Takeover, hand_over, has_agent, has_druid_finalizer, interim_role, relabel, stage,
+};
 use crate::controller::change::restart::propose;
 use crate::controller::change::returning::of_member;
 use crate::controller::kind::{Kind, Resource};
@@ -13,7 +15,7 @@ use crate::controller::safeguard::Safeguard;
 use crate::etcd::annotations::TAKEOVER;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
 use crate::etcd::raw::{at, items_of};
-use crate::member::{ClusterId, ClusterRecord};
+use crate::member::ClusterId;
 
 /// Key of etcd-druid's configuration, in the same ConfigMap as the agents'.
 const DRUID_CONFIG: &str = "etcd.conf.yaml";
@@ -21,11 +23,7 @@ const DRUID_CONFIG: &str = "etcd.conf.yaml";
 impl Takeover<'_> {
     /// Returns the id of the cluster: the recorded one, or else the requested one.
     pub(super) fn cluster(self) -> Option<ClusterId> {
-        let recorded = self.record().and_then(|record| {
-            let data = serde_json::from_value(at(&record.object, "data").clone()).ok();
-            Some(ClusterRecord::read(data.as_ref()).ok()?.cluster)
-        });
-        recorded.or_else(|| self.etcd.annotations.get(TAKEOVER)?.parse().ok())
+        self.observed.cluster().or_else(|| self.etcd.annotations.get(TAKEOVER)?.parse().ok())
     }
 
     /// Returns the first stage that isn't done.
@@ -45,8 +43,10 @@ impl Takeover<'_> {
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
             rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
         let name = &self.etcd.name;
-        let (set, own_set) =
-            (self.observed.object(Kind::StatefulSet, name), self.own(Kind::StatefulSet, name));
+        let (set, own_set) = (
+            self.observed.object(Kind::StatefulSet, name),
+            self.observed.own_object(Kind::StatefulSet, name),
+        );
         let is_shared = own_set.is_none() || self.pods().any(|pod| !has_agent(pod));
         let first = [
             (!self.etcd.has_finalizer()).then_some(Write::AddFinalizer),
@@ -60,12 +60,8 @@ impl Takeover<'_> {
             .or_else(|| set.filter(|_| own_set.is_none()).map(Self::orphan))
             .or_else(|| stage("the pods get their new label", relabel(Resource::Pod, self.pods(), MANAGER)))
             .or_else(|| {
-                stage(
-                    "a new StatefulSet adopts the pods",
-                    self.apply(
-                        sets.into_iter().filter(|_| set.is_none() || Safeguard::CorrectedTakeover.is_on()),
-                    ),
-                )
+                let sets = sets.into_iter().filter(|_| set.is_none() || Safeguard::CorrectedTakeover.is_on());
+                stage("a new StatefulSet adopts the pods", self.apply(sets))
             })
             .or_else(|| self.replace_pod(cluster, plan).map(|progress| (progress, Vec::new())))
             .or_else(|| stage("the objects serve the new pods alone", self.apply(others.iter().cloned())))
@@ -94,9 +90,8 @@ impl Takeover<'_> {
     /// Applies the objects that differ, over those of etcd-druid.
     fn apply(self, all: impl Iterator<Item = Rendered>) -> Vec<Write> {
         let may_change = |wanted: &Rendered| {
-            self.observed
-                .object(wanted.kind, &wanted.name)
-                .is_none_or(|live| live.belongs_to(&self.etcd.uid) || self.is_druids(live))
+            let live = self.observed.object(wanted.kind, &wanted.name);
+            live.is_none_or(|live| live.belongs_to(&self.etcd.uid) || self.is_druids(live))
         };
         all.filter(may_change).filter_map(|wanted| Write::apply(self.observed, &wanted)).collect()
     }
@@ -106,11 +101,8 @@ impl Takeover<'_> {
     fn replace_pod(self, cluster: ClusterId, plan: &mut Plan) -> Option<Progress> {
         let (etcd, observed, all) = (self.etcd, self.observed, 0..self.observed.target.pods);
         let is_old = |ordinal: &u32| self.pod(*ordinal).is_some_and(|pod| !has_agent(pod));
-        let preface = format!(
-            "{} of {} pods are replaced; ",
-            all.len() - all.clone().filter(is_old).count(),
-            all.len()
-        );
+        let replaced = all.clone().filter(|ordinal| !is_old(ordinal)).count();
+        let preface = format!("{replaced} of {} pods are replaced; ", all.len());
         let leads = |ordinal: u32| {
             let mut members = etcd.status.members.iter();
             members
@@ -135,7 +127,7 @@ impl Takeover<'_> {
 
     /// Says why a pod isn't adopted yet, or why a new one doesn't confirm the cluster that was requested.
     fn why_unconfirmed(self, ordinal: u32, cluster: ClusterId) -> Option<Progress> {
-        let (name, observed) = (self.pod_name(ordinal), self.observed);
+        let (name, observed) = (self.etcd.pod_name(ordinal), self.observed);
         let pod = observed.revision().and_then(|_| observed.pod(ordinal));
         if pod.is_none() && self.pod(ordinal).is_some() {
             return Some(Progress::Waits(format!("the StatefulSet hasn't adopted {name} yet")));
@@ -159,9 +151,8 @@ impl Takeover<'_> {
     fn leftovers(self, rendered: &[Rendered]) -> Vec<Write> {
         let etcd = self.etcd;
         let mut writes = relabel(Resource::Claim, self.claims(), MANAGER);
-        for (wanted, live) in
-            rendered.iter().filter_map(|wanted| Some((wanted, self.own(wanted.kind, &wanted.name)?)))
-        {
+        for wanted in rendered {
+            let Some(live) = self.observed.own_object(wanted.kind, &wanted.name) else { continue };
             let has = |object: &Value, path| !at(object, path).is_null();
             let ports = |object| items_of(at(object, "spec.ports")).len();
             let patch = if has(&live.object, "metadata.ownerReferences")
@@ -175,20 +166,17 @@ impl Takeover<'_> {
             } else {
                 continue;
             };
-            writes.push(Write::HandOver(MergePatch::of(Resource::Object(live.kind), &live.object, patch)));
+            writes.push(hand_over(live, patch));
         }
-        let interim = [Kind::RoleBinding, Kind::Role].map(|kind| self.own(kind, &interim_role(&etcd.name)));
+        let interim = [Kind::RoleBinding, Kind::Role]
+            .map(|kind| self.observed.own_object(kind, &interim_role(&etcd.name)));
         writes.extend(interim.into_iter().flatten().map(Write::delete));
         writes.extend(has_druid_finalizer(etcd).then(|| {
             let others: Vec<&String> =
                 etcd.finalizers.iter().filter(|finalizer| *finalizer != DRUID_FINALIZER).collect();
             let patch = json!({"metadata": {"finalizers": others}});
-            Write::HandOver(MergePatch {
-                resource: Resource::Etcd,
-                namespace: etcd.namespace.clone(),
-                object: etcd.into(),
-                patch,
-            })
+            let namespace = etcd.namespace.clone();
+            Write::HandOver(MergePatch { resource: Resource::Etcd, namespace, object: etcd.into(), patch })
         }));
         writes
     }

@@ -70,17 +70,14 @@ struct Takeover<'a> {
 
 /// Keeps the number of members until the takeover is complete.
 pub(in crate::controller) fn shape(observed: &mut Derived) {
-    let Some(inventory) =
-        observed.inventory.as_ref().filter(|_| State::of(&observed.etcd) == Some(State::InProgress))
-    else {
+    let Some(inventory) = &observed.inventory else { return };
+    if State::of(&observed.etcd) != Some(State::InProgress) {
         return;
-    };
-    let set = observed
-        .object(Kind::StatefulSet, &observed.etcd.name)
-        .and_then(|set| at(&set.object, "spec.replicas").as_u64());
-    let present =
-        set.or_else(|| Some(observed.config()?.replicas.into())).unwrap_or(inventory.pods.len() as u64);
-    observed.target.resize(u32::try_from(present).unwrap_or(u32::MAX));
+    }
+    let set = observed.object(Kind::StatefulSet, &observed.etcd.name);
+    let present = set.and_then(LiveObject::replicas).or_else(|| Some(observed.config()?.replicas));
+    let pods = u32::try_from(inventory.pods.len()).unwrap_or(u32::MAX);
+    observed.target.resize(present.unwrap_or(pods));
 }
 
 /// Decides what is next. Returns `None` for an Etcd that the controller runs as any other.
@@ -155,6 +152,10 @@ fn has_agent(pod: &Value) -> bool {
     agent_of_pod(pod).is_some()
 }
 
+fn hand_over(live: &LiveObject, patch: Value) -> Write {
+    Write::HandOver(MergePatch::of(Resource::Object(live.kind), &live.object, patch))
+}
+
 /// Gives pods or claims to a manager.
 fn relabel<'v>(resource: Resource, all: impl IntoIterator<Item = &'v Value>, manager: &str) -> Vec<Write> {
     let patch = json!({"metadata": {"labels": {MANAGED_BY: manager}}});
@@ -168,7 +169,7 @@ impl<'a> Takeover<'a> {
         let says = |state, message: String| (state, (Progress::Waits(message), Vec::new()));
         let (before, Etcd { name, namespace, .. }) = (State::of(self.etcd), self.etcd);
         let complete = || says(State::Complete, "the controller runs the cluster".to_owned());
-        let is_own = self.own(Kind::StatefulSet, name).is_some() || self.record().is_some();
+        let is_own = self.observed.own_object(Kind::StatefulSet, name).is_some() || self.record().is_some();
         let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         match before {
             Some(State::HandingBack) if let Some(stage) = self.back() => Some((State::HandingBack, stage)),
@@ -184,9 +185,11 @@ impl<'a> Takeover<'a> {
                 Some(match checks::first_fault(self.checks_of_way_back()) {
                     None => says(State::HandingBack, "the way back begins".to_owned()),
                     Some(fault) => {
-                        let state = before
-                            .filter(|state| *state == State::InProgress)
-                            .unwrap_or(State::HandBackWaits);
+                        let state = if before == Some(State::InProgress) {
+                            State::InProgress
+                        } else {
+                            State::HandBackWaits
+                        };
                         says(state, format!("the way back waits: {fault}"))
                     }
                 })
@@ -212,24 +215,16 @@ impl<'a> Takeover<'a> {
         }
     }
 
-    fn own(self, kind: Kind, name: &str) -> Option<&'a LiveObject> {
-        self.observed.object(kind, name).filter(|object| object.belongs_to(&self.etcd.uid))
-    }
-
     fn is_druids(self, LiveObject { object, .. }: &LiveObject) -> bool {
         label(object, MANAGED_BY) == DRUID && label(object, PART_OF) == self.etcd.name
     }
 
     fn record(self) -> Option<&'a LiveObject> {
-        self.own(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
-    }
-
-    fn pod_name(self, ordinal: u32) -> String {
-        format!("{}-{ordinal}", self.etcd.name)
+        self.observed.own_object(Kind::ConfigMap, &crate::member::ClusterRecord::name(&self.etcd.name))
     }
 
     fn pod(self, ordinal: u32) -> Option<&'a Value> {
-        self.inventory.pods.iter().find(|pod| *at(pod, "metadata.name") == self.pod_name(ordinal))
+        self.inventory.pods.iter().find(|pod| *at(pod, "metadata.name") == self.etcd.pod_name(ordinal))
     }
 
     fn pods(self) -> impl Iterator<Item = &'a Value> {
@@ -248,9 +243,7 @@ impl<'a> Takeover<'a> {
     fn orphan(set: &LiveObject) -> (Progress, Vec<Write>) {
         let write =
             (!set.is_terminating).then(|| Write::OrphanPods { uid: set.uid.clone(), successor: None });
-        (
-            Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned()),
-            write.into_iter().collect(),
-        )
+        let progress = Progress::Working("the StatefulSet is deleted, and its pods stay".to_owned());
+        (progress, write.into_iter().collect())
     }
 }

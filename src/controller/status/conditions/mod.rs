@@ -289,7 +289,7 @@ fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     let has_reported =
         |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.report().is_some() && is_proved(pod));
     let missing = (0..wanted).filter(|ordinal| !has_reported(ordinal));
-    let missing: Vec<String> = missing.map(|ordinal| format!("{}-{ordinal}", observed.etcd.name)).collect();
+    let missing: Vec<String> = missing.map(|ordinal| observed.etcd.pod_name(ordinal)).collect();
     Some(if missing.is_empty() {
         finding(Reason::VolumesMounted, format!("all {wanted} volumes are mounted and readable"))
     } else {
@@ -298,7 +298,7 @@ fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
 }
 
 fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let reported = observed.pods.iter().filter_map(Pod::report).flat_map(clusters);
+    let reported = observed.reports().flat_map(clusters);
     let recorded = observed.record.iter().flatten().map(|record| record.cluster);
     let ids: BTreeSet<ClusterId> = reported.collect();
     let all: BTreeSet<ClusterId> = ids.iter().copied().chain(recorded).collect();

@@ -284,7 +284,7 @@ fn ask(
 
 /// Keeps serving members from being given up for a template with which no pod has started, and one can't.
 fn failing_template(observed: &Observed) -> Option<Next> {
-    let current = || observed.pods.iter().filter(|pod| Some(pod.revision.as_str()) == observed.revision());
+    let current = || observed.pods.iter().filter(|pod| observed.is_current(pod));
     if current().any(|pod| pod.report().is_some()) {
         return None;
     }
