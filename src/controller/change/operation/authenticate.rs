@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, end_with, follow};
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, check_alone, end_with, follow};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
@@ -11,8 +11,7 @@ use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
 use crate::etcd::operation::{Stage, State};
-use crate::member::security::Logins;
-use crate::member::security::PASSWORD;
+use crate::member::security::{Logins, PASSWORD};
 use crate::member::users::Users;
 use crate::member::{Action, Authentication, PasswordRef};
 
@@ -78,13 +77,9 @@ pub(in crate::controller) fn authentication_revision(
     records: &[Operation],
 ) -> Option<String> {
     let before = &observed.etcd.status;
-    let was_active = |operation: &Operation| {
-        before.operations.iter().any(|before| before.id == operation.id && before.is_active())
-    };
-    if records
-        .iter()
-        .any(|operation| operation.kind == NAME && operation.is(State::Succeeded) && was_active(operation))
-    {
+    let was_active = |id: &String| before.active_operations().any(|before| before.id == *id);
+    let mut succeeded = records.iter().filter(|it| it.kind == NAME && it.is(State::Succeeded));
+    if succeeded.any(|operation| was_active(&operation.id)) {
         return observed.security.passwords.clone()?.ok();
     }
     before.authentication_revision.clone()
@@ -96,20 +91,12 @@ impl Kind for SyncAuthentication {
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        if etcd.status.other_voters.is_empty() {
-            return Ok(());
-        }
-        let message = format!(
-            "{} shares its cluster with {}, whose clients would be affected",
-            etcd.name,
-            etcd.status.other_voters.join(", ")
-        );
-        Err(Fault::new("ERR_SHARED_CLUSTER", message))
+        check_alone(etcd, "whose clients would be affected")
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let (security, failed) =
-            (&observed.security, |why: &str| Next::Failed(Fault::new(NOT_READY, why.to_owned())));
+        let security = &observed.security;
+        let failed = |why: &str| Next::Failed(Fault::new(NOT_READY, why));
         let (revision, action) = match (&security.wanted.authentication, &security.passwords) {
             (None, _) if security.next.authentication.is_none() => {
                 return failed("the spec doesn't ask for authentication");
@@ -148,11 +135,8 @@ impl Kind for SyncAuthentication {
             Some(pod) if knows_action(pod) => pod,
             Some(_) => return Next::Waits("waits until a member runs the present etcd-warden".to_owned()),
         };
-        let stage = Entry::new(
-            Stage::Sync,
-            Some(observed.etcd.member(pod.ordinal)),
-            format!("{} is asked to change the users", pod.name),
-        );
+        let message = format!("{} is asked to change the users", pod.name);
+        let stage = Entry::new(Stage::Sync, Some(observed.etcd.member(pod.ordinal)), message);
         Next::Propose(stage, Proposal::new(Write::task(pod, occasion, action), Cost::Turn, Priority::Repair))
     }
 }

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, MEMBER_FAILED, Next, follow, why_no_voter};
+use super::kind::{Entry, Kind, Next, end_with, follow, why_no_voter};
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -55,10 +55,8 @@ impl Kind for Defragment {
         let stage = Entry::new(Stage::Defragment, Some(observed.etcd.member(pod.ordinal)), message);
         let task = Write::task(pod, occasion, Action::Task(Task::Defragment { seconds }));
         let priority = if is_full { Priority::Remedy } else { Priority::Operation };
-        Next::Propose(
-            stage.within(seconds.saturating_add(MARGIN)),
-            Proposal::new(task, Cost::Voter, priority),
-        )
+        let proposal = Proposal::new(task, Cost::Voter, priority);
+        Next::Propose(stage.within(seconds.saturating_add(MARGIN)), proposal)
     }
 }
 
@@ -68,9 +66,7 @@ fn end(observed: &Observed, operation: &Operation) -> Next {
         pod.is_running && !pod.is_ready && !observed.is_stranded(pod) && !observed.is_to_leave(pod)
     });
     match operation.results.iter().find(|result| result.failed) {
-        Some(result) => {
-            Next::Failed(Fault::new(MEMBER_FAILED, format!("{}: {}", result.member, result.message)))
-        }
+        Some(result) => end_with(result),
         None if observed.target.pods == 0 || operation.results.is_empty() => {
             Next::Waits("no member runs".to_owned())
         }

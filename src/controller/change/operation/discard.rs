@@ -23,10 +23,8 @@ pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, 
     kept().find(|former| former.id == cluster.to_string()).ok_or_else(|| {
         let ids: Vec<&str> = kept().map(|former| former.id.as_str()).collect();
         let kept = if ids.is_empty() { "none".to_owned() } else { ids.join(", ") };
-        Fault::new(
-            "ERR_NO_DATA",
-            format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name),
-        )
+        let message = format!("{} keeps no data of a former cluster {cluster}; it keeps {kept}", etcd.name);
+        Fault::new("ERR_NO_DATA", message)
     })
 }
 

@@ -9,7 +9,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next, able, end_with, follow};
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, SHARED, able, end_with, follow};
 use crate::controller::change::image::{DOWNGRADE, downgrade_target};
 use crate::controller::change::snapshot_first::{awaited_snapshot, snapshot_task};
 use crate::controller::etcd::Etcd;
@@ -39,24 +39,20 @@ impl Kind for Downgrade {
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         if !matches!(Destination::of(etcd), Destination::Store(..)) {
-            return Err(Fault::new(
-                "ERR_BACKUP_NOT_ENABLED",
-                "a snapshot must come first: name a store in spec.backup.store".to_owned(),
-            ));
+            let why = "a snapshot must come first: name a store in spec.backup.store";
+            return Err(Fault::new("ERR_BACKUP_NOT_ENABLED", why));
         }
         if !etcd.status.other_voters.is_empty() {
             let others = etcd.status.other_voters.join(", ");
             let why = format!("the cluster has members of others, which would stay behind: {others}");
-            return Err(Fault::new("ERR_SHARED_CLUSTER", why));
+            return Err(Fault::new(SHARED, why));
         }
         Ok(())
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
-        operation
-            .stage
-            .as_ref()
-            .map(|_| "etcd's downgrade is enabled: to take it back, write the former image".to_owned())
+        let why = "etcd's downgrade is enabled: to take it back, write the former image";
+        operation.stage.is_some().then(|| why.to_owned())
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
@@ -73,27 +69,19 @@ impl Kind for Downgrade {
         };
         let is_wanted = observed.wanted_image().and_then(Minor::of_image) == Some(minor);
         if operation.stage.is_none() && !is_wanted {
-            return Next::Failed(Fault::new(
-                "ERR_CANCELLED",
-                format!("the spec doesn't want etcd {minor} any more"),
-            ));
+            let why = format!("the spec doesn't want etcd {minor} any more");
+            return Next::Failed(Fault::new("ERR_CANCELLED", why));
         }
         let Some(enabled) = operation.results_of(Stage::Enable).next() else {
-            return ask(
-                observed,
-                operation,
-                Stage::Enable,
-                Action::EnableDowngrade { minor: minor.to_string() },
-            );
+            let action = Action::EnableDowngrade { minor: minor.to_string() };
+            return ask(observed, operation, Stage::Enable, action);
         };
         if enabled.failed || !is_wanted || operation.stage() == Some(Stage::Cancel) {
             return match operation.results_of(Stage::Cancel).next() {
                 None => ask(observed, operation, Stage::Cancel, Action::CancelDowngrade),
                 Some(_) if enabled.failed => end_with(enabled),
                 Some(cancelled) if cancelled.failed => end_with(cancelled),
-                Some(_) => {
-                    Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back".to_owned()))
-                }
+                Some(_) => Next::Failed(Fault::new("ERR_CANCELLED", "the downgrade was taken back")),
             };
         }
         let is_done = |ordinal: &u32| {
@@ -103,11 +91,8 @@ impl Kind for Downgrade {
         if all > 0 && u32::try_from(done) == Ok(all) {
             return Next::Succeeded(format!("all members run etcd {minor}"));
         }
-        Next::Enter(
-            Entry::new(Stage::Replace, None, format!("{done} of {all} members run etcd {minor}"))
-                .within(ROLLOUT),
-            None,
-        )
+        let message = format!("{done} of {all} members run etcd {minor}");
+        Next::Enter(Entry::new(Stage::Replace, None, message).within(ROLLOUT), None)
     }
 }
 
@@ -115,7 +100,7 @@ impl Kind for Downgrade {
 fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
     let Some(minor) = downgrade_target(observed) else {
         let message = "no downgrade is due: set spec.etcd.allowDowngrade, and an image of the minor before";
-        return Next::Failed(Fault::new(NOT_READY, message.to_owned()));
+        return Next::Failed(Fault::new(NOT_READY, message));
     };
     if let Some(why) = awaited_snapshot(observed) {
         return Next::Waits(why);
@@ -136,10 +121,8 @@ fn snapshot(observed: &Observed, operation: &Operation, earlier: &[Operation]) -
         }
         Some(task) if task.state() == Some(State::Succeeded) => {}
         Some(task) => {
-            return Next::Waits(format!(
-                "there is no snapshot: {}; run etcd-warden backup now",
-                task.message()
-            ));
+            let why = task.message();
+            return Next::Waits(format!("there is no snapshot: {why}; run etcd-warden backup now"));
         }
         None => {
             return Next::Waits("no member can take a snapshot: see the condition BackupReady".to_owned());

@@ -12,6 +12,8 @@ use crate::member::{ClusterId, MemberId};
 pub(crate) const NO_MEMBER: &str = "ERR_NO_SUCH_MEMBER";
 /// Code of a request that the Etcd is in no state for.
 pub(super) const NOT_READY: &str = "ERR_ETCD_NOT_READY";
+/// Code of a request that would affect the members of others.
+pub(super) const SHARED: &str = "ERR_SHARED_CLUSTER";
 /// Code of a task that a member has failed at.
 pub(super) const MEMBER_FAILED: &str = "ERR_MEMBER_FAILED";
 
@@ -120,8 +122,13 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    pub(super) const fn new(code: &'static str, message: String) -> Self {
-        Self { code, message }
+    pub(super) fn new(code: &'static str, message: impl Into<String>) -> Self {
+        Self { code, message: message.into() }
+    }
+
+    /// Says with whom an Etcd shares its cluster, and what would happen to them.
+    pub(super) fn shared(etcd: &Etcd, others: &str, consequence: &str) -> Self {
+        Self::new(SHARED, format!("{} shares its cluster with {others}, {consequence}", etcd.name))
     }
 }
 
@@ -141,6 +148,12 @@ pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(
         return Err(Fault::new(NOT_READY, message));
     }
     Ok(())
+}
+
+/// Checks that the cluster has no voters of others.
+pub(super) fn check_alone(etcd: &Etcd, consequence: &str) -> Result<(), Fault> {
+    let others = &etcd.status.other_voters;
+    if others.is_empty() { Ok(()) } else { Err(Fault::shared(etcd, &others.join(", "), consequence)) }
 }
 
 /// Returns the ordinal of a member that an Etcd has.
@@ -170,14 +183,9 @@ pub(super) fn follow(
 
 fn at_work(observed: &Observed, operation: &Operation, stage: Stage) -> String {
     let pod = operation.member.as_ref().and_then(|member| observed.pod_of(member));
-    match pod.and_then(Pod::waits_for) {
-        Some(wait) => wait,
-        None => format!(
-            "{} is at work: {}",
-            operation.member.as_deref().unwrap_or("a member"),
-            stage.to_string().to_lowercase()
-        ),
-    }
+    let member = operation.member.as_deref().unwrap_or("a member");
+    let wait = pod.and_then(Pod::waits_for);
+    wait.unwrap_or_else(|| format!("{member} is at work: {}", stage.to_string().to_lowercase()))
 }
 
 /// Ends an operation with the result of its only task.

@@ -31,10 +31,8 @@ impl Kind for Lead {
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
         let occasion = operation.occasion();
-        if let Some(next) = operation.results.first().map(end_with) {
-            return next;
-        }
-        if let Some(next) = follow(observed, operation, Stage::Lead, &occasion) {
+        let result = operation.results.first().map(end_with);
+        if let Some(next) = result.or_else(|| follow(observed, operation, Stage::Lead, &occasion)) {
             return next;
         }
         let Some(pod) = observed.pod_of(&self.member).filter(|pod| pod.is_voter()) else {

@@ -123,8 +123,7 @@ pub(super) fn shape(observed: &mut Derived) {
     let (etcd, succession) = (&observed.etcd, observed.succession());
     let moves = replacement::of(etcd).is_some_and(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
     let spare = u32::from(moves && etcd.spec.replicas > 0 && !etcd.is_terminating);
-    let members =
-        succession.and_then(|succession| succession.pods(etcd)).unwrap_or(etcd.spec.replicas + spare);
+    let members = observed.held_pods().unwrap_or(etcd.spec.replicas + spare);
     let restores = succession
         .is_some_and(|it| it.operation.kind == restore::NAME && it.operation.is_at(&[Stage::Prepare]));
     observed.target.resize(members);
@@ -153,22 +152,18 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
     if let Some(restart) = plan.status.latest_operation(restart::NAME).filter(|restart| restart.is_active()) {
         return Progress::Working(format!("a restart was requested: {}", restart.message));
     }
-    let moving = plan
-        .status
-        .latest_operation(replace_volumes::NAME)
-        .filter(|last| last.is_active() || observed.wants_other_volumes());
-    moving.map_or(Progress::Done, |moving| {
-        let progress = if moving.is_active() { Progress::Working } else { Progress::Stalled };
-        progress(format!("the volumes are replaced ({}): {}", moving.state, moving.message))
-    })
+    match plan.status.latest_operation(replace_volumes::NAME) {
+        Some(last) if last.is_active() || observed.wants_other_volumes() => {
+            let progress = if last.is_active() { Progress::Working } else { Progress::Stalled };
+            progress(format!("the volumes are replaced ({}): {}", last.state, last.message))
+        }
+        _ => Progress::Done,
+    }
 }
 
 /// Whether all members have deleted their data of a former cluster.
 pub(super) fn has_discarded(status: &OwnedStatus, cluster: &str) -> bool {
-    let mut done = status
-        .operations
-        .iter()
-        .filter(|operation| operation.kind == discard::NAME && operation.is(State::Succeeded));
+    let mut done = status.operations.iter().filter(|it| it.kind == discard::NAME && it.is(State::Succeeded));
     done.any(|operation| operation.parameter("cluster").as_deref() == Some(cluster))
 }
 

@@ -25,170 +25,150 @@ const HISTORY: usize = 5;
 
 /// Advances the stored operations, and records new ones. Those do nothing before their record is read back.
 pub(in crate::controller::change) fn advance(observed: &Observed, draft: &mut Draft) {
-    let (mut all, tasks) = (Operations::default(), observed.requests());
+    // In the order of their admission.
+    let mut records = Vec::new();
     for mut operation in std::mem::take(&mut draft.status.operations) {
         if operation.is_active() {
-            all.advance(observed, draft, &mut operation);
+            advance_one(observed, draft, &mut operation, &records);
         }
-        all.records.push(operation);
+        records.push(operation);
     }
-    let requested = requested(observed, tasks);
-    let new: Vec<&Requested> = requested.iter().filter(|new| all.is_new(new)).take(BATCH_MAX).collect();
+    let requested = requested(observed);
+    let new: Vec<&Requested> = requested.iter().filter(|new| is_new(new, &records)).take(BATCH_MAX).collect();
     for new in new {
-        let operation = all.admit(observed, new);
-        all.records.push(operation);
+        records.push(record(observed, new, &records));
     }
-    all.forget(observed, &requested, tasks.is_some());
-    draft.status.operations = all.records;
-    draft.write(
-        snapshot_after_downgrade(observed)
-            .filter(|_| !observed.etcd.is_terminating)
-            .map(Write::CreateOpsTask),
-    );
+    forget(observed, &requested, &mut records);
+    draft.status.operations = records;
+    if !observed.etcd.is_terminating {
+        draft.write(snapshot_after_downgrade(observed).map(Write::CreateOpsTask));
+    }
 }
 
-/// The operations of an Etcd, in the order of their admission.
-#[derive(Default)]
-struct Operations {
-    records: Vec<Operation>,
+/// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
+fn is_new(new: &Requested, records: &[Operation]) -> bool {
+    let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
+    let covers = |known: &Operation| {
+        is_automatic && known.is_active() && known.is_from(new.source) && known.kind == new.request.kind
+    };
+    records.iter().all(|known| known.id != new.id && !covers(known))
 }
 
-impl Operations {
-    /// Whether a request has no record yet. A schedule, an alarm or the spec asks for nothing more until its last operation has ended.
-    fn is_new(&self, new: &Requested) -> bool {
-        let is_automatic = matches!(new.source, Source::Schedule | Source::Alarm | Source::Spec);
-        let covers = |known: &Operation| {
-            is_automatic && known.is_active() && known.is_from(new.source) && known.kind == new.request.kind
-        };
-        self.records.iter().all(|known| known.id != new.id && !covers(known))
+/// Creates the record of a request, which is queued or rejected.
+fn record(observed: &Observed, new: &Requested, records: &[Operation]) -> Operation {
+    let mut operation = Operation {
+        id: new.id.clone(),
+        kind: new.request.kind.clone(),
+        parameters: new.request.parameters.to_string(),
+        source: new.source.name().to_owned(),
+        task: new.task.clone(),
+        state: State::Pending.name().to_owned(),
+        message: "is queued".to_owned(),
+        timeout_seconds: new.timeout_seconds.unwrap_or(TIMEOUT),
+        requested_at: time(new.time),
+        ..Operation::default()
+    };
+    operation.renew(observed.now, None);
+    let queued = records.iter().filter(|other| other.is_active() && other.kind == operation.kind).count();
+    let full = (new.source == Source::Task && queued >= QUEUE_MAX).then(|| {
+        let message = format!("{queued} such operations are queued already: wait for them, or cancel some");
+        Fault::new("ERR_QUEUE_FULL", message)
+    });
+    // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
+    let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
+    let refusal = new.request.admit_with(&observed.etcd, observed.target.pods).err();
+    if let Some(fault) = refusal.filter(|_| !is_stopped).or(full) {
+        operation.fail(State::Rejected, &fault, observed.now);
     }
+    operation
+}
 
-    fn admit(&self, observed: &Observed, new: &Requested) -> Operation {
-        let mut operation = Operation {
-            id: new.id.clone(),
-            kind: new.request.kind.clone(),
-            parameters: new.request.parameters.to_string(),
-            source: new.source.name().to_owned(),
-            task: new.task.clone(),
-            state: State::Pending.name().to_owned(),
-            message: "is queued".to_owned(),
-            timeout_seconds: new.timeout_seconds.unwrap_or(TIMEOUT),
-            requested_at: time(new.time),
-            ..Operation::default()
-        };
-        operation.renew(observed.now, None);
-        let queued =
-            self.records.iter().filter(|other| other.is_active() && other.kind == operation.kind).count();
-        let full = (new.source == Source::Task && queued >= QUEUE_MAX).then(|| {
-            let message =
-                format!("{queued} such operations are queued already: wait for them, or cancel some");
-            Fault::new("ERR_QUEUE_FULL", message)
-        });
-        // Between two clusters, the Etcd is observed as if it were hibernated. The operation is checked when its turn comes.
-        let is_stopped = observed.succession().is_some_and(Succession::is_stopped);
-        if let Some(fault) = new
-            .request
-            .admit_with(&observed.etcd, observed.target.pods)
-            .err()
-            .filter(|_| !is_stopped)
-            .or(full)
-        {
-            operation.fail(State::Rejected, &fault, observed.now);
+fn advance_one(observed: &Observed, draft: &mut Draft, operation: &mut Operation, earlier: &[Operation]) {
+    let now = observed.now;
+    let kind = match Request::of(operation).read() {
+        Ok(kind) => kind,
+        Err(fault) => return operation.fail(State::Failed, &fault, now),
+    };
+    let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
+    if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
+        if operation.is(State::InProgress) {
+            let fault = Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
+            return operation.fail(State::Failed, &fault, now);
         }
-        operation
+        return operation.say(&format!("waits: {other} comes first"));
     }
+    let next = loop {
+        match kind.next(observed, operation, earlier) {
+            Next::Note(result) => operation.note(result, now),
+            Next::Remember(name, value) => {
+                operation.parameters =
+                    with(Request::of(operation).parameters, name, Some(value.into())).to_string();
+                return;
+            }
+            next => break next,
+        }
+    };
+    let wait = match &next {
+        Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
+        Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
+        Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
+        Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => operation.message.clone(),
+    };
+    let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
+    // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
+    let has_moved_on = kind.committed(operation).is_some()
+        && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
+    let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
+    if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation) {
+        // A member that is at work counts as absent only while its request stands.
+        if is_late || kind.is_succession() || !is_at_work(observed, operation) {
+            return operation.fail(state, &fault, now);
+        }
+        return operation.say(&format!("{}, and ends after this: {wait}", fault.message));
+    }
+    if is_late {
+        return operation.fail(State::Failed, &kind.expired(observed, &wait), now);
+    }
+    match next {
+        Next::Enter(stage, write) => {
+            operation.enter(&stage, now);
+            draft.write(write);
+        }
+        Next::Propose(stage, proposal) => {
+            let mut entered = operation.clone();
+            entered.enter(&stage, now);
+            draft.propose_stage(entered, proposal);
+        }
+        Next::Stalled(_) => {
+            draft.stalled_operations.push(operation.id.clone());
+            operation.say(&wait);
+        }
+        _ => operation.say(&wait),
+    }
+}
 
-    fn advance(&self, observed: &Observed, draft: &mut Draft, operation: &mut Operation) {
-        let now = observed.now;
-        let kind = match Request::of(operation).read() {
-            Ok(kind) => kind,
-            Err(fault) => return operation.fail(State::Failed, &fault, now),
-        };
-        let stops = |other: &Succession<'_>| other.is_stopped() && other.operation.id != operation.id;
-        if let Some(other) = observed.succession().filter(stops).map(|other| other.operation.title()) {
-            if operation.is(State::InProgress) {
-                let fault = Fault::new("ERR_CLUSTER_REPLACED", format!("{other} has stopped the cluster"));
-                return operation.fail(State::Failed, &fault, now);
-            }
-            return operation.say(&format!("waits: {other} comes first"));
-        }
-        let next = loop {
-            match kind.next(observed, operation, &self.records) {
-                Next::Note(result) => operation.note(result, now),
-                Next::Remember(name, value) => {
-                    operation.parameters =
-                        with(Request::of(operation).parameters, name, Some(value.into())).to_string();
-                    return;
-                }
-                next => break next,
-            }
-        };
-        let wait = match &next {
-            Next::Succeeded(message) => return operation.end(State::Succeeded, message, now),
-            Next::Failed(fault) => return operation.fail(State::Failed, fault, now),
-            Next::Waits(wait) | Next::Stalled(wait) => wait.clone(),
-            Next::Note(_) | Next::Enter(..) | Next::Remember(..) | Next::Propose(..) => {
-                operation.message.clone()
-            }
-        };
-        let deadline = operation.deadline.as_ref().and_then(|time| time.parse().ok());
-        // An operation that is past its last chance to end without effect must not report a failure for a stage that is done.
-        let has_moved_on = kind.committed(operation).is_some()
-            && matches!(&next, Next::Enter(stage, _) if operation.stage() != Some(stage.name));
-        let is_late = !has_moved_on && deadline.is_none_or(|time| now >= time);
-        if let Some((state, fault)) = reason_to_stop(&*kind, observed, operation) {
-            // A member that is at work counts as absent only while its request stands.
-            if is_late || kind.is_succession() || !is_at_work(observed, operation) {
-                return operation.fail(state, &fault, now);
-            }
-            return operation.say(&format!("{}, and ends after this: {wait}", fault.message));
-        }
-        if is_late {
-            return operation.fail(State::Failed, &kind.expired(observed, &wait), now);
-        }
-        match next {
-            Next::Enter(stage, write) => {
-                operation.enter(&stage, now);
-                draft.write(write);
-            }
-            Next::Propose(stage, proposal) => {
-                let mut entered = operation.clone();
-                entered.enter(&stage, now);
-                draft.propose_stage(entered, proposal);
-            }
-            Next::Stalled(_) => {
-                draft.stalled_operations.push(operation.id.clone());
-                operation.say(&wait);
-            }
-            _ => operation.say(&wait),
-        }
-    }
-
-    /// Drops old records. One stays while its request does, which would otherwise count as new.
-    fn forget(&mut self, observed: &Observed, requested: &[Requested], knows_tasks: bool) {
-        let mut ended: Vec<&Operation> =
-            self.records.iter().filter(|operation| !operation.is_active()).collect();
-        ended.sort_by_key(|operation| &operation.ended_at);
-        let is_needed = |operation: &&Operation| {
-            requested.iter().any(|requested| requested.id == operation.id)
-                || operation.is_from(Source::Task) && !knows_tasks
-                || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
-        };
-        let old = ended.into_iter().rev().skip(HISTORY).filter(|operation| !is_needed(operation));
-        let old: Vec<String> = old.map(|operation| operation.id.clone()).collect();
-        self.records.retain(|operation| !old.contains(&operation.id));
-    }
+/// Drops old records. One stays while its request does, which would otherwise count as new.
+fn forget(observed: &Observed, requested: &[Requested], records: &mut Vec<Operation>) {
+    let mut ended: Vec<&Operation> = records.iter().filter(|operation| !operation.is_active()).collect();
+    ended.sort_by_key(|operation| &operation.ended_at);
+    let is_needed = |operation: &&Operation| {
+        requested.iter().any(|requested| requested.id == operation.id)
+            || operation.is_from(Source::Task) && observed.requests().is_none()
+            || observed.pods.iter().any(|pod| holds_request_of(pod, operation))
+    };
+    let old = ended.into_iter().rev().skip(HISTORY).filter(|operation| !is_needed(operation));
+    let old: Vec<String> = old.map(|operation| operation.id.clone()).collect();
+    records.retain(|operation| !old.contains(&operation.id));
 }
 
 /// Returns how an operation ends that must not go on.
 fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -> Option<(State, Fault)> {
     if kind.committed(operation).is_some() {
-        return check_running(kind, &observed.etcd, observed.target.pods)
-            .err()
-            .map(|fault| (State::Failed, fault));
+        let fault = check_running(kind, &observed.etcd, observed.target.pods).err()?;
+        return Some((State::Failed, fault));
     }
-    if is_withdrawn(&observed.etcd, observed.requests(), operation) {
-        return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled".to_owned())));
+    if is_withdrawn(observed, operation) {
+        return Some((State::Cancelled, Fault::new("ERR_CANCELLED", "was cancelled")));
     }
     let state = if operation.is(State::Pending) { State::Rejected } else { State::Failed };
     admit(kind, &observed.etcd, observed.target.pods).err().map(|fault| (state, fault))
@@ -232,8 +212,8 @@ impl Operation {
     }
 
     fn note(&mut self, result: OperationResult, now: Timestamp) {
-        self.results
-            .push(OperationResult { message: escaped(&shortened(&result.message, MESSAGE_MAX)), ..result });
+        let message = escaped(&shortened(&result.message, MESSAGE_MAX));
+        self.results.push(OperationResult { message, ..result });
         self.member = None;
         self.renew(now, None);
     }

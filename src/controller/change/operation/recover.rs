@@ -17,10 +17,8 @@ pub(super) struct Recover {
 }
 
 fn quorate(etcd: &Etcd) -> Fault {
-    Fault::new(
-        "ERR_QUORATE",
-        format!("{} has a quorum, so that lost members join again by themselves", etcd.name),
-    )
+    let message = format!("{} has a quorum, so that lost members join again by themselves", etcd.name);
+    Fault::new("ERR_QUORATE", message)
 }
 
 impl Successor for Recover {

@@ -67,19 +67,17 @@ impl Kind for ReplaceMember {
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
-        operation
-            .member_id
-            .as_ref()
-            .map(|_| format!("the removal of {} has begun, and it has to join again", self.member))
+        let has_begun = operation.member_id.is_some();
+        has_begun.then(|| format!("the removal of {} has begun, and it has to join again", self.member))
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
-        let ordinal = match ordinal(&observed.etcd, observed.target.pods, &self.member) {
-            Ok(ordinal) if ordinal < observed.target.members => ordinal,
-            _ if observed.target.members == 0 => return Next::Waits("no member runs".to_owned()),
-            _ => {
-                return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
-            }
+        if observed.target.members == 0 {
+            return Next::Waits("no member runs".to_owned());
+        }
+        let ordinal = ordinal(&observed.etcd, observed.target.pods, &self.member).ok();
+        let Some(ordinal) = ordinal.filter(|ordinal| *ordinal < observed.target.members) else {
+            return Next::Failed(Fault::new(NO_MEMBER, format!("{} isn't wanted any more", self.member)));
         };
         let former = operation.member_id.as_deref().and_then(|id| id.parse().ok());
         let is_removing = operation.stage() == Some(Stage::Remove);
@@ -88,7 +86,7 @@ impl Kind for ReplaceMember {
         }
         match former {
             Some(former) if !is_removing || is_removed(observed, ordinal, former) => self
-                .clear_alarm(observed, operation)
+                .compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
                 .unwrap_or_else(|| self.join(observed, operation, ordinal, Some(former))),
             Some(former) => self.remove(observed, ordinal, former),
             None => match observed.member_id(ordinal) {
@@ -112,11 +110,8 @@ impl ReplaceMember {
             .filter(|pod| self.delete_volume && observed.is_stranded(pod) && !pod.is_running)?;
         let is_listed = observed.member_id(ordinal).is_some()
             || seen_in_cluster(observed).flatten().any(|listed| listed.name == self.member);
-        let stage = Entry::new(
-            Stage::Join,
-            Some(self.member.clone()),
-            format!("{} isn't in the cluster", self.member),
-        );
+        let message = format!("{} isn't in the cluster", self.member);
+        let stage = Entry::new(Stage::Join, Some(self.member.clone()), message);
         (has_quorum(observed) && !is_listed)
             .then(|| Next::Enter(Entry { deletes: pod.claim_uid().cloned(), ..stage }, None))
     }
@@ -129,10 +124,6 @@ impl ReplaceMember {
         let is_down =
             observed.pod_of(&self.member).is_some_and(|pod| observed.is_stranded(pod) || pod.runs_no_etcd());
         compared.or_else(|| (observed.has_alarm(NOSPACE) && !is_down).then(|| Next::Waits(wait.to_owned())))
-    }
-
-    fn clear_alarm(&self, observed: &Observed, operation: &Operation) -> Option<Next> {
-        self.compare(observed, operation, Stage::ClearAlarm, Action::ClearCorruption)
     }
 
     /// Has another member compare the voters, if the alarm is raised. Returns `None` once they agree.
@@ -183,11 +174,9 @@ impl ReplaceMember {
             .map(|helper| itself.filter(|_| !observed.has_alarm(CORRUPT)).unwrap_or(helper));
         let write = match (own, remover.zip(observed.config())) {
             (_, Some((pod, config))) if gets_volume => {
-                let peer_urls = config.peer_urls(ordinal);
-                Write::RequestEviction(
-                    pod.into(),
-                    EvictionRequest { member: id, name: name.clone(), peer_urls },
-                )
+                let request =
+                    EvictionRequest { member: id, name: name.clone(), peer_urls: config.peer_urls(ordinal) };
+                Write::RequestEviction(pod.into(), request)
             }
             _ if gets_volume => return self.no_helper(),
             _ if is_stranded => return Next::Failed(Fault::new(NOT_READY, why_no_voter(observed, name))),
@@ -196,11 +185,8 @@ impl ReplaceMember {
             }
             _ => return Next::Waits(why_no_voter(observed, name)),
         };
-        let stage = Entry::new(
-            Stage::Remove,
-            Some(name.clone()),
-            format!("{name} is being removed from the cluster"),
-        );
+        let message = format!("{name} is being removed from the cluster");
+        let stage = Entry::new(Stage::Remove, Some(name.clone()), message);
         // The removal of a dead voter costs no vote. No member could join while a second dead one stays.
         let is_dead = is_stranded
             && seen_in_cluster(observed).flatten().any(|listed| listed.id == id && listed.unhealthy);
@@ -213,10 +199,8 @@ impl ReplaceMember {
         if self.delete_volume && claim.is_none() {
             return Next::Waits(why_no_voter(observed, name));
         }
-        Next::Propose(
-            Entry { removes: Some(id), deletes: claim.map(|claim| claim.uid.clone()), ..stage },
-            proposal,
-        )
+        let deletes = claim.map(|claim| claim.uid.clone());
+        Next::Propose(Entry { removes: Some(id), deletes, ..stage }, proposal)
     }
 
     fn join(
@@ -236,21 +220,18 @@ impl ReplaceMember {
         let is_stuck = |pod: &Pod| pod.trouble.is_some() && observed.member_id(ordinal) == former;
         match pod {
             Some(pod) if self.delete_volume => {
-                match pod.claim.as_ref().filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()) {
-                    Some(claim) if id.is_none() || id == former => {
-                        let by_force = observed.lost_node(pod).is_some();
-                        let write =
-                            Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
-                        Next::Enter(
-                            stage(format!("{name} is out of the cluster, and its PVC is deleted")),
-                            Some(write),
-                        )
-                    }
-                    _ => Next::Enter(
-                        stage(format!("{name} joins again: {}", why_no_voter(observed, name))),
-                        None,
-                    ),
-                }
+                let claim =
+                    pod.claim.as_ref().filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref());
+                let Some(claim) = claim.filter(|_| id.is_none() || id == former) else {
+                    let message = format!("{name} joins again: {}", why_no_voter(observed, name));
+                    return Next::Enter(stage(message), None);
+                };
+                let by_force = observed.lost_node(pod).is_some();
+                let write = Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
+                Next::Enter(
+                    stage(format!("{name} is out of the cluster, and its PVC is deleted")),
+                    Some(write),
+                )
             }
             Some(pod) if self.new_volume && (id == former || is_stuck(pod)) => {
                 let (claim, namespace) = (claim_name(&observed.etcd, &pod.name), &observed.etcd.namespace);

@@ -40,7 +40,7 @@ impl Kind for ReplaceVolumes {
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         let message = "spec.replaceVolumes isn't set, which allows the deletion of PVCs";
-        etcd.spec.replace_volumes.then_some(()).ok_or_else(|| Fault::new(NOT_READY, message.to_owned()))
+        etcd.spec.replace_volumes.then_some(()).ok_or_else(|| Fault::new(NOT_READY, message))
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
@@ -111,10 +111,8 @@ fn choose(observed: &Observed) -> Next {
             Some((pod.claim.as_ref().filter(|claim| claim.capacity.is_none())?, pod.created?))
         });
         let Some((claim, since)) = unbound else {
-            return Next::Enter(
-                Entry::new(Stage::Spare, Some(spare), format!("the spare member joins: {why}")),
-                None,
-            );
+            let message = format!("the spare member joins: {why}");
+            return Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None);
         };
         let why = format!(
             "the spare member has no volume, and no other is moved: {why}; {}",
@@ -125,16 +123,13 @@ fn choose(observed: &Observed) -> Next {
         }
         return Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None);
     };
-    let to_move = observed
-        .pods
-        .iter()
-        .filter(|pod| !observed.is_to_leave(pod) && observed.claim_to_replace(&pod.name).is_some());
+    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
+    let to_move = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_some());
     let Some(pod) =
         to_move.max_by_key(|pod| (pod.ordinal == last, pod.role() != Some(Role::Leader), pod.ordinal))
     else {
-        if let Some(ordinal) =
-            (0..last).find(|ordinal| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none()))
-        {
+        let lacks_claim = |ordinal: &u32| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
+        if let Some(ordinal) = (0..last).find(lacks_claim) {
             return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
         }
         let stage = Entry::new(Stage::Retire, Some(spare), "the spare member leaves".to_owned());
@@ -176,10 +171,8 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
     let is_former = |pod: &&Pod| pod.claim_uid() == operation.claim_uid.as_ref() && !is_another(pod);
     if let Some((pod, claim)) = pod.filter(is_former).and_then(|pod| Some((pod, pod.claim.as_ref()?))) {
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
-        return Some(Next::Enter(
-            joins(format!("{member} is out of the cluster, and its PVC is deleted")),
-            write,
-        ));
+        let message = format!("{member} is out of the cluster, and its PVC is deleted");
+        return Some(Next::Enter(joins(message), write));
     }
     let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
     (!is_back).then(|| {
@@ -196,11 +189,8 @@ fn retire(observed: &Observed, operation: &Operation) -> Next {
     }
     let left = observed.claims.get(&observed.etcd.pod_name(ordinal));
     left.filter(|claim| Some(&claim.uid) == operation.claim_uid.as_ref()).map_or_else(done, |claim| {
-        let stage = Entry::new(
-            Stage::Retire,
-            operation.member.clone(),
-            "the spare member's PVC is deleted".to_owned(),
-        );
+        let message = "the spare member's PVC is deleted".to_owned();
+        let stage = Entry::new(Stage::Retire, operation.member.clone(), message);
         Next::Enter(stage, Some(Write::DeleteClaim { claim: claim.into(), pod: None, by_force: false }))
     })
 }

@@ -58,15 +58,11 @@ impl Kind for Restart {
 impl Restart {
     /// Returns the time before which the pods were created that have to restart.
     fn since(&self, operation: &Operation) -> Option<Timestamp> {
-        match &self.created_before {
-            Some(time) => time.parse().ok(),
-            // Both times are the API server's, in whole seconds.
-            None => operation
-                .requested_at
-                .parse::<Timestamp>()
-                .ok()?
-                .checked_add(SignedDuration::from_secs(1))
-                .ok(),
+        if let Some(time) = &self.created_before {
+            return time.parse().ok();
         }
+        // Both times are the API server's, in whole seconds.
+        let requested: Timestamp = operation.requested_at.parse().ok()?;
+        requested.checked_add(SignedDuration::from_secs(1)).ok()
     }
 }

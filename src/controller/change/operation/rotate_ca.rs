@@ -5,7 +5,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 
-use super::kind::{Entry, Fault, Kind, NOT_READY, Next};
+use super::kind::{Entry, Fault, Kind, NOT_READY, Next, check_alone};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::controller::observe::secrets::{CERTIFICATE, Secrets, authority};
@@ -44,8 +44,7 @@ pub(in crate::controller::change) enum Rotation {
 impl Rotation {
     /// Returns the one that is under way, by the stored status.
     pub(in crate::controller::change) fn of(etcd: &Etcd) -> Option<Self> {
-        let mut running =
-            etcd.status.operations.iter().filter(|operation| operation.is_active() && operation.kind == NAME);
+        let mut running = etcd.status.active_operations().filter(|operation| operation.kind == NAME);
         running.find_map(|operation| match operation.stage()? {
             Stage::Issue => operation.started_at.as_ref()?.parse().ok().map(Self::Issue),
             Stage::Retire => Some(Self::Retire),
@@ -70,15 +69,7 @@ impl Kind for RotateCa {
             );
             return Err(Fault::new(NOT_READY, message));
         }
-        if !etcd.status.other_voters.is_empty() {
-            let message = format!(
-                "{} shares its cluster with {}, which would be cut off: rotate after they have left",
-                etcd.name,
-                etcd.status.other_voters.join(", ")
-            );
-            return Err(Fault::new("ERR_SHARED_CLUSTER", message));
-        }
-        Ok(())
+        check_alone(etcd, "which would be cut off: rotate after they have left")
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
@@ -129,15 +120,9 @@ impl Kind for RotateCa {
 fn waits(observed: &Observed) -> Next {
     let rollout =
         observed.etcd.status.condition("AllMembersUpdated").filter(|condition| condition.status == "False");
-    let why = observed
-        .security
-        .faults
-        .first()
-        .or(observed.secrets_fault.as_ref())
-        .or_else(|| Some(&rollout?.message));
-    Next::Waits(
-        why.map_or_else(|| "waits until all members run with the present CAs".to_owned(), Clone::clone),
-    )
+    let fault = observed.security.faults.first().or(observed.secrets_fault.as_ref());
+    let why = fault.or_else(|| Some(&rollout?.message)).cloned();
+    Next::Waits(why.unwrap_or_else(|| "waits until all members run with the present CAs".to_owned()))
 }
 
 /// Whether each CA is as it should be, has signed all certificates, and all members run with it.
@@ -156,10 +141,6 @@ fn is_in_force(observed: &Observed, is_done: &dyn Fn(&Authority) -> bool) -> boo
             })
         }))
     };
-    security.is_rolled_out
-        && !security.changes_client_ca()
-        && Port::ALL
-            .into_iter()
-            .filter(|port| etcd.desired().has_own_ca(*port))
-            .all(|port| is_used(port) == Some(true))
+    let mut own = Port::ALL.into_iter().filter(|port| etcd.desired().has_own_ca(*port));
+    security.is_rolled_out && !security.changes_client_ca() && own.all(|port| is_used(port) == Some(true))
 }

@@ -65,10 +65,8 @@ impl Kind for Snapshot {
         let request = best.filter(|_| asked.is_empty()).map(|pod| {
             Write::RequestSnapshot(pod.into(), Some(SnapshotRequest { occasion, full: self.is_full() }))
         });
-        Next::Enter(
-            Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned()).within(self.time()),
-            request,
-        )
+        let stage = Entry::new(Stage::Snapshot, None, "a member is asked for it".to_owned());
+        Next::Enter(stage.within(self.time()), request)
     }
 
     fn expired(&self, observed: &Observed, _: &str) -> Fault {

@@ -13,8 +13,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::{NOSPACE, Observed};
 use crate::controller::ops_task::OpsTask;
 use crate::etcd::checks::Schedule;
-use crate::etcd::operation::Source;
-use crate::etcd::operation::State;
+use crate::etcd::operation::{Source, State};
 use crate::etcd::{DEFRAGMENT, LEAD, Operation, RESTART};
 use crate::member::MemberId;
 use crate::text::sha256;
@@ -40,9 +39,9 @@ impl Requested {
 }
 
 /// Lists what is requested now, the oldest first.
-pub(super) fn requested(observed: &Observed, tasks: Option<&[OpsTask]>) -> Vec<Requested> {
-    let mut all: Vec<Requested> =
-        tasks.into_iter().flatten().filter(|task| task.is_active()).map(of_task).collect();
+pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
+    let tasks = observed.requests().unwrap_or_default();
+    let mut all: Vec<Requested> = tasks.iter().filter(|task| task.is_active()).map(of_task).collect();
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
         if observed.cluster().is_some() {
@@ -55,7 +54,8 @@ pub(super) fn requested(observed: &Observed, tasks: Option<&[OpsTask]>) -> Vec<R
 }
 
 /// Whether the request for an operation was taken back. That by an alarm can't be.
-pub(super) fn is_withdrawn(etcd: &Etcd, tasks: Option<&[OpsTask]>, operation: &Operation) -> bool {
+pub(super) fn is_withdrawn(observed: &Observed, operation: &Operation) -> bool {
+    let (etcd, tasks) = (&observed.etcd, observed.requests());
     if operation.is_from(Source::Task) {
         tasks.is_some_and(|tasks| tasks.iter().all(|task| task.uid != operation.id || task.is_terminating))
     } else if operation.is_from(Source::Annotation) {
@@ -87,12 +87,8 @@ fn annotated(etcd: &Etcd) -> impl Iterator<Item = Requested> {
     let defragment =
         defragment.map(|time| requested(format!("request of {time}"), defragment::NAME, json!({}), time));
     let lead = lead_requested(etcd).and_then(Result::ok).map(|(member, time)| {
-        requested(
-            format!("{member} leads, by request of {time}"),
-            lead::NAME,
-            json!({"member": member}),
-            time,
-        )
+        let id = format!("{member} leads, by request of {time}");
+        requested(id, lead::NAME, json!({"member": member}), time)
     });
     [restart, defragment, lead].into_iter().flatten()
 }
@@ -136,13 +132,8 @@ fn full(observed: &Observed) -> Option<Requested> {
     pods.truncate(6);
     let mut id = format!("the database is full at {hour}, pods {pods}");
     let again = format!("again, {id}");
-    if observed
-        .etcd
-        .status
-        .operations
-        .iter()
-        .any(|known| known.id == again || known.id == id && known.is(State::Failed))
-    {
+    let mut known = observed.etcd.status.operations.iter();
+    if known.any(|known| known.id == again || known.id == id && known.is(State::Failed)) {
         id = again;
     }
     Some(Requested::new(Source::Alarm, id, request, observed.now))

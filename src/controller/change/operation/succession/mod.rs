@@ -16,7 +16,7 @@ mod switch;
 
 use jiff::SignedDuration;
 
-use super::kind::{Fault, Kind, Next, ordinal};
+use super::kind::{Fault, Kind, Next, check_alone, ordinal};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
 use crate::etcd::Operation;
@@ -25,7 +25,8 @@ use crate::member::{ClusterId, RestoreRequest};
 use prepare::prepare;
 use switch::{start, switch};
 
-const SHARED: &str = "ERR_SHARED_CLUSTER";
+/// What would become of the members of others.
+const SPLIT: &str = "which would go on as a second cluster: docs/recover.md says what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
 /// How long a member that may have data has to answer. An agent whose etcd keeps crashing looks once a minute.
@@ -69,13 +70,10 @@ impl<S: Successor> Kind for S {
     }
 
     fn admit(&self, etcd: &Etcd, pods: u32) -> Result<(), Fault> {
-        let is_joining =
-            etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none();
-        if is_joining || !etcd.status.other_voters.is_empty() {
-            let others =
-                if is_joining { "its source".to_owned() } else { etcd.status.other_voters.join(", ") };
-            return Err(shared(etcd, &others));
+        if etcd.spec.source().is_some() && etcd.status.bootstrap_with_existing_cluster.is_none() {
+            return Err(Fault::shared(etcd, "its source", SPLIT));
         }
+        check_alone(etcd, SPLIT)?;
         if let Some(member) = self.member() {
             ordinal(etcd, size(etcd, pods), member)?;
         }
@@ -98,25 +96,15 @@ impl<S: Successor> Kind for S {
     }
 
     fn expired(&self, observed: &Observed, wait: &str) -> Fault {
-        let is_new = observed.is_new
-            || observed
-                .succession()
-                .is_some_and(|succession| succession.operation.is_at(&[Stage::Start, Stage::Join]));
-        let state = if is_new {
+        let has_started =
+            observed.succession().is_some_and(|it| it.operation.is_at(&[Stage::Start, Stage::Join]));
+        let state = if observed.is_new || has_started {
             "the new cluster is recorded, and its members keep trying"
         } else {
             "the cluster wasn't replaced"
         };
         Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline; {state}: {wait}"))
     }
-}
-
-fn shared(etcd: &Etcd, others: &str) -> Fault {
-    let message = format!(
-        "{} shares its cluster with {others}, which would go on as a second cluster: docs/recover.md says what to do",
-        etcd.name
-    );
-    Fault::new(SHARED, message)
 }
 
 /// Returns how many members an Etcd has while it is awake.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::{ANSWER, NO_DATA, Origin, Successor, shared, size};
+use super::{ANSWER, NO_DATA, Origin, SPLIT, Successor, size};
 use crate::controller::change::operation::Fault;
 use crate::controller::change::operation::kind::{
     Entry, MEMBER_FAILED, NOT_READY, Next, follow, why_no_voter,
@@ -38,6 +38,7 @@ pub(super) fn prepare(
     let origin =
         present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
     check_pods(observed).map_err(|why| Next::Waits(format!("waits: {why}")))?;
+    let replicas = size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
         let stage = if inspects {
@@ -45,10 +46,7 @@ pub(super) fn prepare(
         } else {
             Entry::new(Stage::Prepare, None, "a member is chosen to prepare the new cluster".to_owned())
         };
-        return Ok(Next::Enter(
-            Entry { replicas: Some(size(&observed.etcd, observed.target.pods)), ..stage },
-            None,
-        ));
+        return Ok(Next::Enter(Entry { replicas: Some(replicas), ..stage }, None));
     }
     if let Some(result) = operation.results_of(Stage::Prepare).next() {
         if result.failed {
@@ -66,10 +64,7 @@ pub(super) fn prepare(
         }
         let least = observed.etcd.ordinal(&result.member).unwrap_or_default().saturating_add(1);
         let stage = Entry::new(Stage::Stop, None, "all members stop".to_owned());
-        return Ok(Next::Enter(
-            Entry { replicas: Some(size(&observed.etcd, observed.target.pods).max(least)), ..stage },
-            None,
-        ));
+        return Ok(Next::Enter(Entry { replicas: Some(replicas.max(least)), ..stage }, None));
     }
     if let Some(next) = follow(observed, operation, Stage::Prepare, &operation.occasion()) {
         return Ok(next);
@@ -97,10 +92,10 @@ pub(super) fn check_pods(observed: &Observed) -> Result<(), String> {
 fn present(observed: &Observed) -> Result<ClusterId, Fault> {
     let etcd = &observed.etcd;
     if let Some(related) = observed.sharing_etcd() {
-        return Err(shared(etcd, &format!("the Etcd {}", related.etcd)));
+        return Err(Fault::shared(etcd, &format!("the Etcd {}", related.etcd), SPLIT));
     }
     if observed.target.others.all > 0 {
-        return Err(shared(etcd, "its source, or other voters"));
+        return Err(Fault::shared(etcd, "its source, or other voters", SPLIT));
     }
     match &observed.record {
         Some(Ok(record)) => Ok(record.cluster),
@@ -154,14 +149,8 @@ fn newest<'a>(
     if let Some(pod) = observed.pods.iter().find(is_unasked) {
         let stage = Entry::new(Stage::Inspect, None, ASKED.to_owned());
         // An agent of an earlier release doesn't know the task, and no rollout replaces it without a quorum.
-        return Err(ask(
-            observed,
-            operation,
-            pod,
-            stage,
-            (occasion, Action::Inspect { cluster }),
-            !pod.proves_quorum(),
-        ));
+        let task = (occasion, Action::Inspect { cluster });
+        return Err(ask(observed, operation, pod, stage, task, !pod.proves_quorum()));
     }
     let is_expected = |ordinal: &u32| {
         !has_answered(*ordinal) && observed.pod(*ordinal).is_none_or(|pod| pod.trouble.is_none())
@@ -207,17 +196,9 @@ fn check_complete(observed: &Observed, operation: &Operation, origin: &Origin) -
         // One that is still asked is on a node that doesn't answer.
         has_data && answers.next().map_or_else(|| pod.open_task().is_none(), |answer| answer.failed)
     };
-    let returned = observed
-        .pods
-        .iter()
-        .find(has_returned)
-        .filter(|_| operation.results_of(Stage::Inspect).next().is_some());
-    returned.map_or(Ok(()), |pod| {
-        Err(Fault::new(
-            NOT_READY,
-            format!("{} has returned with data: the cluster wasn't replaced", pod.name),
-        ))
-    })
+    let were_compared = operation.results_of(Stage::Inspect).next().is_some();
+    let Some(pod) = observed.pods.iter().find(has_returned).filter(|_| were_compared) else { return Ok(()) };
+    Err(Fault::new(NOT_READY, format!("{} has returned with data: the cluster wasn't replaced", pod.name)))
 }
 
 fn ask_to_prepare(
@@ -265,10 +246,8 @@ fn ask(
         return Next::Waits(format!("{} is at work on another request", pod.name));
     }
     if !needs_template || pod.revision == revision {
-        return Next::Propose(
-            stage,
-            Proposal::new(Write::task(pod, occasion, action), Cost::Nothing, Priority::Succession),
-        );
+        let task = Write::task(pod, occasion, action);
+        return Next::Propose(stage, Proposal::new(task, Cost::Nothing, Priority::Succession));
     }
     if let Some(stall) = failing_template(observed).filter(|_| pod.proves_quorum()) {
         return stall;

@@ -48,23 +48,16 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         observed.is_stranded(pod)
             && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
     };
-    match absent.first().cloned() {
-        Some(first) if absent.iter().all(|member| observed.pod_of(member).is_some_and(has_no_node)) => {
-            Next::Succeeded(format!(
-                "cluster {cluster} serves without {}: {}",
-                absent.join(", "),
-                why_no_voter(observed, &first)
-            ))
-        }
-        Some(member) => {
-            let message = format!(
-                "cluster {cluster} serves, and the others join it: {}",
-                progress_of(observed, &member)
-            );
-            Next::Enter(Entry::new(Stage::Join, Some(member), message), None)
-        }
-        None => Next::Succeeded(format!("cluster {cluster} runs with all members")),
+    let Some(first) = absent.first() else {
+        return Next::Succeeded(format!("cluster {cluster} runs with all members"));
+    };
+    if absent.iter().all(|member| observed.pod_of(member).is_some_and(has_no_node)) {
+        let why = why_no_voter(observed, first);
+        return Next::Succeeded(format!("cluster {cluster} serves without {}: {why}", absent.join(", ")));
     }
+    let message =
+        format!("cluster {cluster} serves, and the others join it: {}", progress_of(observed, first));
+    Next::Enter(Entry::new(Stage::Join, Some(first.clone()), message), None)
 }
 
 /// Says what a member waits for, unless that is part of every start. Until the new cluster answers, an empty volume looks lost.
