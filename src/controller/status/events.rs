@@ -168,8 +168,7 @@ fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus
 
 /// A member's volume stays, as after a hibernation or a deletion. Only a person knows whether it can go.
 fn departed_event(etcd: &Etcd, member: &str) -> EtcdEvent {
-    let pod =
-        etcd.ordinal(member).map_or_else(|| member.to_owned(), |ordinal| format!("{}-{ordinal}", etcd.name));
+    let pod = etcd.ordinal(member).map_or_else(|| member.to_owned(), |ordinal| etcd.pod_name(ordinal));
     let claim = claim_name(etcd, &pod);
     let text = format!(
         "{member} has left the cluster. Its volume stays, and is used again if you scale out. To delete it: kubectl delete pvc \

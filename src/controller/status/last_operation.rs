@@ -15,19 +15,18 @@ pub(super) fn last_operation(observed: &Observed, plan: &Plan) -> LastOperation 
         (true, true) => ("Succeeded", "every object is as the spec wants it".to_owned()),
         (true, false) => ("Processing", format!("{what} is in progress")),
     };
-    let operation = LastOperation {
+    let operation = |last_update_time| LastOperation {
         kind: kind.to_owned(),
         state: state.to_owned(),
-        description,
+        description: description.clone(),
         run_id: format!("generation-{}", observed.etcd.generation),
-        last_update_time: String::new(),
+        last_update_time,
     };
     // A new time alone is no reason to write the status.
-    let before = observed.etcd.status.last_operation.as_ref();
-    let same = before
-        .filter(|before| LastOperation { last_update_time: String::new(), ..(*before).clone() } == operation);
-    let at = same.map_or_else(|| time(observed.now), |before| before.last_update_time.clone());
-    LastOperation { last_update_time: at, ..operation }
+    match &observed.etcd.status.last_operation {
+        Some(before) if *before == operation(before.last_update_time.clone()) => before.clone(),
+        _ => operation(time(observed.now)),
+    }
 }
 
 /// Lists each problem once, with the time when it was first observed.

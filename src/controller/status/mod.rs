@@ -71,10 +71,9 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     let peers = &observed.security.next.peers;
     status.peer_url_tls_enabled = (peers.level.min(peers.before) == Level::Tls).then_some(true);
     if let Some(secrets) = &observed.secrets {
-        let binding = secrets
-            .iter()
-            .find(|secret| secret.name == OwnSecret::Binding.name(&etcd.name) && secret.etcd.is_some());
-        status.binding = binding.map(|secret| Binding { name: secret.name.clone() });
+        let name = OwnSecret::Binding.name(&etcd.name);
+        let exists = secrets.iter().any(|secret| secret.name == name && secret.etcd.is_some());
+        status.binding = exists.then_some(Binding { name });
     }
     status.last_errors = last_operation::last_errors(observed, plan);
     status.last_operation = Some(last_operation::last_operation(observed, plan));
@@ -120,9 +119,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     // The users can't change before the source has left, and a move waits for this field before that step.
     let awaits_source = observed.security.authentication == Some(Authentication::Enabled)
         && observed.security.wanted.authentication.is_some()
-        && status
-            .condition(AUTHENTICATION_READY)
-            .is_some_and(|condition| condition.reason == "SharedCluster");
+        && status.condition(AUTHENTICATION_READY).is_some_and(|it| it.reason == "SharedCluster");
     let is_secured = holds(TLS_READY) && (holds(AUTHENTICATION_READY) || awaits_source);
     status.ready = Some(
         is_current

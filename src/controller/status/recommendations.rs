@@ -19,6 +19,7 @@ use crate::member::{TlsFiles, Usage, WaitReason, quorum};
 #[derive(Clone, Copy)]
 struct Evidence<'a> {
     etcd: &'a Etcd,
+    pods: &'a [Pod],
     inputs: &'a Inputs,
     target: &'a Target,
     /// The one that is being written.
@@ -73,9 +74,9 @@ pub(in crate::controller) fn recommend(
     if etcd.is_terminating || etcd.spec.replicas == 0 {
         return Vec::new();
     }
+    let of = Evidence { etcd, pods: &inputs.pods, inputs, target, status };
     let found = ALL.iter().filter_map(|(kind, check)| {
-        let [action, evidence, command] =
-            check(Evidence { etcd, inputs, target, status })?.map(|text| crate::text::escaped(&text));
+        let [action, evidence, command] = check(of)?.map(|text| crate::text::escaped(&text));
         Some(Recommendation { kind: (*kind).to_owned(), action, evidence, command })
     });
     found.collect()
@@ -95,11 +96,8 @@ impl Evidence<'_> {
 
 /// Lists the pods whose node is lost, or that find no node for their volume, each with what shows that.
 fn stranded(of: Evidence<'_>) -> impl Iterator<Item = (&Pod, String)> {
-    let wanted = of
-        .inputs
-        .pods
-        .iter()
-        .filter(move |pod| pod.ordinal < of.target.members && of.inputs.is_stranded(pod));
+    let wanted =
+        of.pods.iter().filter(move |pod| pod.ordinal < of.target.members && of.inputs.is_stranded(pod));
     wanted.map(move |pod| match of.inputs.lost_node(pod) {
         Some(node) => (pod, format!("the node {node} of {} doesn't answer", pod.name)),
         None => (pod, format!("no node takes {} with its volume", pod.name)),
@@ -107,7 +105,7 @@ fn stranded(of: Evidence<'_>) -> impl Iterator<Item = (&Pod, String)> {
 }
 
 fn quorum_lost(of: Evidence<'_>) -> Found {
-    let without_data = of.inputs.pods.iter().filter(|pod| pod.wait_reason() == Some(WaitReason::DataLost));
+    let without_data = of.pods.iter().filter(|pod| pod.wait_reason() == Some(WaitReason::DataLost));
     let lost: Vec<String> = stranded(of)
         .map(|(_, why)| why)
         .chain(without_data.map(|pod| format!("{} has lost its data", pod.name)))
@@ -140,7 +138,7 @@ fn node_lost(of: Evidence<'_>) -> Found {
 }
 
 fn oldest_release(of: Evidence<'_>) -> Option<Release> {
-    of.inputs.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse().ok()).min()
+    of.pods.iter().filter_map(|pod| pod.report()?.etcd_version.as_ref()?.parse().ok()).min()
 }
 
 fn known_data_fault(of: Evidence<'_>) -> Found {
@@ -157,16 +155,10 @@ fn users_not_isolated(of: Evidence<'_>) -> Found {
 }
 
 fn update_etcd(of: Evidence<'_>, oldest: Release, fixed: Release, fault: &str) -> [String; 3] {
-    let image = of
-        .etcd
-        .spec
-        .etcd
-        .image
-        .as_deref()
-        .filter(|image| Minor::of_image(image).is_some() && !image.contains('@'));
-    let image = image
-        .map(|image| image.replace(&oldest.to_string(), &fixed.to_string()))
-        .filter(|image| image.contains(&fixed.to_string()));
+    let image = of.etcd.spec.etcd.image.as_deref();
+    let image = image.filter(|image| Minor::of_image(image).is_some() && !image.contains('@'));
+    let image = image.map(|image| image.replace(&oldest.to_string(), &fixed.to_string()));
+    let image = image.filter(|image| image.contains(&fixed.to_string()));
     let image = image.unwrap_or_else(|| format!("gcr.io/etcd-development/etcd:v{fixed}"));
     [
         format!("update etcd to {fixed} or newer"),
@@ -176,14 +168,16 @@ fn update_etcd(of: Evidence<'_>, oldest: Release, fixed: Release, fault: &str) -
 }
 
 fn certificate_expires(of: Evidence<'_>) -> Found {
-    let expiring = of.inputs.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
+    let expiring = of.pods.iter().filter_map(|pod| Some((pod, pod.report()?.expiring.as_ref()?)));
     let (pod, first) = expiring.min_by_key(|(_, certificate)| &certificate.at)?;
     let evidence = format!("the one of {} is valid until {} ({})", pod.name, first.at, first.file);
-    let own = [
-        of.etcd.spec.etcd.peer_url_tls.as_ref().map(|tls| &tls.secrets),
-        of.etcd.spec.etcd.client_url_tls.as_ref(),
-    ];
-    let command = match own.get(usize::from(!first.file.contains("/peer/"))).copied().flatten() {
+    let config = &of.etcd.spec.etcd;
+    let own = if first.file.contains("/peer/") {
+        config.peer_url_tls.as_ref().map(|tls| &tls.secrets)
+    } else {
+        config.client_url_tls.as_ref()
+    };
+    let command = match own {
         Some(tls) => {
             // The mounted file, or its checked copy. The copies of a port share one directory.
             let is_of_client =
@@ -202,12 +196,8 @@ fn certificate_expires(of: Evidence<'_>) -> Found {
 }
 
 fn quota_nearly_full(of: Evidence<'_>) -> Found {
-    let (used, pod) = of
-        .inputs
-        .pods
-        .iter()
-        .filter_map(|pod| Some((pod.report()?.quota_used?, pod)))
-        .max_by_key(|(used, _)| *used)?;
+    let reported = of.pods.iter().filter_map(|pod| Some((pod.report()?.quota_used?, &pod.name)));
+    let (used, pod) = reported.max_by_key(|(used, _)| *used)?;
     let bytes = |size: &str| Quantity::read(size)?.rounded_up();
     let (spec, quota) = (&of.etcd.spec, bytes(&of.target.quota.as_text())?.saturating_mul(2));
     let change = if spec.autoscaling.storage.is_some() {
@@ -216,22 +206,17 @@ fn quota_nearly_full(of: Evidence<'_>) -> Found {
         let capacity = bytes(&of.target.storage_capacity.as_text())?.max(quota.saturating_mul(2));
         json!({"etcd": {"quota": quantity(quota)}, "storageCapacity": quantity(capacity)})
     };
+    let name = &of.etcd.name;
     Some([
-        format!(
-            "raise spec.etcd.quota; or delete keys, compact, and run etcd-warden defragment {}",
-            of.etcd.name
-        ),
-        format!(
-            "the database of {} uses {used} % of its quota, and when it is full, etcd rejects writes",
-            pod.name
-        ),
+        format!("raise spec.etcd.quota; or delete keys, compact, and run etcd-warden defragment {name}"),
+        format!("the database of {pod} uses {used} % of its quota, and when it is full, etcd rejects writes"),
         of.patch(&change),
     ])
 }
 
 fn voters_on_one_node(of: Evidence<'_>) -> Found {
     let mut nodes: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for pod in of.inputs.pods.iter().filter(|pod| pod.ordinal < of.etcd.spec.replicas) {
+    for pod in of.pods.iter().filter(|pod| pod.ordinal < of.etcd.spec.replicas) {
         nodes.entry(pod.node.as_deref()?).or_default().push(&pod.name);
     }
     let voters = usize::try_from(of.etcd.spec.replicas).ok()? + of.status.other_voters.len();
@@ -286,23 +271,14 @@ fn unprotected(of: Evidence<'_>) -> Found {
         ("replace automatic TLS by spec.security.tls", "it authenticates no one", change)
     } else if !has_tls(config.peer_url_tls.is_some()) || !has_tls(config.client_url_tls.is_some()) {
         let evidence = "without TLS, every pod that reaches the members can read and write all data";
-        (
-            "set spec.security.tls",
-            evidence,
-            json!({"tls": {}, "plainClients": !has_tls(config.client_url_tls.is_some())}),
-        )
+        let change = json!({"tls": {}, "plainClients": !has_tls(config.client_url_tls.is_some())});
+        ("set spec.security.tls", evidence, change)
     } else if security.plain_clients {
-        (
-            "remove spec.security.plainClients once all clients use TLS",
-            "clients can connect without it",
-            json!({"plainClients": null}),
-        )
+        let action = "remove spec.security.plainClients once all clients use TLS";
+        (action, "clients can connect without it", json!({"plainClients": null}))
     } else if config.auth_secret_ref.is_none() && security.authentication.is_none() {
-        (
-            "set spec.security.authentication",
-            "each client certificate can also remove members",
-            json!({"authentication": {}}),
-        )
+        let evidence = "each client certificate can also remove members";
+        ("set spec.security.authentication", evidence, json!({"authentication": {}}))
     } else {
         return None;
     };
@@ -324,7 +300,7 @@ fn old_password(of: Evidence<'_>) -> Found {
 }
 
 fn slow_disk(of: Evidence<'_>) -> Found {
-    let slow = of.inputs.pods.iter().map(|pod| (pod.usage.slow_fsync_milliseconds, &pod.name));
+    let slow = of.pods.iter().map(|pod| (pod.usage.slow_fsync_milliseconds, &pod.name));
     let (time, pod) = slow.max().filter(|(time, _)| *time > 0)?;
     Some([
         "move to a faster storage class".to_owned(),
@@ -340,19 +316,14 @@ fn memory(of: Evidence<'_>) -> Found {
     const STEP: u64 = 64 << 20;
     /// Less than this isn't worth a change.
     const WASTED: u64 = 1 << 30;
-    let (used, pod) = of
-        .inputs
-        .pods
-        .iter()
-        .map(|pod| (pod.usage.memory_bytes, &pod.name))
-        .max()
-        .filter(|(used, _)| *used > 0)?;
+    let reported = of.pods.iter().map(|pod| (pod.usage.memory_bytes, &pod.name));
+    let (used, pod) = reported.max().filter(|(used, _)| *used > 0)?;
     let resources = of.target.resources.clone().unwrap_or_else(default_resources);
     let cpu = resources.requests.as_ref().and_then(|requests| requests.get("cpu").cloned());
     let [request, limit] = [resources.requests, resources.limits]
         .map(|all| Quantity::read(&all?.get("memory")?.0)?.rounded_up());
     let is_scaled = of.status.autoscaling.as_ref().is_some_and(|scaled| scaled.memory.is_some())
-        || of.inputs.pods.iter().any(|pod| pod.has_vertical_autoscaler);
+        || of.pods.iter().any(|pod| pod.has_vertical_autoscaler);
     let (request, enough) =
         (request.or(limit).unwrap_or_default(), (used / 2).saturating_mul(3).div_ceil(STEP) * STEP);
     // A member that has just started, or hasn't got its data yet, shows nothing about what it needs.
@@ -362,7 +333,7 @@ fn memory(of: Evidence<'_>) -> Found {
         Some(limit) if used > limit / 5 * 4 => ("raise the memory limit", "limits", limit),
         _ if is_scaled => return None,
         _ if used > request => ("request more memory", "requests", request),
-        _ if request / 4 > used && request - used > WASTED && of.inputs.pods.iter().all(is_settled) => {
+        _ if request / 4 > used && request - used > WASTED && of.pods.iter().all(is_settled) => {
             ("request less memory", "requests", request)
         }
         _ => return None,
@@ -374,10 +345,7 @@ fn memory(of: Evidence<'_>) -> Found {
     {
         requests.insert("cpu".to_owned(), json!(cpu));
     }
-    let evidence = format!(
-        "{pod} uses about {} of {}",
-        quantity(used.div_ceil(STEP / 4) * (STEP / 4)),
-        quantity(present)
-    );
+    let about = quantity(used.div_ceil(STEP / 4) * (STEP / 4));
+    let evidence = format!("{pod} uses about {about} of {}", quantity(present));
     Some([action.to_owned(), evidence, of.patch(&json!({"etcd": {"resources": change}}))])
 }

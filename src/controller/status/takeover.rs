@@ -33,7 +33,8 @@ pub(in crate::controller) fn takeover_status(observed: &Derived, plan: &Plan, st
         // Nothing keeps the others true meanwhile.
         let message = "the cluster changes hands: see the condition TakenOver";
         status.conditions = vec![written("Ready", "Unknown", message)];
-        status.conditions.extend(check_stalled(observed, plan).filter(|stalled| stalled.status != "False"));
+        let stalled = check_stalled(observed, plan);
+        status.conditions.extend((stalled.status != "False").then_some(stalled));
         if status.is_true(STALLED) {
             status.observed_generation = Some(observed.etcd.generation);
         }

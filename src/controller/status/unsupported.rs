@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::controller::change::growth::GrowthPlan;
+use crate::controller::change::growth::growth;
 use crate::controller::change::operation::unusable_requests;
 use crate::controller::change::tls::DORMANT;
 use crate::controller::etcd::Etcd;
@@ -10,9 +10,9 @@ use crate::controller::observe::Observed;
 use crate::controller::observe::security::Security;
 use crate::controller::render::Target;
 use crate::etcd::checks::Quantity;
+use crate::etcd::effects;
 use crate::etcd::extras::reserved;
 use crate::etcd::settings::faults;
-use crate::etcd::{OwnedAdvertisedUrls, effects};
 use crate::member::Scheme;
 
 /// Returns why the controller ignores a field, such as `spec.backup.port`; `None` if it acts on it.
@@ -39,14 +39,12 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let ignored = effects::ignored_fields(written, provider);
     let fields = ignored.into_iter().chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
+    let settings = faults(&etcd.spec.etcd.settings, None).into_iter();
+    let settings = settings.map(|(name, why)| format!("spec.etcd.settings.{name}: {why}"));
     fields
         .chain(unknown)
         .chain(unusable_requests(etcd, &target.departed))
-        .chain(
-            faults(&etcd.spec.etcd.settings, None)
-                .into_iter()
-                .map(|(name, why)| format!("spec.etcd.settings.{name}: {why}")),
-        )
+        .chain(settings)
         .chain(references(etcd))
         .chain(frozen(etcd, target))
         .collect()
@@ -59,25 +57,20 @@ fn references(etcd: &Etcd) -> Vec<String> {
         ("peerUrlTls", etcd_spec.peer_url_tls.as_ref().map(|tls| &tls.secrets)),
     ];
     let mut references = Vec::new();
-    for (block, tls) in blocks.into_iter().filter_map(|(block, tls)| Some((block, tls?))) {
-        let client = tls.client_tls_secret_ref.as_ref().and_then(|secret| secret.namespace.as_deref());
+    for (block, tls) in blocks {
+        let Some(tls) = tls else { continue };
         let named = [
-            ("tlsCASecretRef", tls.tls_ca_secret_ref.secret.namespace.as_deref()),
-            ("serverTLSSecretRef", tls.server_tls_secret_ref.namespace.as_deref()),
-            ("clientTLSSecretRef", client),
+            ("tlsCASecretRef", Some(&tls.tls_ca_secret_ref.secret)),
+            ("serverTLSSecretRef", Some(&tls.server_tls_secret_ref)),
+            ("clientTLSSecretRef", tls.client_tls_secret_ref.as_ref()),
         ];
-        let named =
-            named.into_iter().map(|(name, namespace)| (format!("spec.etcd.{block}.{name}"), namespace));
-        references.extend(named);
+        references.extend(named.map(|(name, secret)| (format!("spec.etcd.{block}.{name}"), secret)));
     }
     let credentials = etcd.spec.backup.store.as_ref().and_then(|store| store.secret_ref.as_ref());
-    let namespace = credentials.and_then(|secret| secret.namespace.as_deref());
-    references.push(("spec.backup.store.secretRef".to_owned(), namespace));
-    references.push((
-        "spec.etcd.authSecretRef".to_owned(),
-        etcd_spec.auth_secret_ref.as_ref().and_then(|secret| secret.namespace.as_deref()),
-    ));
-    let others = references.into_iter().filter_map(|(reference, namespace)| Some((reference, namespace?)));
+    references.push(("spec.backup.store.secretRef".to_owned(), credentials));
+    references.push(("spec.etcd.authSecretRef".to_owned(), etcd_spec.auth_secret_ref.as_ref()));
+    let others =
+        references.into_iter().filter_map(|(field, secret)| Some((field, secret?.namespace.as_deref()?)));
     others
         .filter(|(_, namespace)| !namespace.is_empty() && *namespace != etcd.namespace)
         .map(|(reference, namespace)| {
@@ -88,25 +81,21 @@ fn references(etcd: &Etcd) -> Vec<String> {
 
 /// Lists the fields in which the spec differs from what members are registered with.
 fn frozen(etcd: &Etcd, target: &Target) -> Vec<String> {
-    let mut found = Vec::new();
-    let (spec, mut add) = (&etcd.spec.etcd, |field: &str, kept: String| {
+    let Some(frozen) = &target.frozen else { return Vec::new() };
+    let (registered, mut found) = (&frozen.config.endpoints, Vec::new());
+    let mut add = |field: &str, kept: String| {
         found.push(format!("spec.{field}: stays {kept}, which can't be changed once there are members"));
-    });
-    if let Some(frozen) = &target.frozen {
-        let registered = &frozen.config.endpoints;
-        if etcd.desired().peer_port() != registered.peer_port {
-            add("etcd.serverPort", registered.peer_port.to_string());
-        }
-        for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
-            let wanted = urls(&spec.additional_advertise_peer_urls, &member);
-            let kept = registered.additional_peer_urls.get(&member).cloned().unwrap_or_default();
-            if !wanted
-                .iter()
-                .map(|url| Scheme::Http.applied_to(url))
-                .eq(kept.iter().map(|url| Scheme::Http.applied_to(url)))
-            {
-                add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
-            }
+    };
+    if etcd.desired().peer_port() != registered.peer_port {
+        add("etcd.serverPort", registered.peer_port.to_string());
+    }
+    let plain = |url: &String| Scheme::Http.applied_to(url);
+    for member in (0..frozen.config.replicas).map(|ordinal| frozen.config.member(ordinal)) {
+        let mut entries = etcd.spec.etcd.additional_advertise_peer_urls.iter();
+        let wanted = entries.find(|entry| entry.member_name == member).map_or(&[][..], |entry| &entry.urls);
+        let kept = registered.additional_peer_urls.get(&member).cloned().unwrap_or_default();
+        if !wanted.iter().map(plain).eq(kept.iter().map(plain)) {
+            add("etcd.additionalAdvertisePeerURLs", format!("{kept:?} for {member}"));
         }
     }
     found
@@ -124,9 +113,9 @@ pub(super) fn unsupported_security(security: &Security) -> Vec<String> {
 }
 
 /// Says which volumes don't get the wanted size, and why.
-pub(super) fn unsupported_sizes(observed: &Observed, growth: &GrowthPlan<'_>) -> Vec<String> {
+pub(super) fn unsupported_sizes(observed: &Observed) -> Vec<String> {
     let field = "spec.storageCapacity";
-    let rejected = growth.rejected.iter().map(|(pod, claim, why)| {
+    let rejected = growth(observed).rejected.into_iter().map(|(pod, claim, why)| {
         format!("{field}: the volume of {} stays {}: {why}", pod.name, claim.requested)
     });
     let wanted = Quantity::read(&observed.target.storage_capacity.as_text());
@@ -143,14 +132,6 @@ pub(super) fn unsupported_sizes(observed: &Observed, growth: &GrowthPlan<'_>) ->
         })
     });
     rejected.chain(larger).collect()
-}
-
-fn urls(entries: &[OwnedAdvertisedUrls], member: &str) -> Vec<String> {
-    entries
-        .iter()
-        .find(|entry| entry.member_name == member)
-        .map(|entry| entry.urls.clone())
-        .unwrap_or_default()
 }
 
 #[cfg(test)]

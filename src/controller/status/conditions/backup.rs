@@ -34,11 +34,8 @@ pub(super) fn backup_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
         Destination::Store(..) => {}
     }
     let reports = || observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
-    let newest = reports()
-        .filter_map(|report| {
-            Some((report.until.as_ref()?.parse::<Timestamp>().ok()?, report.from.as_deref()?))
-        })
-        .max();
+    let spans = reports().filter_map(|report| report.until.as_ref().zip(report.from.as_deref()));
+    let newest = spans.filter_map(|(until, from)| Some((until.parse::<Timestamp>().ok()?, from))).max();
     let fault = reports().find_map(|report| report.failure());
     let because = fault.map(|fault| format!(": {fault}")).unwrap_or_default();
     // The report of a pod that isn't ready may be old.
@@ -79,19 +76,18 @@ pub(super) fn verification_scheduled(observed: &Observed, plan: &Plan) -> Option
     if let Some(why) = plan.progress(Mechanism::Verification).message() {
         return Some(finding(Reason::NotScheduled, why));
     }
-    observed.etcd.spec.backup.verification_schedule.as_ref().filter(|_| !observed.etcd.is_terminating)?;
-    Some(finding(
-        Reason::Scheduled,
-        format!("the CronJob {} verifies the backups", verification_name(&observed.etcd.name)),
-    ))
+    let etcd = &observed.etcd;
+    if etcd.spec.backup.verification_schedule.is_none() || etcd.is_terminating {
+        return None;
+    }
+    let name = verification_name(&etcd.name);
+    Some(finding(Reason::Scheduled, format!("the CronJob {name} verifies the backups")))
 }
 
 /// Only where the backup was ever proved, or its job has failed: a person who has set that up expects it to go on.
 pub(super) fn backup_verified(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let times = observed
-        .pods
-        .iter()
-        .filter_map(|pod| pod.backup.as_ref()?.verified.as_ref()?.parse::<Timestamp>().ok());
+    let reports = observed.pods.iter().filter_map(|pod| pod.backup.as_ref());
+    let times = reports.filter_map(|report| report.verified.as_ref()?.parse::<Timestamp>().ok());
     let (verified, etcd) = (times.max(), &observed.etcd);
     if let Some(began) = failed_verification(observed).filter(|began| verified < Some(*began)) {
         let message = format!(

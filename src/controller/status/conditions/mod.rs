@@ -12,12 +12,11 @@ use std::collections::BTreeSet;
 use super::unsupported::{unsupported_fields, unsupported_security, unsupported_sizes};
 use super::{MESSAGE_MAX, time};
 use crate::controller::change::bootstrap::incomplete_bootstrap;
-use crate::controller::change::growth::growth;
 use crate::controller::change::operation::DEFRAGMENTATION;
 use crate::controller::change::takeover::TAKEN_OVER;
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::observe::membership::{dead, has_only_own_members, has_quorum, missing_quorum};
-use crate::controller::observe::{Derived, Join, Observed, Pod, clusters};
+use crate::controller::observe::{CORRUPT, Derived, Join, Observed, Pod, clusters};
 use crate::controller::plan::{Mechanism, Plan};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::operation::State;
@@ -63,7 +62,7 @@ const CONDITIONS: [(&str, Check); 19] = [
     ("Reconciling", reconciling),
     (SCALE_OPERATION_COMPLETE, scale_operation_complete),
     (SOURCES_LEFT, sources_left),
-    (STALLED, |observed, plan| stalled(observed, plan)),
+    (STALLED, |observed, plan| Some(stalled(observed, plan))),
     ("Supported", supported),
     (TLS_READY, tls_ready),
     (VERIFICATION_SCHEDULED, verification_scheduled),
@@ -88,8 +87,8 @@ pub(super) fn conditions(observed: &Observed, plan: &Plan) -> Vec<OwnedCondition
 }
 
 /// Checks the only condition that holds during a takeover, too.
-pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> Option<OwnedCondition> {
-    Some(condition(observed, STALLED, stalled(observed, plan)?))
+pub(super) fn check_stalled(observed: &Derived, plan: &Plan) -> OwnedCondition {
+    condition(observed, STALLED, stalled(observed, plan))
 }
 
 fn condition(observed: &Derived, kind: &str, Finding { reason, message }: Finding) -> OwnedCondition {
@@ -108,13 +107,11 @@ pub(in crate::controller) fn written(
     now: &str,
 ) -> OwnedCondition {
     let message = escaped(&shortened(message, MESSAGE_MAX));
-    if let Some(before) = before
-        .filter(|before| before.status == status && before.reason == reason && before.message == message)
-    {
+    let before = before.filter(|before| before.status == status);
+    if let Some(before) = before.filter(|before| before.reason == reason && before.message == message) {
         return before.clone();
     }
-    let since =
-        before.filter(|before| before.status == status).map(|before| before.last_transition_time.clone());
+    let since = before.map(|before| before.last_transition_time.clone());
     OwnedCondition {
         kind: kind.to_owned(),
         status: status.to_owned(),
@@ -128,9 +125,8 @@ pub(in crate::controller) fn written(
 /// A member is ready only as a voter that answers a linearizable read, so that one ready member proves quorum. A member that
 /// reports otherwise itself proves nothing, even if its node hasn't noticed yet.
 fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
-    if let Some(operation) =
-        observed.succession().filter(|it| it.is_between_clusters()).map(|it| it.operation)
-    {
+    if let Some(succession) = observed.succession().filter(|it| it.is_between_clusters()) {
+        let operation = succession.operation;
         return Some(finding(Reason::Restoring, format!("{}: {}", operation.title(), operation.message)));
     }
     if observed.target.pods == 0 {
@@ -154,7 +150,7 @@ fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         // A quorum that never was can't be lost.
         let why = incomplete_bootstrap(observed).unwrap_or_else(|| waits(observed));
         finding(Reason::NotQuorateYet, format!("no member answers linearizable reads yet; {why}"))
-    } else if observed.pods.iter().any(|pod| pod.report().is_some()) {
+    } else if observed.reports().next().is_some() {
         finding(Reason::QuorumLost, format!("no member answers linearizable reads; {}", waits(observed)))
     } else {
         finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))
@@ -182,15 +178,14 @@ fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let voters = || observed.pods.iter().filter(|pod| pod.is_voter());
     let alarms: BTreeSet<&Alarm> =
         voters().filter_map(Pod::report).flat_map(|report| &report.alarms).collect();
-    let raised: Vec<String> =
-        alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member)).collect();
+    let raised = alarms.iter().map(|alarm| format!("{} by member {}", alarm.kind, alarm.member));
+    let raised = raised.collect::<Vec<_>>().join(", ");
     let (name, namespace) = (&observed.etcd.name, &observed.etcd.namespace);
-    Some(if alarms.iter().any(|alarm| alarm.kind == "CORRUPT") {
+    Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
         let message = format!(
-            "etcd rejects writes, since members hold different data: {}. Compare them (etcdctl endpoint hashkv --cluster), and \
+            "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv --cluster), and \
              replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} MEMBER -n {namespace}. \
-             If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm",
-            raised.join(", ")
+             If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
         );
         finding(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
@@ -203,18 +198,14 @@ fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
                 format!("The members defragment their databases: {}", last.message)
             }
             Some(last) if last.is(State::Succeeded) => {
-                format!(
-                    "The members were last defragmented at {}. {advice}",
-                    last.ended_at.as_ref().unwrap_or(&last.requested_at)
-                )
+                let time = last.ended_at.as_ref().unwrap_or(&last.requested_at);
+                format!("The members were last defragmented at {time}. {advice}")
             }
             Some(last) => format!("Defragmentation has failed: {}. {advice}", last.message),
             None => advice,
         };
-        let message = format!(
-            "etcd rejects writes, since its database has reached the quota: {}. {next}",
-            raised.join(", ")
-        );
+        let message =
+            format!("etcd rejects writes, since its database has reached the quota: {raised}. {next}");
         finding(Reason::NoSpace, message)
     } else if has_quorum(observed) {
         finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
@@ -298,10 +289,8 @@ fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
 }
 
 fn cluster_id_mismatch(observed: &Observed, _: &Plan) -> Option<Finding> {
-    let reported = observed.reports().flat_map(clusters);
-    let recorded = observed.record.iter().flatten().map(|record| record.cluster);
-    let ids: BTreeSet<ClusterId> = reported.collect();
-    let all: BTreeSet<ClusterId> = ids.iter().copied().chain(recorded).collect();
+    let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
+    let all: BTreeSet<ClusterId> = ids.iter().copied().chain(observed.cluster()).collect();
     let named = all.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     Some(match (ids.len(), all.len()) {
         (0, _) => finding(Reason::NoClusterIDDetected, "no member reports a cluster"),
@@ -325,13 +314,12 @@ fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
     }
     let progress = |message: String| finding(Reason::BootstrapInProgress, message);
     let wanted = observed.target.pods;
-    Some(match (observed.join()?, &observed.record) {
-        (Join::Complete(cluster), Some(Ok(record))) if record.cluster == cluster => done(),
-        (Join::Complete(cluster), Some(Ok(record))) => progress(format!(
-            "{wanted}/{wanted} joined cluster {cluster}, but {} is recorded",
-            record.cluster
-        )),
-        (Join::Complete(_), _) => {
+    Some(match (observed.join()?, observed.cluster()) {
+        (Join::Complete(cluster), Some(recorded)) if recorded == cluster => done(),
+        (Join::Complete(cluster), Some(recorded)) => {
+            progress(format!("{wanted}/{wanted} joined cluster {cluster}, but {recorded} is recorded"))
+        }
+        (Join::Complete(_), None) => {
             progress(format!("{wanted}/{wanted} joined; the cluster is being recorded"))
         }
         (Join::Waits { joined, why }, _) => progress(format!("{joined}/{wanted} joined; {}", why.join("; "))),
@@ -341,12 +329,9 @@ fn bootstrapped(observed: &Observed, _: &Plan) -> Option<Finding> {
 /// Stays `True`: a member that joins the cluster later doesn't belong to the source.
 fn sources_left(observed: &Observed, _: &Plan) -> Option<Finding> {
     let is_known = observed.etcd.status.is_true(SOURCES_LEFT);
-    (is_known || observed.is_joined() && has_only_own_members(observed)).then(|| {
-        finding(
-            Reason::SourceMembersRemoved,
-            "the source's members were removed: the cluster belongs to this Etcd alone",
-        )
-    })
+    let message = "the source's members were removed: the cluster belongs to this Etcd alone";
+    (is_known || observed.is_joined() && has_only_own_members(observed))
+        .then(|| finding(Reason::SourceMembersRemoved, message))
 }
 
 fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
@@ -354,7 +339,7 @@ fn supported(observed: &Observed, _: &Plan) -> Option<Finding> {
     let mut unsupported = unsupported_security(&observed.security);
     unsupported.extend(unsupported_fields(&observed.etcd, &observed.target));
     unsupported.extend(observed.installation.platform.refusals(&observed.etcd));
-    unsupported.extend(unsupported_sizes(observed, &growth(observed)));
+    unsupported.extend(unsupported_sizes(observed));
     Some(if unsupported.is_empty() {
         finding(Reason::AllFieldsSupported, "every field of the spec is supported")
     } else {

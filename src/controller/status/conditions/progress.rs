@@ -16,10 +16,8 @@ const PATIENCE: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Finding> {
     if observed.stateful_set().is_none() {
-        return Some(finding(
-            Reason::StatefulSetNotFound,
-            format!("there is no StatefulSet {}", observed.etcd.name),
-        ));
+        let message = format!("there is no StatefulSet {}", observed.etcd.name);
+        return Some(finding(Reason::StatefulSetNotFound, message));
     }
     let first = updates(plan).map(|(_, progress)| progress).min_by_key(|progress| !progress.is_stalled());
     Some(match (first, plan.progress(Mechanism::Upgrade)) {
@@ -36,13 +34,12 @@ pub(super) fn all_members_updated(observed: &Observed, plan: &Plan) -> Option<Fi
 /// For tools that wait until a change is carried out, such as `kubectl wait`, Flux and Argo CD: `Ready` stays `True` meanwhile.
 /// Flux doesn't read `Stalled` while this is `True`.
 pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
-    Some(match Phase::now(observed, plan, observed.is_joined()) {
-        _ if stalled(observed, plan)?.reason.status() == "True" => {
-            finding(Reason::Stalled, "see the condition Stalled")
-        }
-        Phase::Running if plan.is_open(Mechanism::Growth) => {
-            finding(Reason::Stalled, "see the condition Stalled")
-        }
+    let phase = Phase::now(observed, plan, observed.is_joined());
+    let has_stalled_growth = phase == Phase::Running && plan.is_open(Mechanism::Growth);
+    if stalled(observed, plan).reason.status() == "True" || has_stalled_growth {
+        return Some(finding(Reason::Stalled, "see the condition Stalled"));
+    }
+    Some(match phase {
         Phase::Running if plan.is_open(Mechanism::Return) => {
             finding(Reason::NothingInProgress, "no change is under way")
         }
@@ -51,7 +48,7 @@ pub(super) fn reconciling(observed: &Observed, plan: &Plan) -> Option<Finding> {
     })
 }
 
-pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Option<Finding> {
+pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
     let (etcd, mut stalls) = (&observed.etcd, plan.open().filter(|(_, progress)| progress.is_stalled()));
     // The patience begins again with a corrected spec.
     let is_corrected =
@@ -61,13 +58,13 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Option<Finding> {
         status => status == "True" && !is_corrected,
     });
     let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
-    Some(match stalls.next().and_then(|(_, progress)| progress.message()) {
+    match stalls.next().and_then(|(_, progress)| progress.message()) {
         Some(why) => finding(if has_lasted { Reason::NoProgress } else { Reason::Hindered }, why),
         None if !has_remedy && [NOSPACE, CORRUPT].iter().any(|alarm| observed.has_alarm(alarm)) => {
             finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable")
         }
         None => finding(Reason::NotStalled, "nothing hinders the controller"),
-    })
+    }
 }
 
 /// Reasons and type are etcd-druid's, for programs that wait for it. It is there before any member leaves, since admission then

@@ -80,11 +80,9 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         );
         return is_denied.then(|| finding(Reason::EnabledByHand, message));
     }
-    let last = plan
-        .status
-        .operations
-        .iter()
-        .rfind(|operation| operation.is_from(Source::Spec) && operation.kind == SYNC_AUTHENTICATION);
+    let mut operations = plan.status.operations.iter();
+    let last = operations.rfind(|it| it.is_from(Source::Spec) && it.kind == SYNC_AUTHENTICATION);
+    let is_pending = pending_authentication(observed).is_some();
     let is_applied = authentication_revision(observed, &plan.status.operations)
         != observed.etcd.status.authentication_revision;
     Some(match (&security.passwords, cause(plan)) {
@@ -109,16 +107,15 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
                 "authentication stays as it is while the cluster has members of others",
             ),
         },
-        _ if let Some(last) = last.filter(|_| pending_authentication(observed).is_some() && !is_applied) => {
+        _ if let Some(last) = last.filter(|_| is_pending && !is_applied) => {
             finding(Reason::Changing, format!("{}: {}", last.kind, last.message))
         }
         (Some(Ok(_)), _)
-            if security.authentication == Some(Authentication::Enabled)
-                && (is_applied || pending_authentication(observed).is_none()) =>
+            if security.authentication == Some(Authentication::Enabled) && (is_applied || !is_pending) =>
         {
             by_logins(observed)
         }
-        (Some(Ok(_)), _) if pending_authentication(observed).is_none() => {
+        (Some(Ok(_)), _) if !is_pending => {
             finding(Reason::NotReported, "not all members have confirmed yet that it is enabled")
         }
         _ => finding(Reason::Changing, "authentication is being changed"),
@@ -129,10 +126,8 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
 fn by_logins(observed: &Observed) -> Finding {
     const FROZEN: &str = "the users stay as they are while the cluster has members of others";
     let (etcd, security, users) = (&observed.etcd, &observed.security, observed.target.users.as_ref());
-    let rejected = security
-        .logins
-        .as_ref()
-        .and_then(|logins| users?.passwords().find(|(user, _)| logins.rejected.as_deref() == Some(user)));
+    let user = security.logins.as_ref().and_then(|logins| logins.rejected.as_deref());
+    let rejected = users.and_then(|users| users.passwords().find(|(name, _)| user == Some(name)));
     let rejected = rejected.map(|(user, password)| {
         format!("etcd rejects the user {user} with the password in the Secret {}", password.secret)
     });
