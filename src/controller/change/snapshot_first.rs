@@ -39,12 +39,13 @@ impl SnapshotFirst {
         if etcd.is_terminating || observed.held_pods().is_some() || !has_store {
             return None;
         }
-        let (occasion, what) = if etcd.spec.replicas == 0 {
-            is_hibernating(observed)
-                .then(|| ("before-hibernation".to_owned(), "the hibernation".to_owned()))?
-        } else {
+        let (occasion, what) = if etcd.spec.replicas > 0 {
             let minor = next_minor(observed)?;
             (format!("before-etcd-{minor}"), format!("the update to etcd {minor}"))
+        } else if is_hibernating(observed) {
+            ("before-hibernation".to_owned(), "the hibernation".to_owned())
+        } else {
+            return None;
         };
         let task = snapshot_task(etcd, &occasion);
         let (is_requested, is_awaited) = match tasks.iter().find(|known| known.name == task) {

@@ -228,10 +228,8 @@ impl ReplaceMember {
                 };
                 let by_force = observed.lost_node(pod).is_some();
                 let write = Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force };
-                Next::Enter(
-                    stage(format!("{name} is out of the cluster, and its PVC is deleted")),
-                    Some(write),
-                )
+                let message = format!("{name} is out of the cluster, and its PVC is deleted");
+                Next::Enter(stage(message), Some(write))
             }
             Some(pod) if self.new_volume && (id == former || is_stuck(pod)) => {
                 let (claim, namespace) = (claim_name(&observed.etcd, &pod.name), &observed.etcd.namespace);

@@ -72,10 +72,8 @@ fn canonical(host: String) -> String {
 pub(in crate::controller) fn certificate_names(etcd: &Etcd) -> Vec<String> {
     let mut names = Vec::new();
     for port in Port::ALL {
-        if let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) {
-            names
-                .extend(subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)));
-        }
+        let Some((issuer @ Issuer::CertManager(_), tls)) = etcd.desired().issuer(port) else { continue };
+        names.extend(subjects(etcd, 0, port, tls).iter().map(|(part, _)| issuer.secret(&etcd.name, part)));
     }
     names
 }

@@ -26,7 +26,7 @@ impl Takeover<'_> {
         let claims = relabel(Resource::Claim, self.claims(), DRUID);
         let finalizer = self.etcd.has_finalizer().then_some(Write::RemoveFinalizer);
         stage("Services and budget serve old and new pods", own().filter_map(widen))
-            .or_else(|| self.observed.own_object(Kind::StatefulSet, name).map(Self::orphan))
+            .or_else(|| self.observed.stateful_set().map(Self::orphan))
             .or_else(|| stage("the pods get etcd-druid's label", relabel(Resource::Pod, self.pods(), DRUID)))
             .or_else(|| {
                 stage("the objects get etcd-druid's label", claims.into_iter().chain(own().map(give_back)))

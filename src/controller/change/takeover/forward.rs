@@ -42,11 +42,8 @@ impl Takeover<'_> {
         };
         let (sets, others): (Vec<Rendered>, Vec<Rendered>) =
             rendered.into_iter().partition(|object| object.kind == Kind::StatefulSet);
-        let name = &self.etcd.name;
-        let (set, own_set) = (
-            self.observed.object(Kind::StatefulSet, name),
-            self.observed.own_object(Kind::StatefulSet, name),
-        );
+        let set = self.observed.object(Kind::StatefulSet, &self.etcd.name);
+        let own_set = self.observed.stateful_set();
         let is_shared = own_set.is_none() || self.pods().any(|pod| !has_agent(pod));
         let first = [
             (!self.etcd.has_finalizer()).then_some(Write::AddFinalizer),

@@ -169,7 +169,7 @@ impl<'a> Takeover<'a> {
         let says = |state, message: String| (state, (Progress::Waits(message), Vec::new()));
         let (before, Etcd { name, namespace, .. }) = (State::of(self.etcd), self.etcd);
         let complete = || says(State::Complete, "the controller runs the cluster".to_owned());
-        let is_own = self.observed.own_object(Kind::StatefulSet, name).is_some() || self.record().is_some();
+        let is_own = self.observed.stateful_set().is_some() || self.record().is_some();
         let is_druids = !is_own && self.observed.objects.iter().any(|object| self.is_druids(object));
         match before {
             Some(State::HandingBack) if let Some(stage) = self.back() => Some((State::HandingBack, stage)),
@@ -185,11 +185,8 @@ impl<'a> Takeover<'a> {
                 Some(match checks::first_fault(self.checks_of_way_back()) {
                     None => says(State::HandingBack, "the way back begins".to_owned()),
                     Some(fault) => {
-                        let state = if before == Some(State::InProgress) {
-                            State::InProgress
-                        } else {
-                            State::HandBackWaits
-                        };
+                        let is_taking_over = before == Some(State::InProgress);
+                        let state = if is_taking_over { State::InProgress } else { State::HandBackWaits };
                         says(state, format!("the way back waits: {fault}"))
                     }
                 })

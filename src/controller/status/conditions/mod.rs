@@ -183,9 +183,9 @@ fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     let (name, namespace) = (&observed.etcd.name, &observed.etcd.namespace);
     Some(if alarms.iter().any(|alarm| alarm.kind == CORRUPT) {
         let message = format!(
-            "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv --cluster), and \
-             replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} MEMBER -n {namespace}. \
-             If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
+            "etcd rejects writes, since members hold different data: {raised}. Compare them (etcdctl endpoint hashkv \
+             --cluster), and replace the one that differs, which also clears the alarm: etcd-warden replace-member {name} \
+             MEMBER -n {namespace}. If it isn't this Etcd's, replace it by hand, and only then run etcdctl alarm disarm"
         );
         finding(Reason::MembersDiffer, message)
     } else if !alarms.is_empty() {
