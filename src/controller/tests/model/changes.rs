@@ -277,7 +277,7 @@ impl Change {
             }
             Self::ForceHibernation => {
                 world.update(at, |manifest| {
-                    manifest["metadata"]["annotations"][ALLOW_QUORUM_LOSS] = "true".into()
+                    manifest["metadata"]["annotations"][ALLOW_QUORUM_LOSS] = "true".into();
                 });
                 Self::Hibernate.happen(world, at);
             }

@@ -323,9 +323,9 @@ impl World {
         let kept = || etcd.spec.source().into_iter().flat_map(|source| &source.members);
         let joined = self.spec["etcd"][SOURCE]["members"].as_array();
         let joined = joined.into_iter().flatten().filter_map(|member| member["name"].as_str());
-        let dropped =
-            joined.filter(|name| editing.source != Some(at) && kept().all(|kept| kept.name != *name));
-        editing.dismissed.extend(Vec::from_iter(dropped.map(str::to_owned)));
+        let is_source = editing.source == Some(at);
+        let dropped = joined.filter(|name| !is_source && kept().all(|kept| kept.name != *name));
+        editing.dismissed.extend(dropped.map(str::to_owned));
     }
 
     /// Lists the Etcds that are yet to stop their members. Each must say why.

@@ -194,7 +194,7 @@ type Goal = (String, Cluster, &'static [Edit]);
 /// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
     let (seeds, start) = (seeds(by_depth(9, 108, 10_000)), Instant::now());
-    let (clusters, covered) = (Vec::from_iter(Cluster::iter()), Mutex::new(BTreeSet::new()));
+    let (clusters, covered) = (Cluster::iter().collect::<Vec<_>>(), Mutex::new(BTreeSet::new()));
     let once = |edits: Edits| edits.run("").map(|more| covered.lock().unwrap().extend(more));
     let random =
         |seed: &u64| once(Edits { seed: *seed, cluster: *pick(&clusters, *seed), enforcement, kinds: &[] });

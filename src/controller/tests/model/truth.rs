@@ -170,7 +170,10 @@ impl Truth<'_> {
             }
             ("TLSReady", "True") => self.voters > 0 && self.all(Pod::demands_peer_tls),
             ("Autoscaling", "True") => {
-                self.all(|pod| memory(&pod.template) > site.usage.memory_bytes)
+                // A member that is to leave isn't resized.
+                site.pods
+                    .range(..spec.replicas)
+                    .all(|(_, pod)| memory(&pod.template) > site.usage.memory_bytes)
                     || !site.etcd.status.is_true("AllMembersUpdated")
             }
             ("BackupVerified", "True") => world.seen.contains("write ApplyJob"),
