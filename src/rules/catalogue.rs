@@ -82,6 +82,15 @@ impl Group {
 }
 
 impl Rule {
+    const fn on_scale_too(self) -> Self {
+        Self { scale: true, ..self }
+    }
+
+    /// Marks a rule that the CRD doesn't enforce, or not completely.
+    const fn beyond_crd(self, why: &'static str) -> Self {
+        Self { beyond_crd: Some(why), ..self }
+    }
+
     /// Returns the operations that the rule runs on, in the notation of the documentation.
     pub fn runs(&self) -> String {
         let mut names: Vec<&str> = Vec::new();
@@ -117,15 +126,6 @@ macro_rules! rule {
     };
 }
 
-const fn on_scale_too(rule: Rule) -> Rule {
-    Rule { scale: true, ..rule }
-}
-
-/// Marks a rule that the CRD doesn't enforce, or not completely.
-const fn beyond_crd(rule: Rule, why: &'static str) -> Rule {
-    Rule { beyond_crd: Some(why), ..rule }
-}
-
 use Check::{Changed, Created, Deleted, Field, Frozen, Object, Status};
 use Group::{Joining, Life, Object as Rest, Status as OfStatus};
 
@@ -134,12 +134,13 @@ pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
 
 /// Every rule, in the order in which the documentation lists them.
 pub const RULES: &[Rule] = &[
-    on_scale_too(rule!(
+    rule!(
         "type",
         Rest,
         &[Object(object::type_), Object(embedded::type_)],
         "Each value must have the JSON type of its field."
-    )),
+    )
+    .on_scale_too(),
     rule!(
         "required",
         Rest,
@@ -203,7 +204,7 @@ pub const RULES: &[Rule] = &[
     rule!(
         "bootstrap-peer-url-syntax",
         Joining,
-        &[Object(source_urls::bootstrap_peer_url_syntax)],
+        &[Object(|view, _, report| source_urls::syntax(&view.peer_urls, report))],
         "A peer URL must consist of scheme, host and port.",
     ),
     rule!(
@@ -212,30 +213,28 @@ pub const RULES: &[Rule] = &[
         &[Object(source_urls::bootstrap_peer_url_scheme)],
         "A peer URL must use `https` if peers use TLS, and `http` otherwise.",
     ),
-    beyond_crd(
-        rule!(
-            "bootstrap-peer-url-unique",
-            Joining,
-            &[Object(source_urls::bootstrap_peer_url_unique)],
-            "All peer URLs must be different.",
-        ),
+    rule!(
+        "bootstrap-peer-url-unique",
+        Joining,
+        &[Object(|view, _, report| source_urls::unique(&view.peer_urls, report))],
+        "All peer URLs must be different.",
+    )
+    .beyond_crd(
         "two spellings of one IPv6 address are not compared: the cost of 50 URLs with each other is bounded",
     ),
     rule!(
         "bootstrap-peer-url-host",
         Joining,
-        &[Object(source_urls::bootstrap_peer_url_host)],
+        &[Object(|view, _, report| source_urls::host(&view.peer_urls, report))],
         "Other pods must be able to reach the host of a peer URL.",
     ),
-    beyond_crd(
-        rule!(
-            "bootstrap-peer-url-own",
-            Joining,
-            &[Object(source_urls::bootstrap_peer_url_own)],
-            "A source member's peer URL can't be an address of this Etcd.",
-        ),
-        "CEL sees no namespace: own names followed by one are not recognized",
-    ),
+    rule!(
+        "bootstrap-peer-url-own",
+        Joining,
+        &[Object(source_urls::bootstrap_peer_url_own)],
+        "A source member's peer URL can't be an address of this Etcd.",
+    )
+    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
     rule!(
         "bootstrap-client-endpoints",
         Joining,
@@ -245,7 +244,7 @@ pub const RULES: &[Rule] = &[
     rule!(
         "bootstrap-client-endpoint-syntax",
         Joining,
-        &[Object(source_urls::bootstrap_client_endpoint_syntax)],
+        &[Object(|view, _, report| source_urls::syntax(&view.client_endpoints, report))],
         "A client endpoint must consist of scheme, host and optionally a port.",
     ),
     rule!(
@@ -257,24 +256,22 @@ pub const RULES: &[Rule] = &[
     rule!(
         "bootstrap-client-endpoint-unique",
         Joining,
-        &[Object(source_urls::bootstrap_client_endpoint_unique)],
+        &[Object(|view, _, report| source_urls::unique(&view.client_endpoints, report))],
         "All client endpoints must be different.",
     ),
     rule!(
         "bootstrap-client-endpoint-host",
         Joining,
-        &[Object(source_urls::bootstrap_client_endpoint_host)],
+        &[Object(|view, _, report| source_urls::host(&view.client_endpoints, report))],
         "Other pods must be able to reach the host of a client endpoint.",
     ),
-    beyond_crd(
-        rule!(
-            "bootstrap-client-endpoint-own",
-            Joining,
-            &[Object(source_urls::bootstrap_client_endpoint_own)],
-            "A client endpoint can't be an address of this Etcd.",
-        ),
-        "CEL sees no namespace: own names followed by one are not recognized",
-    ),
+    rule!(
+        "bootstrap-client-endpoint-own",
+        Joining,
+        &[Object(source_urls::bootstrap_client_endpoint_own)],
+        "A client endpoint can't be an address of this Etcd.",
+    )
+    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
     rule!(
         "bootstrap-replicas-frozen",
         Joining,
@@ -287,91 +284,77 @@ pub const RULES: &[Rule] = &[
         &[Frozen(freeze::bootstrap_settings_frozen)],
         "Ports, TLS and advertised peer URLs can't change until the join is complete.",
     ),
-    beyond_crd(
-        rule!(
-            "bootstrap-member-renamed",
-            Joining,
-            &[Changed(freeze::bootstrap_member_renamed)],
-            "After the join, a source member's peer URL can't get another name.",
-        ),
-        "the cost of comparing all stored URLs with all new ones is bounded",
-    ),
-    on_scale_too(beyond_crd(
-        rule!(
-            "replicas-range",
-            Life,
-            &[Object(size::replicas_range)],
-            "`replicas` must be set, from 0 to 99.",
-        ),
-        "it has no upper bound",
-    )),
-    on_scale_too(rule!(
+    rule!(
+        "bootstrap-member-renamed",
+        Joining,
+        &[Changed(freeze::bootstrap_member_renamed)],
+        "After the join, a source member's peer URL can't get another name.",
+    )
+    .beyond_crd("the cost of comparing all stored URLs with all new ones is bounded"),
+    rule!(
+        "replicas-range",
+        Life,
+        &[Object(size::replicas_range)],
+        "`replicas` must be set, from 0 to 99.",
+    )
+    .beyond_crd("it has no upper bound")
+    .on_scale_too(),
+    rule!(
         "replicas-no-shrink",
         Life,
         &[Changed(size::replicas_no_shrink)],
         "`replicas` can only shrink if a controller takes members out of the cluster, or to 0. After that, it must be at least \
          the number of known members.",
-    )),
+    )
+    .on_scale_too(),
     rule!(
         "image-minor-jump",
         Life,
         &[Changed(image::image_minor_jump)],
         "etcd's version can only stay in its minor or move to the next one, or go back by one with `allowDowngrade`.",
     ),
-    beyond_crd(
-        rule!(
-            "image-unusable",
-            Life,
-            &[Object(image::image_unusable)],
-            "With etcd-warden's controller, the image must have a release of etcd that members start with.",
-        ),
-        "CEL doesn't know which controller runs",
-    ),
-    beyond_crd(
-        rule!(
-            "image-allowed",
-            Life,
-            &[Object(image::image_allowed)],
-            "If `--allowed-images` is set, each image must begin with one of its prefixes.",
-        ),
-        "the allowed prefixes are a flag of the server",
-    ),
-    beyond_crd(
-        rule!(
-            "leave-finalizer-held",
-            Life,
-            &[Changed(end::leave_finalizer_held)],
-            "Only the controller may remove the finalizer `etcd-warden.dev/leave` while the Etcd has known members.",
-        ),
-        "CEL sees neither finalizers, annotations nor who asks",
-    ),
-    beyond_crd(
-        rule!(
-            "joined-hibernate",
-            Life,
-            &[Changed(end::joined_hibernate)],
-            "An Etcd in a combined cluster can't be hibernated if the remaining members would have no quorum.",
-        ),
-        "CEL sees no annotations, so it can't know whether the quorum may be lost",
-    ),
-    beyond_crd(
-        rule!(
-            "joined-delete",
-            Life,
-            &[Deleted(end::joined_delete)],
-            "An Etcd in a combined cluster can't be deleted if the remaining members would have no quorum.",
-        ),
-        "a CRD says nothing of deletion",
-    ),
-    beyond_crd(
-        rule!(
-            "deletion-protected",
-            Life,
-            &[Deleted(end::deletion_protected)],
-            "An Etcd with deletion protection can't be deleted.",
-        ),
-        "a CRD says nothing of deletion",
-    ),
+    rule!(
+        "image-unusable",
+        Life,
+        &[Object(image::image_unusable)],
+        "With etcd-warden's controller, the image must have a release of etcd that members start with.",
+    )
+    .beyond_crd("CEL doesn't know which controller runs"),
+    rule!(
+        "image-allowed",
+        Life,
+        &[Object(image::image_allowed)],
+        "If `--allowed-images` is set, each image must begin with one of its prefixes.",
+    )
+    .beyond_crd("the allowed prefixes are a flag of the server"),
+    rule!(
+        "leave-finalizer-held",
+        Life,
+        &[Changed(end::leave_finalizer_held)],
+        "Only the controller may remove the finalizer `etcd-warden.dev/leave` while the Etcd has known members.",
+    )
+    .beyond_crd("CEL sees neither finalizers, annotations nor who asks"),
+    rule!(
+        "joined-hibernate",
+        Life,
+        &[Changed(end::joined_hibernate)],
+        "An Etcd in a combined cluster can't be hibernated if the remaining members would have no quorum.",
+    )
+    .beyond_crd("CEL sees no annotations, so it can't know whether the quorum may be lost"),
+    rule!(
+        "joined-delete",
+        Life,
+        &[Deleted(end::joined_delete)],
+        "An Etcd in a combined cluster can't be deleted if the remaining members would have no quorum.",
+    )
+    .beyond_crd("a CRD says nothing of deletion"),
+    rule!(
+        "deletion-protected",
+        Life,
+        &[Deleted(end::deletion_protected)],
+        "An Etcd with deletion protection can't be deleted.",
+    )
+    .beyond_crd("a CRD says nothing of deletion"),
     rule!(
         "member-name-prefix-immutable",
         Life,
@@ -390,30 +373,26 @@ pub const RULES: &[Rule] = &[
         &[Frozen(immutable::volume_claim_template_immutable)],
         "`volumeClaimTemplate` can't be changed, added or removed.",
     ),
-    beyond_crd(
-        rule!(
-            "takeover-frozen",
-            Life,
-            &[Changed(super::takeover::takeover_frozen)],
-            "`replicas`, ports, TLS and authentication can't change during a takeover.",
-        ),
-        "CEL can't read finalizers",
-    ),
+    rule!(
+        "takeover-frozen",
+        Life,
+        &[Changed(super::takeover::takeover_frozen)],
+        "`replicas`, ports, TLS and authentication can't change during a takeover.",
+    )
+    .beyond_crd("CEL can't read finalizers"),
     rule!(
         "name",
         Rest,
         &[Created(object::name)],
         "`metadata.name` must be a DNS-1035 label of at most 52 characters.",
     ),
-    beyond_crd(
-        rule!(
-            "long-name",
-            Rest,
-            &[Object(object::long_name)],
-            "For etcd-druid, `metadata.name` can have at most 37 characters.",
-        ),
-        "CEL doesn't know which controller runs",
-    ),
+    rule!(
+        "long-name",
+        Rest,
+        &[Object(object::long_name)],
+        "For etcd-druid, `metadata.name` can have at most 37 characters.",
+    )
+    .beyond_crd("CEL doesn't know which controller runs"),
     rule!(
         "member-name-prefix",
         Rest,
@@ -426,106 +405,84 @@ pub const RULES: &[Rule] = &[
         &[Object(object::labels)],
         "Labels must have valid keys and values. For etcd-druid, `labels` must be set."
     ),
-    beyond_crd(
-        rule!(
-            "tls-secret-refs",
-            Rest,
-            &[Object(secrets::tls_secret_refs)],
-            "References to Secrets must be complete, and can't lead to another namespace.",
-        ),
-        "CEL sees no namespace, so it can't recognize another one",
-    ),
-    beyond_crd(
-        rule!(
-            "security",
-            Rest,
-            &[Object(security::security)],
-            "Certificates must be possible to issue, and a joined cluster must be able to accept them and the password.",
-        ),
-        "it checks only that an issuer has a name",
-    ),
-    beyond_crd(
-        rule!(
-            "users",
-            Rest,
-            &[Object(security::declared_users)],
-            "Each declared user needs a name of its own that isn't reserved, and usable prefixes.",
-        ),
-        "the controller makes the same checks before it changes a user",
-    ),
-    beyond_crd(
-        rule!(
-            "etcd-settings",
-            Rest,
-            &[Object(tuning::etcd_settings)],
-            "Each further setting must be one that the image's etcd has, within its range. So must those of the health check.",
-        ),
-        "it checks only that the settings are an object",
-    ),
-    beyond_crd(
-        rule!(
-            "bounds",
-            Rest,
-            &[Object(tuning::bounds)],
-            "Bounds of autoscaling must not contradict each other, and volumes that change must have room for the quota.",
-        ),
-        "it doesn't compare quantities",
-    ),
-    beyond_crd(
-        rule!(
-            "maintenance",
-            Rest,
-            &[Object(tuning::maintenance)],
-            "A maintenance window must open, and a downgrade needs a backup store.",
-        ),
-        "it doesn't read these fields",
-    ),
+    rule!(
+        "tls-secret-refs",
+        Rest,
+        &[Object(secrets::tls_secret_refs)],
+        "References to Secrets must be complete, and can't lead to another namespace.",
+    )
+    .beyond_crd("CEL sees no namespace, so it can't recognize another one"),
+    rule!(
+        "security",
+        Rest,
+        &[Object(security::security)],
+        "Certificates must be possible to issue, and a joined cluster must be able to accept them and the password.",
+    )
+    .beyond_crd("it checks only that an issuer has a name"),
+    rule!(
+        "users",
+        Rest,
+        &[Object(security::declared_users)],
+        "Each declared user needs a name of its own that isn't reserved, and usable prefixes.",
+    )
+    .beyond_crd("the controller makes the same checks before it changes a user"),
+    rule!(
+        "etcd-settings",
+        Rest,
+        &[Object(tuning::etcd_settings)],
+        "Each further setting must be one that the image's etcd has, within its range. So must those of the health check.",
+    )
+    .beyond_crd("it checks only that the settings are an object"),
+    rule!(
+        "bounds",
+        Rest,
+        &[Object(tuning::bounds)],
+        "Bounds of autoscaling must not contradict each other, and volumes that change must have room for the quota.",
+    )
+    .beyond_crd("it doesn't compare quantities"),
+    rule!(
+        "maintenance",
+        Rest,
+        &[Object(tuning::maintenance)],
+        "A maintenance window must open, and a downgrade needs a backup store.",
+    )
+    .beyond_crd("it doesn't read these fields"),
     rule!(
         "ports",
         Rest,
         &[Field, Object(ports::ports)],
         "Ports must be 1 to 65535, all different, and not that of etcd's metrics."
     ),
-    beyond_crd(
-        rule!("quantities", Rest, &[Field], "Quantities must be valid, and of a size with which etcd runs."),
-        "it checks the size only of a number without a unit",
-    ),
-    beyond_crd(
-        rule!(
-            "resources",
-            Rest,
-            &[Object(resources::resources)],
-            "Requests and limits must be those of a pod that can start."
-        ),
-        "it checks only the form of each quantity",
-    ),
-    beyond_crd(
-        rule!(
-            "scheduling",
-            Rest,
-            &[Object(scheduling::scheduling)],
-            "Affinity, spread constraints and tolerations must be valid for a pod.",
-        ),
-        "these lists have no bound, which CEL needs",
-    ),
-    beyond_crd(
-        rule!(
-            "references",
-            Rest,
-            &[Object(references::references)],
-            "Names of classes, Secrets, keys, images and the volume must be valid.",
-        ),
-        "most of these texts have no bound, which CEL needs",
-    ),
-    beyond_crd(
-        rule!(
-            "annotations",
-            Rest,
-            &[Object(annotations::annotations), Object(pod::pod_annotations)],
-            "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`. Those that Kubernetes reads must be valid for the pods.",
-        ),
-        "it can't see annotations",
-    ),
+    rule!("quantities", Rest, &[Field], "Quantities must be valid, and of a size with which etcd runs.")
+    .beyond_crd("it checks the size only of a number without a unit"),
+    rule!(
+        "resources",
+        Rest,
+        &[Object(resources::resources)],
+        "Requests and limits must be those of a pod that can start."
+    )
+    .beyond_crd("it checks only the form of each quantity"),
+    rule!(
+        "scheduling",
+        Rest,
+        &[Object(scheduling::scheduling)],
+        "Affinity, spread constraints and tolerations must be valid for a pod.",
+    )
+    .beyond_crd("these lists have no bound, which CEL needs"),
+    rule!(
+        "references",
+        Rest,
+        &[Object(references::references)],
+        "Names of classes, Secrets, keys, images and the volume must be valid.",
+    )
+    .beyond_crd("most of these texts have no bound, which CEL needs"),
+    rule!(
+        "annotations",
+        Rest,
+        &[Object(annotations::annotations), Object(pod::pod_annotations)],
+        "Each annotation of `etcd-warden.dev` must exist, have a valid value, and be in `metadata`. Those that Kubernetes reads must be valid for the pods.",
+    )
+    .beyond_crd("it can't see annotations"),
     rule!("numbers", Rest, &[Field], "Counts must be above 0."),
     rule!(
         "durations",
@@ -558,102 +515,82 @@ pub const RULES: &[Rule] = &[
         &[Field, Object(backup::backup_store)],
         "The store must have a prefix, and a valid provider, container and endpoint.",
     ),
-    beyond_crd(
-        rule!(
-            "backup-store-shared",
-            Rest,
-            &[Object(backup::backup_store_shared)],
-            "Two Etcds can't have their backups at the same place.",
-        ),
-        "CEL sees only one object",
-    ),
-    beyond_crd(
-        rule!(
-            "restore",
-            Rest,
-            &[Object(backup::restore), Created(backup::restore_prefix)],
-            "The backup that a new cluster begins with must be named, and in the store.",
-        ),
-        "it can't see annotations",
-    ),
+    rule!(
+        "backup-store-shared",
+        Rest,
+        &[Object(backup::backup_store_shared)],
+        "Two Etcds can't have their backups at the same place.",
+    )
+    .beyond_crd("CEL sees only one object"),
+    rule!(
+        "restore",
+        Rest,
+        &[Object(backup::restore), Created(backup::restore_prefix)],
+        "The backup that a new cluster begins with must be named, and in the store.",
+    )
+    .beyond_crd("it can't see annotations"),
     rule!(
         "advertise-peer-urls",
         Rest,
         &[Object(advertise::advertise_peer_urls)],
         "Advertised peer URLs must be valid, and belong to members of this Etcd.",
     ),
-    beyond_crd(
-        rule!(
-            "advertised-urls",
-            Rest,
-            &[Object(druid_fields::advertised_urls)],
-            "The URLs in `additionalAdvertisedURLs` must be valid, and belong to members of this Etcd.",
-        ),
-        "only etcd-druid acts on the field, and has its own CRD",
-    ),
-    beyond_crd(
-        rule!(
-            "env",
-            Rest,
-            &[Object(pod::env)],
-            "Further variables must be valid for a pod, and etcd must start with them."
-        ),
-        "the CRD doesn't describe these types of Kubernetes",
-    ),
-    beyond_crd(
-        rule!(
-            "volumes",
-            Rest,
-            &[Object(pod::volumes)],
-            "The sources of further volumes must be valid for a pod."
-        ),
-        "the CRD doesn't describe these types of Kubernetes",
-    ),
-    beyond_crd(
-        rule!(
-            "volume-mounts",
-            Rest,
-            &[Object(pod::volume_mounts)],
-            "Further volumes must have valid and different names, and each mount must be valid for a container.",
-        ),
-        "the CRD doesn't describe these types of Kubernetes",
-    ),
-    beyond_crd(
-        rule!(
-            "external-members",
-            Rest,
-            &[Object(druid_fields::external_members)],
-            "Members outside of pods need etcd-druid, and one host name or IP address each.",
-        ),
-        "only etcd-druid acts on the field, and has its own CRD",
-    ),
-    beyond_crd(
-        rule!(
-            "require-tls",
-            Rest,
-            &[Object(production::require_tls)],
-            "Off by default. Peers and clients must use TLS with certificates that authenticate them."
-        ),
-        "its level is a flag of the server",
-    ),
-    beyond_crd(
-        rule!(
-            "require-authentication",
-            Rest,
-            &[Object(production::require_authentication)],
-            "Off by default. Clients must authenticate."
-        ),
-        "its level is a flag of the server",
-    ),
-    beyond_crd(
-        rule!(
-            "require-backup",
-            Rest,
-            &[Object(production::require_backup)],
-            "Off by default. The Etcd must have a backup store."
-        ),
-        "its level is a flag of the server",
-    ),
+    rule!(
+        "advertised-urls",
+        Rest,
+        &[Object(druid_fields::advertised_urls)],
+        "The URLs in `additionalAdvertisedURLs` must be valid, and belong to members of this Etcd.",
+    )
+    .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
+    rule!(
+        "env",
+        Rest,
+        &[Object(pod::env)],
+        "Further variables must be valid for a pod, and etcd must start with them."
+    )
+    .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
+    rule!(
+        "volumes",
+        Rest,
+        &[Object(pod::volumes)],
+        "The sources of further volumes must be valid for a pod."
+    )
+    .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
+    rule!(
+        "volume-mounts",
+        Rest,
+        &[Object(pod::volume_mounts)],
+        "Further volumes must have valid and different names, and each mount must be valid for a container.",
+    )
+    .beyond_crd("the CRD doesn't describe these types of Kubernetes"),
+    rule!(
+        "external-members",
+        Rest,
+        &[Object(druid_fields::external_members)],
+        "Members outside of pods need etcd-druid, and one host name or IP address each.",
+    )
+    .beyond_crd("only etcd-druid acts on the field, and has its own CRD"),
+    rule!(
+        "require-tls",
+        Rest,
+        &[Object(production::require_tls)],
+        "Off by default. Peers and clients must use TLS with certificates that authenticate them."
+    )
+    .beyond_crd("its level is a flag of the server"),
+    rule!(
+        "require-authentication",
+        Rest,
+        &[Object(production::require_authentication)],
+        "Off by default. Clients must authenticate."
+    )
+    .beyond_crd("its level is a flag of the server"),
+    rule!(
+        "require-backup",
+        Rest,
+        &[Object(production::require_backup)],
+        "Off by default. The Etcd must have a backup store."
+    )
+    .beyond_crd("its level is a flag of the server"),
     rule!(
         "status-snapshot-write-once",
         OfStatus,

@@ -4,10 +4,9 @@ use super::level::{InForce, Level};
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{UrlAt, View, items};
-use crate::etcd::Operator;
 use crate::etcd::effects::{Cluster, Edit, Effects, effects};
 use crate::etcd::json::path::is_within;
-use crate::etcd::{Address, Status};
+use crate::etcd::{Address, Operator, Status};
 use std::cell::OnceCell;
 use std::collections::HashSet;
 

@@ -9,10 +9,9 @@ use super::settings::Settings;
 use super::source::{URLS_MAX, count};
 use super::source_urls;
 use super::view::{UrlAt, View, items};
-use crate::etcd::Address;
-use crate::etcd::Operator;
 use crate::etcd::checks::{Schedule, check_druid_schedule};
 use crate::etcd::desired::Port;
+use crate::etcd::{Address, Operator};
 
 /// Field path of the further URLs since etcd-druid 0.39.
 pub(super) const ADDITIONAL_URLS: &str = "spec.etcd.additionalAdvertisedURLs";

@@ -4,8 +4,7 @@ use super::change::Change;
 use super::report::Report;
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::Operator;
-use crate::etcd::{Minor, Release};
+use crate::etcd::{Minor, Operator, Release};
 use crate::text::quoted;
 
 const FIELD: &str = "spec.etcd.image";

@@ -2,8 +2,7 @@
 
 use super::change::Change;
 use super::report::Report;
-use crate::etcd::Operator;
-use crate::etcd::{Field, Spec, Text};
+use crate::etcd::{Field, Operator, Spec, Text};
 use crate::text::quoted;
 
 /// Checks that `spec.memberNamePrefix` doesn't change.

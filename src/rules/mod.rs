@@ -1,6 +1,6 @@
 //! The catalogue of rules: pure functions from (old, new, settings) to violations and warnings.
 //!
-//! [`RULES`] and [`WARNINGS`] are the tables. The function of a rule is named after its id. [`validate()`] runs the
+//! [`RULES`] and [`WARNINGS`] are the tables. A function that serves one rule is named after its id. [`validate()`] runs the
 //! tables on a [`Request`]. If two rules find the same mistake, only one reports it. `levels` has the
 //! administrator's choice of what rejects, what warns and what is off.
 

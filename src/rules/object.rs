@@ -3,12 +3,11 @@
 use super::report::Report;
 use super::settings::Settings;
 use super::view::{View, items};
-use crate::etcd::Operator;
 use crate::etcd::checks::Quantity;
 use crate::etcd::shape::QUANTITY;
 use crate::etcd::{
-    Decode as _, Field, IntOrText, LABEL_MAX, Path, StringMap, Wrong, is_dns1035_label, is_label_value,
-    is_qualified_name, is_rfc1123_label,
+    Decode as _, Field, IntOrText, LABEL_MAX, Operator, Path, StringMap, Wrong, is_dns1035_label,
+    is_label_value, is_qualified_name, is_rfc1123_label,
 };
 
 /// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived

@@ -5,9 +5,8 @@ use super::report::Report;
 use super::security::ISSUED;
 use super::settings::Settings;
 use super::view::{CLIENT_TLS, View};
-use crate::etcd::Field;
-use crate::etcd::Operator;
 use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{Field, Operator};
 
 const STORE: &str = "spec.backup.store";
 

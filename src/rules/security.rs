@@ -9,14 +9,14 @@ use super::report::Report;
 use super::secrets::secret_references;
 use super::settings::Settings;
 use super::view::{View, items};
-use crate::etcd::Operator;
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::{Desired, Port, TlsSource};
 use crate::etcd::fields::Walk as _;
 use crate::etcd::json::own::Own as _;
 use crate::etcd::settings::TOKEN_LIFETIME;
 use crate::etcd::{
-    CERT_MANAGER, Field, IssuedTls, IssuerRef, OwnedSpec, Security, Text, is_rfc1123_subdomain, users,
+    CERT_MANAGER, Field, IssuedTls, IssuerRef, Operator, OwnedSpec, Security, Text, is_rfc1123_subdomain,
+    users,
 };
 
 pub(super) const SECURITY: &str = "spec.security";

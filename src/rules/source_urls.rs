@@ -10,16 +10,6 @@ use crate::etcd::desired::Port;
 use crate::etcd::{Address, Place};
 use std::fmt::Display;
 
-/// Checks that each peer URL has a scheme, a host and a port, and nothing else.
-pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
-    syntax(&view.peer_urls, report);
-}
-
-/// Checks that each client endpoint has a scheme, a host and optionally a port, and nothing else.
-pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
-    syntax(&view.client_endpoints, report);
-}
-
 /// Checks that peer URLs use `https` exactly when peers use TLS.
 pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
     scheme(&view.peer_urls, view.tls(Port::Peers), report);
@@ -30,26 +20,6 @@ pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, re
     if !view.has_both_schemes() {
         scheme(&view.client_endpoints, view.tls(Port::Clients), report);
     }
-}
-
-/// Checks that no peer URL is listed twice.
-pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    unique(&view.peer_urls, report);
-}
-
-/// Checks that no client endpoint is listed twice.
-pub(super) fn bootstrap_client_endpoint_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
-    unique(&view.client_endpoints, report);
-}
-
-/// Checks that other pods can reach the host of each peer URL.
-pub(super) fn bootstrap_peer_url_host(view: &View<'_>, _: &Settings, report: &mut Report) {
-    host(&view.peer_urls, report);
-}
-
-/// Checks that other pods can reach the host of each client endpoint.
-pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, report: &mut Report) {
-    host(&view.client_endpoints, report);
 }
 
 /// Checks that no peer URL is an address of this Etcd itself.

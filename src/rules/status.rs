@@ -5,9 +5,8 @@ use std::collections::HashSet;
 use super::change::Change;
 use super::report::Report;
 use super::view::items;
-use crate::etcd::Operator;
 use crate::etcd::effects::leaving_sources;
-use crate::etcd::{BOOTSTRAPPED, Field, Snapshot, Status};
+use crate::etcd::{BOOTSTRAPPED, Field, Operator, Snapshot, Status};
 
 /// Checks that the record of the joined cluster is neither changed nor removed, except as etcd-druid prunes it.
 pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Report) {

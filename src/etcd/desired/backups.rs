@@ -1,10 +1,8 @@
 //! Where a spec has its backups, and which of them it keeps.
 
-use super::meaning::Desired;
+use super::Desired;
 use crate::etcd::checks::Duration;
-use crate::etcd::operator::Operator;
-use crate::etcd::resource::backup::OwnedStore;
-use crate::etcd::store_type::StoreType;
+use crate::etcd::{Operator, OwnedStore, StoreType};
 
 /// For how long etcd-warden keeps the WAL by default.
 pub(crate) const DEFAULT_WAL_RETENTION: &str = "48h";

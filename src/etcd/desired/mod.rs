@@ -5,16 +5,89 @@
 //! the TLS fields from here.
 
 mod backups;
-mod meaning;
 mod names;
 mod pods;
 mod secrets;
 mod tls;
 
+use crate::etcd::checks::Quantity;
+use crate::etcd::settings::{self, ELECTION, HEARTBEAT, Settings};
+use crate::etcd::users::{OwnedUser, TOKEN_SECONDS, token_seconds};
+use crate::etcd::{CLIENT_PORT, OwnedSpec, PEER_PORT, READINESS_PORT};
+
 pub(crate) use backups::DEFAULT_WAL_RETENTION;
-pub(crate) use meaning::Desired;
 pub(crate) use names::{BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MEMBERS, NAME, member_labels};
 pub use names::{MANAGED_BY, PART_OF};
 pub(crate) use pods::{Container, RESIZABLE, default_resources, keep_sizes, mounts, variables};
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
+
+/// What the spec of an Etcd asks for. A field that has no method here means what it says.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Desired<'a> {
+    /// The name of the Etcd.
+    pub(crate) name: &'a str,
+    /// Its spec, with the defaults of the CRD.
+    pub(crate) spec: &'a OwnedSpec,
+}
+
+impl<'a> Desired<'a> {
+    pub(crate) fn peer_port(self) -> u16 {
+        self.spec.etcd.server_port.unwrap_or(PEER_PORT)
+    }
+
+    pub(crate) fn client_port(self) -> u16 {
+        self.spec.etcd.client_port.unwrap_or(CLIENT_PORT)
+    }
+
+    pub(crate) fn readiness_port(self) -> u16 {
+        self.spec.etcd.wrapper_port.unwrap_or(READINESS_PORT)
+    }
+
+    pub(crate) fn quota(self) -> Option<Quantity> {
+        Quantity::read(&self.spec.etcd.quota.as_text())
+    }
+
+    pub(crate) fn capacity(self) -> Option<Quantity> {
+        Quantity::read(&self.spec.storage_capacity.as_text())
+    }
+
+    /// Returns the class of the volumes, unless it is the default one.
+    pub(crate) fn storage_class(self) -> Option<&'a str> {
+        self.spec.storage_class.as_deref().filter(|class| !class.is_empty())
+    }
+
+    pub(crate) fn compaction_mode(self) -> &'a str {
+        self.spec.shared_config.auto_compaction_mode.as_deref().unwrap_or("periodic")
+    }
+
+    pub(crate) fn compaction_retention(self) -> &'a str {
+        self.spec.shared_config.auto_compaction_retention.as_deref().unwrap_or("30m")
+    }
+
+    /// Returns etcd's further settings as text, without those that admission rejects. The condition `Supported` names these.
+    pub(crate) fn settings(self) -> Settings {
+        let written = &self.spec.etcd.settings;
+        let mut usable: Settings = written
+            .iter()
+            .filter_map(|(name, value)| Some((name.clone(), settings::text(value)?.into())))
+            .collect();
+        for (name, _) in settings::faults(written, None) {
+            let is_time = |name: &str| [HEARTBEAT, ELECTION].contains(&name);
+            usable.retain(|other, _| other != name && !(is_time(name) && is_time(other)));
+        }
+        usable
+    }
+
+    /// Returns the declared users, also those that admission rejects.
+    pub(crate) fn users(self) -> &'a [OwnedUser] {
+        self.spec.security.authentication.as_ref().map_or(&[], |authentication| &authentication.users)
+    }
+
+    /// Returns how long a login lasts.
+    pub(crate) fn token_seconds(self) -> u64 {
+        let written =
+            self.spec.security.authentication.as_ref().and_then(|all| all.token_lifetime.as_deref());
+        written.and_then(token_seconds).unwrap_or(TOKEN_SECONDS)
+    }
+}

@@ -6,13 +6,12 @@ use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use serde_json::{Map, Value};
 
-use super::meaning::Desired;
+use super::Desired;
 use super::names::member_labels;
 use crate::etcd::checks::Quantity;
 use crate::etcd::extras::{malformed_volume, reserved_mount, reserved_variable};
-use crate::etcd::json::scalar::IntOrText;
-use crate::etcd::operator::Operator;
 use crate::etcd::resource::object::{OwnedPullSecret, OwnedSpec};
+use crate::etcd::{IntOrText, Operator};
 
 /// Resources of a container that can be changed while it runs.
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];

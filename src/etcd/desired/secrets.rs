@@ -2,7 +2,7 @@
 
 use strum::{AsRefStr, EnumIter, IntoEnumIterator as _};
 
-use super::meaning::Desired;
+use super::Desired;
 use crate::etcd::resource::security::{DEFAULT_PASSWORD_KEY, OwnedIssuerRef};
 use crate::etcd::users::{OwnedUser, USERS_MAX, faults};
 

@@ -2,10 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::meaning::Desired;
+use super::Desired;
 use super::secrets::{Holder, Issuer, OwnSecret};
-use crate::etcd::resource::config::OwnedTls;
-use crate::etcd::resource::security::OwnedIssuedTls;
+use crate::etcd::{OwnedIssuedTls, OwnedTls};
 
 /// Key of the CA certificate in a Secret, unless the spec names another.
 pub(crate) const CA_KEY: &str = "ca.crt";

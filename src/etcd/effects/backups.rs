@@ -5,9 +5,7 @@ use super::result::{Backups, Effects};
 use crate::etcd::checks::Duration;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
-use crate::etcd::operator::Operator;
-use crate::etcd::resource::backup::OwnedStore;
-use crate::etcd::store_type::StoreType;
+use crate::etcd::{Operator, OwnedStore, StoreType};
 
 /// A store to which backups are taken.
 type Used<'a> = (StoreType, &'a OwnedStore);

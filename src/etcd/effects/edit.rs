@@ -2,8 +2,7 @@
 
 use crate::etcd::desired::Desired;
 use crate::etcd::json::own::Own as _;
-use crate::etcd::operator::Operator;
-use crate::etcd::resource::object::{OwnedSpec, Spec};
+use crate::etcd::{Operator, OwnedSpec, Spec};
 
 /// What is known of the cluster before a change.
 #[derive(Clone, Debug, Default)]

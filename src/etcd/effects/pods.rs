@@ -9,8 +9,7 @@ use crate::etcd::desired::{Container, Desired, keep_sizes};
 use crate::etcd::json::declaration::{Changed, Effect};
 use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
-use crate::etcd::release::Minor;
-use crate::etcd::resource::object::OwnedSpec;
+use crate::etcd::{Minor, OwnedSpec};
 
 /// Finds the fields for which pods restart, and those for which they are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {

@@ -1,8 +1,7 @@
 //! Checks the annotations of pods that the API server validates itself. It rejects the StatefulSet because of them.
 
-use crate::etcd::Operator;
-use crate::etcd::StoreType;
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
+use crate::etcd::{Operator, StoreType};
 use crate::rules::{Report, Settings, View};
 
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";

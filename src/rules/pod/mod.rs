@@ -20,10 +20,9 @@ use super::object::report_type;
 use super::references::{SUBDOMAIN, is_key};
 use super::report::Report;
 use super::settings::Settings;
-use crate::etcd::Operator;
 use crate::etcd::checks::Quantity;
-use crate::etcd::is_rfc1123_subdomain;
 use crate::etcd::shape::{Misfit, Shape};
+use crate::etcd::{Operator, is_rfc1123_subdomain};
 use crate::text::{nearest, quoted};
 
 /// Returns the entries of a list that have a name. The rules `type` and `required` report the others.

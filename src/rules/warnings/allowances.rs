@@ -7,10 +7,9 @@ use super::super::report::Warning;
 use super::super::settings::Settings;
 use super::super::view::View;
 use super::STORE;
-use crate::etcd::Operator;
-use crate::etcd::StoreType;
 use crate::etcd::allowances::{Allowances, LocalStores};
 use crate::etcd::extras::malformed_volume;
+use crate::etcd::{Operator, StoreType};
 
 const ID: &str = "not-allowed";
 

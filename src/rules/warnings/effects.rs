@@ -9,11 +9,10 @@ use super::super::report::WarningCollector;
 use super::super::tuning::quota;
 use super::super::view::View;
 use super::{QUOTA, REPLICAS, STORE};
-use crate::etcd::Effect;
-use crate::etcd::Operator;
 use crate::etcd::effects::{Backups, ignored_fields};
 use crate::etcd::extras::{reserved_name, reserved_path};
 use crate::etcd::fields::Walk;
+use crate::etcd::{Effect, Operator};
 
 /// Most names that a warning lists. It has room for 256 characters.
 const LISTED_MAX: usize = 4;
@@ -95,31 +94,12 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
     }
 }
 
-fn announce(effect: Effect, change: &Change<'_>, warnings: &mut WarningCollector) {
+/// Gives a warning for each consequence of one kind.
+pub(super) fn announce(effect: Effect, change: &Change<'_>, warnings: &mut WarningCollector) {
     for consequence in change.effects().consequences.iter().filter(|consequence| consequence.effect == effect)
     {
         warnings.at(consequence.field, &consequence.sentence);
     }
-}
-
-pub(super) fn change_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::Ineffective, change, warnings);
-}
-
-pub(super) fn volumes_replaced(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::VolumesDeleted, change, warnings);
-}
-
-pub(super) fn downgrade(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::Downgrade, change, warnings);
-}
-
-pub(super) fn backups_deleted(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::BackupsDeleted, change, warnings);
-}
-
-pub(super) fn client_access_changed(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::ClientAccess, change, warnings);
 }
 
 pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
@@ -127,10 +107,6 @@ pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningColl
     if is_protected(change.old, change.settings) && !is_protected(change.new, change.settings) {
         warnings.at("metadata.annotations", "the Etcd loses its deletion protection");
     }
-}
-
-pub(super) fn peer_ca_changed(change: &Change<'_>, warnings: &mut WarningCollector) {
-    announce(Effect::PeerTrust, change, warnings);
 }
 
 pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {

@@ -7,8 +7,7 @@ use super::super::report::WarningCollector;
 use super::super::settings::Settings;
 use super::super::view::{View, items};
 use super::{NAME, REPLICAS};
-use crate::etcd::Minor;
-use crate::etcd::{ALLOW_QUORUM_LOSS, RESTORE};
+use crate::etcd::{ALLOW_QUORUM_LOSS, Minor, RESTORE};
 use crate::rules::backup::RESTORE_FIELD;
 use crate::text::quoted;
 

@@ -21,7 +21,7 @@ use super::change::Change;
 use super::report::{Warning, WarningCollector};
 use super::settings::Settings;
 use super::view::View;
-use crate::etcd::Operator;
+use crate::etcd::{Effect, Operator};
 
 /// One kind of warning.
 #[derive(Debug)]
@@ -201,20 +201,25 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "change-ignored",
         Life,
-        Changed(effects::change_ignored),
+        Changed(|change, warnings| effects::announce(Effect::Ineffective, change, warnings)),
         "etcd-warden's controller can't carry out a change in a running cluster.",
     ),
     warning!(
         "volumes-replaced",
         Life,
-        Changed(effects::volumes_replaced),
+        Changed(|change, warnings| effects::announce(Effect::VolumesDeleted, change, warnings)),
         "Members move to new volumes, and their PVCs are deleted."
     ),
-    warning!("downgrade", Life, Changed(effects::downgrade), "etcd goes back by a minor version."),
+    warning!(
+        "downgrade",
+        Life,
+        Changed(|change, warnings| effects::announce(Effect::Downgrade, change, warnings)),
+        "etcd goes back by a minor version."
+    ),
     warning!(
         "backups-deleted",
         Life,
-        Changed(effects::backups_deleted),
+        Changed(|change, warnings| effects::announce(Effect::BackupsDeleted, change, warnings)),
         "Fewer backups are kept, so existing ones are deleted."
     ),
     warning!("backups-stop", Life, Changed(effects::backups_stop), "No more backups are taken."),
@@ -320,7 +325,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "client-access-changed",
         Rest,
-        Changed(effects::client_access_changed),
+        Changed(|change, warnings| effects::announce(Effect::ClientAccess, change, warnings)),
         "Clients need another scheme, port, CA or user, or no user any more.",
     ),
     warning!(
@@ -332,7 +337,7 @@ pub const WARNINGS: &[WarningRule] = &[
     warning!(
         "peer-ca-changed",
         Rest,
-        Changed(effects::peer_ca_changed),
+        Changed(|change, warnings| effects::announce(Effect::PeerTrust, change, warnings)),
         "The members get certificates of another CA."
     ),
     warning!(

@@ -4,10 +4,8 @@ use super::fragments::{about_text, has, matches, quoted};
 use super::{Reason, Validation, literal};
 use crate::etcd::checks::{own_schedule_pattern, schedule_pattern};
 use crate::etcd::json::declaration::Check;
-use crate::etcd::resource::backup::BACKUP_PORT;
-use crate::etcd::resource::config::{CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT};
 use crate::etcd::resource::declared::declared;
-use crate::etcd::store_type::StoreType;
+use crate::etcd::{BACKUP_PORT, CLIENT_PORT, METRICS_PORT, PEER_PORT, READINESS_PORT, StoreType};
 
 pub(super) fn validations() -> Vec<Validation> {
     let mut all = tls_secret_refs();
