@@ -6,6 +6,7 @@ use super::report::Report;
 use super::settings::Settings;
 use super::size::{is_size_frozen, replicas_changed};
 use super::view::View;
+use crate::etcd::Operator;
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Status, Text};
 
@@ -126,13 +127,13 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     if !has_members || !removed || !is_applicable || by_controller || allows_quorum_loss(change.new) {
         return;
     }
-    let remedy = match change.settings.controller_user {
-        Some(_) => {
+    let remedy = match change.settings.operator() {
+        Operator::Warden => {
             "The controller removes the members, and then the finalizer; the condition Left says what it \
                     waits for"
                 .into()
         }
-        None => format!(
+        Operator::Druid => format!(
             "Remove the members first (etcdctl member remove), and then annotate the Etcd {ALLOW_QUORUM_LOSS}: \
              \"true\""
         ),
@@ -205,7 +206,7 @@ pub(super) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<Combin
 
 /// Whether the controller removes the members from the cluster before the Etcd is deleted. The members of a source stay.
 pub(super) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
-    settings.controller_user.is_some() && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
+    settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
 }
 
 /// Whether an Etcd is protected from deletion.

@@ -49,7 +49,7 @@ pub(super) fn of_snapshots(observed: &Observed, plan: &mut Plan) {
 /// Whether the result of a request with this occasion is still awaited. An earlier release made requests without a record:
 /// they stand while an operation may be behind them.
 fn is_awaited(status: &OwnedStatus, occasion: &str) -> bool {
-    let owner = status.operations.iter().find(|operation| occasion.starts_with(&operation.occasion()));
+    let owner = status.operations.iter().find(|operation| operation.has_requested(occasion));
     owner.map_or_else(|| status.active_operations().next().is_some(), Operation::is_active)
 }
 
@@ -58,4 +58,22 @@ fn is_prepared(status: &OwnedStatus, occasion: &str) -> bool {
     status
         .active_operations()
         .any(|operation| operation.cluster_id.is_some() && operation.occasion() == occasion)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ended_operation_with_a_shorter_id_revokes_nothing() {
+        let operation = |generation, ended_at| Operation {
+            id: format!("downgrade for generation {generation}"),
+            ended_at,
+            ..Operation::default()
+        };
+        let operations = vec![operation(2, Some("2026-01-01T00:00:00Z".to_owned())), operation(21, None)];
+        let status = OwnedStatus { operations, ..OwnedStatus::default() };
+        assert!(is_awaited(&status, "downgrade for generation 21, Downgrade"));
+        assert!(!is_awaited(&status, "downgrade for generation 2, Downgrade"));
+    }
 }

@@ -209,6 +209,11 @@ impl Operation {
         self.task.as_ref().map_or_else(|| self.id.clone(), |task| format!("EtcdOpsTask {task} ({})", self.id))
     }
 
+    /// Whether a request with this occasion is its own. If it makes several, each adds a comma and a word to its own occasion.
+    pub(crate) fn has_requested(&self, occasion: &str) -> bool {
+        occasion.strip_prefix(&self.occasion()).is_some_and(|rest| rest.is_empty() || rest.starts_with(", "))
+    }
+
     /// Names it for a person.
     pub(crate) fn title(&self) -> String {
         format!("{} ({})", self.kind, self.task.as_ref().unwrap_or(&self.id))

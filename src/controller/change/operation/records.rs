@@ -176,12 +176,12 @@ fn reason_to_stop(kind: &dyn Kind, observed: &Observed, operation: &Operation) -
 
 fn is_at_work(observed: &Observed, operation: &Operation) -> bool {
     let mut open = observed.pods.iter().filter_map(Pod::open_task);
-    open.any(|occasion| occasion.starts_with(&operation.occasion()))
+    open.any(|occasion| operation.has_requested(occasion))
 }
 
 fn holds_request_of(pod: &Pod, operation: &Operation) -> bool {
     let mut occasions = pod.task_requested.iter().chain(&pod.snapshot_requested);
-    occasions.any(|occasion| occasion.starts_with(&operation.occasion()))
+    occasions.any(|occasion| operation.has_requested(occasion))
 }
 
 fn time(moment: Timestamp) -> String {
