@@ -50,7 +50,9 @@ impl Credentials {
     fn remove(&mut self, place: Place, value: &mut Tree<'_>, mark: &'static str) {
         match value {
             Tree::Object(fields) => {
-                fields.iter_mut().for_each(|(name, field)| self.remove(place.child(name), field, mark));
+                for (name, field) in fields {
+                    self.remove(place.child(name), field, mark);
+                }
             }
             Tree::List(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
             Tree::Text(text) => self.remove_from_text(place, text, mark),

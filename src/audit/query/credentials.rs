@@ -12,9 +12,7 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     if let Some(manifest) = record.get_mut("manifest") {
         let mut tree = Tree::of(&*manifest);
         credentials.remove_from_manifest(&mut tree);
-        if !credentials.is_empty() {
-            *manifest = tree.to_value();
-        }
+        *manifest = tree.to_value();
     }
     for before in items(&mut record, "before") {
         let path = before.get("path").and_then(|path| path.as_str()?.parse::<jsonptr::PointerBuf>().ok());
