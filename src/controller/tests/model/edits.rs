@@ -335,9 +335,8 @@ impl World {
         for at in &waiting {
             let etcd = &self.sites[*at].etcd;
             let kind = if etcd.is_terminating { "Left" } else { SCALE_OPERATION_COMPLETE };
-            match etcd.status.condition(kind).filter(|condition| condition.status == "False") {
-                Some(condition) => drop(self.seen.insert(format!("wait {kind} {}", condition.reason))),
-                None => self.violation(format!("{} keeps its members, and doesn't say why", etcd.name)),
+            if etcd.status.condition(kind).is_none_or(|condition| condition.status != "False") {
+                self.violation(format!("{} keeps its members, and doesn't say why", etcd.name));
             }
         }
         waiting

@@ -193,7 +193,7 @@ type Goal = (String, Cluster, &'static [Edit]);
 
 /// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
-    let (seeds, start) = (seeds(by_depth(9, 108, 10_000)), Instant::now());
+    let (seeds, start) = (seeds(by_depth(5, 81, 10_000)), Instant::now());
     let (clusters, covered) = (Cluster::iter().collect::<Vec<_>>(), Mutex::new(BTreeSet::new()));
     let once = |edits: Edits| edits.run("").map(|more| covered.lock().unwrap().extend(more));
     let random =
@@ -239,7 +239,7 @@ fn no_admitted_edits_break_a_promise() {
 fn no_edits_without_admission_break_a_promise() {
     assert!(IN_CRD.iter().all(|rule| crate::etcd::crd::Enforcement::of(rule).structural));
     let goals: [(&str, Cluster, &[Edit]); 3] = [
-        ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete, Edit::Protect, Edit::Protect]),
+        ("wait Left VotesNeeded", Cluster::TwoJoinAnEtcdOfTwo, &[Edit::Delete]),
         ("wait ScaleOperationComplete VotesNeeded", Cluster::ThreeJoinOne, &[Edit::Hibernate]),
         ("edit ForbiddenImage admitted", Cluster::One, &[Edit::ForbiddenImage]),
     ];

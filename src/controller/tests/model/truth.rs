@@ -72,9 +72,9 @@ impl World {
                 truth.condition(&condition.kind, &condition.status)?,
             ))
         });
-        let says_needed = status.conditions.iter().any(|condition| condition.reason == "VotesNeeded");
+        let wait = status.conditions.iter().find(|condition| condition.reason == "VotesNeeded");
         let others = [
-            says_needed.then(|| ("reason VotesNeeded".to_owned(), truth.are_votes_needed())),
+            wait.map(|wait| (format!("wait {} VotesNeeded", wait.kind), truth.are_votes_needed())),
             status.health.as_ref().map(|health| (format!("health {health}"), truth.health(health))),
             Phase::of(status).map(|phase| (format!("phase {phase}"), truth.phase(phase))),
             (status.ready == Some(true))
