@@ -137,14 +137,8 @@ fn without_indices(field: &str) -> String {
     while let Some((before, after)) = rest.split_once('[') {
         out.push_str(before);
         let index = after.split_once(']').filter(|(index, _)| index.bytes().all(|b| b.is_ascii_digit()));
-        match index {
-            Some((_, behind)) => rest = behind,
-            None => {
-                out.push('[');
-                out.push_str(after);
-                return out;
-            }
-        }
+        let Some((_, behind)) = index else { return out + "[" + after };
+        rest = behind;
     }
     out + rest
 }

@@ -72,7 +72,7 @@ pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report
             match field.get().map_or(&Field::Absent, |secret| &secret.name) {
                 Field::Absent => _ = report.required(format_args!("{path}.name"), detail),
                 Field::Set(name) if name.is_empty() => {
-                    _ = report.invalid(format_args!("{path}.name"), name, detail)
+                    _ = report.invalid(format_args!("{path}.name"), name, detail);
                 }
                 Field::Set(_) | Field::Wrong(_) => {}
             }

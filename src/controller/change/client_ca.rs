@@ -55,7 +55,7 @@ pub(super) fn advance(
     let mut target = wanted.clone();
     if let Some(issuer) = issuer {
         target.ca =
-            Issuer::CertManager(issuer).secret(&etcd.name, &etcd.desired().bindings().next()?.holder());
+            Issuer::CertManager(issuer).secret(&etcd.name, etcd.desired().bindings().next()?.holder());
         if !observed.certificates.get(&target.ca).is_some_and(|live| is_of(live, issuer) && is_issued(live)) {
             let trusted = format!("{}\n", cas(&present));
             return Some(Changeover { stage: ChangeoverStage::Trust, keeps_certificates: true, trusted });

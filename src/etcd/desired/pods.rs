@@ -141,7 +141,8 @@ pub(crate) fn mounts<'v>(wanted: impl IntoIterator<Item = &'v Value>) -> Vec<Val
 }
 
 fn last_of_each<'v>(key: &str, entries: impl Iterator<Item = &'v Value>) -> Vec<Value> {
-    let (entries, mut later) = (Vec::from_iter(entries), BTreeSet::new());
+    let entries: Vec<&Value> = entries.collect();
+    let mut later = BTreeSet::new();
     let last = entries.into_iter().rev().filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
     let mut all: Vec<Value> = last.map(as_stored).collect();
     all.reverse();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::edit::{Cluster, Edit};
 use super::result::Effects;
 use crate::etcd::desired::{Desired, Issuer, Port, PortTls, TlsSource};
-use crate::etcd::json::declaration::Effect::{ClientAccess, PeerTrust, ProtectionLowered};
+use crate::etcd::json::declaration::Effect::{ClientAccess, PeerTrust, ProtectionLowered, Restart};
 use crate::etcd::settings::{CIPHERS, TLS_MINIMUM, TOKEN_LIFETIME};
 use crate::etcd::users::{self, USERS};
 use crate::text::quoted;
@@ -72,6 +72,18 @@ pub(super) fn find_after_sources(edit: &Edit<'_>, effects: &mut Effects) {
     if edit.both(|desired| desired.spec.etcd.auth_secret_ref.is_some()) == [true; 2] {
         let sentence = "authentication is enabled when the source has left, if it was off: clients without a user are then locked out";
         effects.add(ClientAccess, "spec.etcd.bootstrapWithExistingCluster", sentence);
+    }
+}
+
+/// A port changes its TLS in steps, and a hibernated cluster takes the later ones when its members run again.
+pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
+    if let Some(port) =
+        Port::ALL.into_iter().find(|port| edit.changes(|desired| desired.tls(*port).is_some()))
+    {
+        let field = TlsChange::of(edit, port).field;
+        let sentence =
+            format!("when the cluster has woken, its members may restart one at a time ({field} changed)");
+        effects.add(Restart, field, sentence);
     }
 }
 

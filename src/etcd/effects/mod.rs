@@ -39,6 +39,9 @@ pub(crate) fn effects(edit: &Edit<'_>, cluster: &Cluster<'_>) -> Effects {
         members::find_registered(edit, &mut effects);
         access::find(edit, cluster, &mut effects);
         volumes::find(edit, &mut effects);
+        if before == 0 && cluster.has_members {
+            access::find_after_waking(edit, &mut effects);
+        }
         pods::find_downgrade(edit, &mut effects);
     }
     backups::find(edit, cluster, &mut effects);

@@ -26,25 +26,15 @@ pub(crate) trait Walk {
     }
 }
 
-impl Walk for Text<'_> {
-    fn json(&self) -> Value {
-        json!(self)
-    }
-}
+/// A value without fields or entries.
+trait Scalar: serde::Serialize {}
 
-impl Walk for IntOrText<'_> {
-    fn json(&self) -> Value {
-        json!(self)
-    }
-}
+impl Scalar for Text<'_> {}
+impl Scalar for IntOrText<'_> {}
+impl Scalar for bool {}
+impl<const BITS: u32> Scalar for Int<BITS> {}
 
-impl Walk for bool {
-    fn json(&self) -> Value {
-        json!(self)
-    }
-}
-
-impl<const BITS: u32> Walk for Int<BITS> {
+impl<T: Scalar> Walk for T {
     fn json(&self) -> Value {
         json!(self)
     }

@@ -41,6 +41,7 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
             listed(&effects.resize)
         ));
     } else {
+        announce(Effect::Restart, change, warnings);
         announce(Effect::Autoscaling, change, warnings);
     }
 }
