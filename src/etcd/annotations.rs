@@ -86,7 +86,8 @@ pub const ANNOTATIONS: &[Annotation] = &[
         values: SWITCH,
         effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rules.md#hibernate-or-delete-a-joined-etcd), and remove \
                  its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller then \
-                 stops waiting for members that can't leave.",
+                 stops members [whose votes others need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
+                 members that can't leave.",
         needs_controller: false,
         accepts: is_switch,
     },
