@@ -17,7 +17,7 @@ use crate::crypto::with_any_version;
 use crate::etcd::Release;
 use crate::etcd_client::fault::NO_USER;
 use crate::etcd_client::login::{Login, TokenKey};
-use crate::etcd_client::tls::{AnyCertificate, Files};
+use crate::etcd_client::tls::{Files, Trusted};
 use crate::etcd_client::{Fault, Kind, Trust};
 use crate::pb::etcdserverpb::auth_client::AuthClient;
 use crate::pb::etcdserverpb::cluster_client::ClusterClient;
@@ -125,8 +125,8 @@ impl Endpoint {
                     Arc::new(files.verifier().map_err(|error| fault(&error))?),
                 ))
             }
-            Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(AnyCertificate))),
-            Trust::Anybody => Some((plain, Arc::new(AnyCertificate))),
+            Trust::Unverified(files) => Some((with_identity(plain, files), Arc::new(Trusted::Any))),
+            Trust::Anybody => Some((plain, Arc::new(Trusted::Any))),
         };
         let dialled = match tls {
             Some((config, verifier)) => with_any_version(|| {

@@ -8,9 +8,7 @@ use std::time::Duration;
 use tonic::{Code, Status};
 
 use crate::member::WaitReason;
-use crate::text::causes;
-
-use crate::text::tail;
+use crate::text::{causes, tail};
 
 /// Why a request failed.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -65,7 +65,8 @@ impl Files {
         let name = name.map_err(|_| Unusable(format!("{host} is no name that a certificate can be for")))?;
         let chain = self.chain()?;
         let [own, rest @ ..] = chain.as_slice() else { return Err(Unusable("no certificate".to_owned())) };
-        let checked = self.verifier()?.chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
+        let chains = chain_verifier(self.authorities()?)?;
+        let checked = chains.verify_server_cert(own, rest, &name, &[], UnixTime::now());
         Ok(checked.err().map(|error| error.to_string()))
     }
 
@@ -98,20 +99,33 @@ pub(crate) enum Trust<'a> {
     Unverified(&'a Files),
 }
 
-/// Accepts what a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
+/// Checks a server's certificate, and that the server has its key.
 #[derive(Debug)]
-pub(crate) struct Trusted {
-    chains: Arc<WebPkiServerVerifier>,
-    own: Vec<CertificateDer<'static>>,
+pub(crate) enum Trusted {
+    /// What a CA has signed and, as Go does, a certificate that is itself among the CAs. `openssl req -x509` writes such a one.
+    Signed { chains: Arc<WebPkiServerVerifier>, own: Vec<CertificateDer<'static>> },
+    /// Every certificate. etcd's automatic TLS allows no more.
+    Any,
 }
 
 impl Trusted {
     /// Trusts what these CAs have signed, and the `own` certificates themselves.
     pub(crate) fn new(roots: RootCertStore, own: Vec<CertificateDer<'static>>) -> Result<Self, Unusable> {
-        let chains =
-            WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
-        Ok(Self { chains: chains.build().map_err(|error| Unusable(error.to_string()))?, own })
+        Ok(Self::Signed { chains: chain_verifier(roots)?, own })
     }
+
+    /// Returns the TLS configuration of a client without a certificate of its own.
+    pub(crate) fn client_config(self) -> Result<ClientConfig, Unusable> {
+        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_safe_default_protocol_versions()
+            .map_err(|error| Unusable(error.to_string()))?;
+        Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(self)).with_no_client_auth())
+    }
+}
+
+fn chain_verifier(roots: RootCertStore) -> Result<Arc<WebPkiServerVerifier>, Unusable> {
+    let builder = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), Arc::new(default_provider()));
+    builder.build().map_err(|error| Unusable(error.to_string()))
 }
 
 impl ServerCertVerifier for Trusted {
@@ -123,18 +137,18 @@ impl ServerCertVerifier for Trusted {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        let Self::Signed { chains, own } = self else { return Ok(ServerCertVerified::assertion()) };
         let is_valid = |(_, parsed): (_, X509Certificate<'_>)| {
             let serves =
                 parsed.extended_key_usage().is_ok_and(|usage| usage.is_none_or(|it| it.value.server_auth));
             serves && parsed.validity().is_valid()
         };
-        if self.own.iter().any(|own| own == certificate)
-            && parse_x509_certificate(certificate).is_ok_and(is_valid)
+        if own.iter().any(|own| own == certificate) && parse_x509_certificate(certificate).is_ok_and(is_valid)
         {
             return verify_server_name(&certificate.try_into()?, name)
                 .map(|()| ServerCertVerified::assertion());
         }
-        self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
+        chains.verify_server_cert(certificate, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
@@ -143,7 +157,8 @@ impl ServerCertVerifier for Trusted {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains.verify_tls12_signature(message, certificate, signature)
+        let algorithms = default_provider().signature_verification_algorithms;
+        verify_tls12_signature(message, certificate, signature, &algorithms)
     }
 
     fn verify_tls13_signature(
@@ -152,66 +167,8 @@ impl ServerCertVerifier for Trusted {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains.verify_tls13_signature(message, certificate, signature)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
-    }
-}
-
-/// Accepts every certificate whose key the server has. etcd's automatic TLS allows no more.
-#[derive(Debug)]
-pub(crate) struct AnyCertificate;
-
-impl AnyCertificate {
-    /// Returns the TLS configuration of a client without a certificate of its own.
-    pub(crate) fn client_config() -> Result<ClientConfig, Unusable> {
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(|error| Unusable(error.to_string()))?;
-        Ok(builder.dangerous().with_custom_certificate_verifier(Arc::new(Self)).with_no_client_auth())
-    }
-}
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _: &CertificateDer<'_>,
-        _: &[CertificateDer<'_>],
-        _: &ServerName<'_>,
-        _: &[u8],
-        _: UnixTime,
-    ) -> Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls12_signature(
-            message,
-            certificate,
-            signature,
-            &default_provider().signature_verification_algorithms,
-        )
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        verify_tls13_signature(
-            message,
-            certificate,
-            signature,
-            &default_provider().signature_verification_algorithms,
-        )
+        let algorithms = default_provider().signature_verification_algorithms;
+        verify_tls13_signature(message, certificate, signature, &algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -12,7 +12,7 @@ use tokio_rustls::TlsConnector;
 use url::Url;
 
 use crate::etcd::Release;
-use crate::etcd_client::tls::AnyCertificate;
+use crate::etcd_client::tls::Trusted;
 use crate::etcd_client::{Endpoint, Fault, Kind};
 use crate::member::{Alarm, ClusterId};
 use crate::pb::etcdserverpb::{Member, StatusResponse};
@@ -72,7 +72,7 @@ impl Survey {
             alarms: endpoint.alarms().await.map_err(|fault| explain(&[fault]))?,
             has_authentication: match endpoint.has_authentication().await {
                 // etcd 3.4 lacks the request.
-                Err(fault) if fault.to_string().contains("unknown method") => endpoint.has_logged_in(),
+                Err(fault) if fault.says("unknown method") => endpoint.has_logged_in(),
                 known => known.map_err(|fault| explain(&[fault]))?,
             },
         };
@@ -93,7 +93,7 @@ impl Survey {
                     {
                         survey.statuses.extend([by_id(&status)]);
                     }
-                    Err(fault) if fault.to_string().contains("refused") => survey.down.push(id),
+                    Err(fault) if fault.says("refused") => survey.down.push(id),
                     _ => {}
                 }
             }
@@ -128,7 +128,7 @@ fn explain(faults: &[Fault]) -> String {
 pub(crate) async fn has_automatic_tls(url: &str) -> Option<bool> {
     let url = Url::parse(url).ok()?;
     let host = url.host_str()?.trim_matches(['[', ']']).to_owned();
-    let connector = TlsConnector::from(Arc::new(AnyCertificate::client_config().ok()?));
+    let connector = TlsConnector::from(Arc::new(Trusted::Any.client_config().ok()?));
     let handshake = async {
         let stream = TcpStream::connect((host.as_str(), url.port_or_known_default()?)).await.ok()?;
         // With TLS 1.2, a server that demands a certificate ends the handshake.

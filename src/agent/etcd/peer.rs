@@ -20,7 +20,7 @@ pub use crate::agent::decide::peer::{Peer, PeerMember};
 use crate::agent::etcd::tls::Mounted;
 use crate::etcd::Minor;
 use crate::etcd_client::Fault;
-use crate::etcd_client::tls::AnyCertificate;
+use crate::etcd_client::tls::Trusted;
 
 /// Timeout for the connection, its handshake and both answers.
 const ANSWER: Duration = Duration::from_secs(3);
@@ -78,7 +78,7 @@ fn client<C: Connect + Clone>(connector: C) -> Client<C, Empty<Bytes>> {
 
 fn secured(mounted: &Mounted, url: &str) -> Result<HttpsConnector<HttpConnector>, Fault> {
     let config = if mounted.modes.peers.is_automatic {
-        AnyCertificate::client_config()
+        Trusted::Any.client_config()
     } else {
         mounted.read(&TlsFiles::PEER).map_err(|error| Fault::of_setup(url, &error))?.client_config()
     };
