@@ -4,7 +4,6 @@
 //! changes a page that the newest of the two leads to, so that the tree can be read while etcd writes. Only a read that
 //! takes longer than etcd's next writes may find other pages than it looked for.
 
-use std::cmp::Ordering;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
@@ -101,7 +100,7 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
 
 /// Returns the length that the file of a database has at least, in bytes.
 pub(super) fn least_length(path: &Path) -> Result<u64, DatabaseError> {
-    read(path, |database| Ok(database.pages.saturating_mul(database.page_size)))
+    read(path, |database| Ok(database.root.pages.saturating_mul(database.root.page_size)))
 }
 
 /// A write or a deletion of a key.
@@ -149,7 +148,7 @@ pub(crate) fn visit_changes(
             let compacted = database.compacted()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
-        let is_consistent = Database::open(File::open(path)?)?.transaction == database.transaction;
+        let is_consistent = Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
         is_consistent.then_some(visited).transpose()
     })
 }
@@ -175,11 +174,7 @@ struct Database {
     file: File,
     /// Length of the file, in bytes.
     length: u64,
-    page_size: u64,
-    /// Number of pages, with the free ones.
-    pages: u64,
-    root: Tree,
-    transaction: u64,
+    root: Root,
 }
 
 /// Where a tree begins.
@@ -206,15 +201,8 @@ impl Database {
             file.read_exact_at(&mut second, u64::from(*size)).ok()?;
             [first, second].iter().filter_map(|page| root(page)).max_by_key(|root| root.transaction)
         });
-        let newest = newest.ok_or(Fault::Damaged("it has no root"))?;
-        Ok(Self {
-            length: file.metadata()?.len(),
-            file,
-            pages: newest.pages,
-            page_size: newest.page_size,
-            root: Tree::Page(newest.page),
-            transaction: newest.transaction,
-        })
+        let root = newest.ok_or(Fault::Damaged("it has no root"))?;
+        Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
     fn compacted(&self) -> Result<i64, Fault> {
@@ -227,21 +215,21 @@ impl Database {
     }
 
     fn page(&self, number: u64) -> Result<Vec<u8>, Fault> {
-        let at = number.checked_mul(self.page_size).filter(|at| *at < self.length);
+        let at = number.checked_mul(self.root.page_size).filter(|at| *at < self.length);
         let at = at.ok_or(Fault::Damaged("a page is beyond its end"))?;
-        let mut page = vec![0; usize::try_from(self.page_size).unwrap_or_default()];
+        let mut page = vec![0; usize::try_from(self.root.page_size).unwrap_or_default()];
         self.file.read_exact_at(&mut page, at)?;
         if u64_at(&page, 0) != Some(number) || !matches!(u16_at(&page, 8), Some(BRANCH | LEAF)) {
             return Err(Fault::Damaged("a page is overwritten"));
         }
         // A page that is too small for its content continues in the next ones.
-        let length = (u64::from(u32_at(&page, 12).unwrap_or_default()) + 1) * self.page_size;
+        let length = (u64::from(u32_at(&page, 12).unwrap_or_default()) + 1) * self.root.page_size;
         if length > PAGE_MAX.min(self.length - at) {
             return Err(Fault::Damaged("a page has an impossible length"));
         }
         let first = page.len();
         page.resize(usize::try_from(length).unwrap_or_default(), 0);
-        self.file.read_exact_at(page.get_mut(first..).unwrap_or_default(), at + self.page_size)?;
+        self.file.read_exact_at(page.get_mut(first..).unwrap_or_default(), at + self.root.page_size)?;
         Ok(page)
     }
 
@@ -271,8 +259,7 @@ impl Database {
     }
 
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
-        let Tree::Page(root) = self.root else { return Err(Fault::Damaged("it has no root")) };
-        let value = Bucket { database: self, tree: Tree::Page(root) }.get(name)?;
+        let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
         let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
         let tree = match u64_at(&value, 0) {
             Some(0) => Tree::Inline(value.get(HEADER..).unwrap_or_default().to_vec()),
@@ -288,7 +275,7 @@ impl Bucket<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
         // In a branch, the last page that doesn't begin after the key can contain it.
         let page = self.leaf(|entries| {
-            let after = entries.iter().position(|entry| entry.key.cmp(key) == Ordering::Greater);
+            let after = entries.iter().position(|entry| entry.key > key);
             after.unwrap_or(entries.len()).saturating_sub(1)
         })?;
         Ok(entries(&page)?.into_iter().find(|entry| entry.key == key).map(|entry| entry.value.to_vec()))
@@ -323,6 +310,7 @@ impl Bucket<'_> {
 }
 
 struct Root {
+    /// Number of pages, with the free ones.
     pages: u64,
     page_size: u64,
     page: u64,

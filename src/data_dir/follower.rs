@@ -134,8 +134,9 @@ impl Follower {
         loop {
             let is_at_end = self.read()?;
             let last = if is_at_end { applied.max(self.committed) } else { self.committed };
-            while length < size && self.waiting.front().is_some_and(|entry| entry.index <= last) {
-                let Some(entry) = self.waiting.pop_front() else { break };
+            while length < size
+                && let Some(entry) = self.waiting.pop_front_if(|entry| entry.index <= last)
+            {
                 if entry.index > self.committed {
                     self.unconfirmed.push_back((entry.index, entry.term));
                 }
@@ -164,16 +165,11 @@ impl Follower {
             self.read_file(&mut place, left)?;
             left = left.saturating_sub(place.offset - before);
             // etcd creates a file after the last record of the one before it. `files` is older than what was read.
-            let following = files.iter().find(|file| **file > place.file);
-            match following {
-                _ if left == 0 => {
+            match files.iter().find(|file| **file > place.file) {
+                Some(following) if left > 0 => place = Place::begin_of(following.clone()),
+                _ => {
                     self.place = Some(place);
-                    return Ok(false);
-                }
-                Some(file) => place = Place::begin_of(file.clone()),
-                None => {
-                    self.place = Some(place);
-                    return Ok(true);
+                    return Ok(left > 0);
                 }
             }
         }
@@ -206,9 +202,7 @@ impl Follower {
                 break;
             }
             (place.checksum, place.previous) = (Some(checksum), place.offset);
-            place.offset = reader
-                .stream_position()
-                .map_err(|cause| WalError::Unreadable { path: place.file.clone(), cause })?;
+            place.offset = reader.stream_position().map_err(unreadable)?;
             match record.r#type {
                 ENTRY => self.take(Entry::decode(record.data.as_slice()).unwrap_or_default())?,
                 STATE => {
@@ -247,9 +241,7 @@ impl Follower {
                 _ => Ok(()),
             };
         }
-        while self.waiting.back().is_some_and(|last| last.index >= entry.index) {
-            self.waiting.pop_back();
-        }
+        while self.waiting.pop_back_if(|last| last.index >= entry.index).is_some() {}
         let expected = self.waiting.back().map_or(self.next, |last| last.index + 1);
         if entry.index != expected {
             return Err(FollowError::Gap { next: expected, found: entry.index });

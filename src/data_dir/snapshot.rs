@@ -98,8 +98,7 @@ impl SnapshotFile {
             }
         }
         let length = file.metadata().map_err(unreadable)?.len();
-        let least = database::least_length(&database).map_err(|error| error.of_original(path));
-        match least {
+        match database::least_length(&database) {
             Ok(least) if length < least => {
                 return Err(unusable(format!("is cut off: it has {length} of {least} bytes. Copy it again")));
             }

@@ -227,9 +227,7 @@ pub fn framed(record: &Record) -> Vec<u8> {
     let padding = (8 - length % 8) % 8;
     let mark = if padding == 0 { 0 } else { (0x80 | padding) << 56 };
     content.resize(content.len().next_multiple_of(8), 0);
-    let mut bytes = (length | mark).to_le_bytes().to_vec();
-    bytes.extend(content);
-    bytes
+    [(length | mark).to_le_bytes().as_slice(), &content].concat()
 }
 
 /// Continues the CRC-32C `before`.

@@ -470,10 +470,7 @@ impl Report {
         if kept.is_empty() {
             return false;
         }
-        let mut from = excess.div_ceil(ESCAPED).min(kept.len());
-        while !kept.is_char_boundary(from) {
-            from += 1;
-        }
+        let from = kept.ceil_char_boundary(excess.div_ceil(ESCAPED));
         waiting.message = format!("{MARK}{}", kept.get(from..).unwrap_or_default());
         true
     }

@@ -50,15 +50,11 @@ impl Starts {
     }
 
     /// Records what a pod reports. The numbers of one member never decrease.
-    pub fn note(&mut self, pod: &str, seen: SeenStarts) {
-        let seen = match self.of(pod).filter(|before| before.member == seen.member) {
-            Some(before) => SeenStarts {
-                starts: before.starts.max(seen.starts),
-                committed: before.committed.max(seen.committed),
-                ..seen
-            },
-            None => seen,
-        };
+    pub fn note(&mut self, pod: &str, mut seen: SeenStarts) {
+        if let Some(before) = self.of(pod).filter(|before| before.member == seen.member) {
+            seen.starts = seen.starts.max(before.starts);
+            seen.committed = seen.committed.max(before.committed);
+        }
         self.members.insert(pod.to_owned(), seen);
     }
 
