@@ -9,8 +9,7 @@ use crate::etcd::raw::at;
 use crate::etcd::{Address, Etcd, GROUP, KIND, Minor, Release, VERSION};
 use crate::member::MemberId;
 use crate::pb::etcdserverpb::Member;
-use crate::rules::BOOTSTRAP;
-use crate::rules::{self, Request, Settings, View};
+use crate::rules::{self, BOOTSTRAP, Request, Settings, View};
 use crate::text::size;
 
 const GIBIBYTE: u64 = 1 << 30;
@@ -121,7 +120,7 @@ pub(crate) fn plan(survey: &Survey, wish: &Wish) -> Import {
     let settings = Settings { controller_user: Some(String::new()), ..Settings::default() };
     // A member without a name breaks rules, too.
     if let Some(etcd) = Etcd::parse(&text).filter(|_| import.faults.is_empty()) {
-        let view = View::new(&etcd, wish.namespace.as_deref().unwrap_or("default"));
+        let view = View::new(&etcd, namespace);
         let verdict = rules::validate(&Request::Create(&view), &settings, "");
         import.faults.extend(verdict.violations.iter().map(|violation| {
             let is_in = |(index, _): &(usize, _)| {
@@ -188,11 +187,7 @@ fn other_scheme(survey: &Survey, wish: &Wish) -> Option<String> {
 fn manifest(survey: &Survey, wish: &Wish) -> Value {
     let of_source =
         survey.statuses.values().map(|status| status.db_size_quota.unsigned_abs()).max().unwrap_or_default();
-    let quota = [DEFAULT_QUOTA, of_source, survey.size().saturating_mul(2)]
-        .into_iter()
-        .max()
-        .unwrap_or_default()
-        .div_ceil(GIBIBYTE);
+    let quota = DEFAULT_QUOTA.max(of_source).max(survey.size().saturating_mul(2)).div_ceil(GIBIBYTE);
     let members =
         survey.members.iter().map(|member| json!({"name": member.name, "peerUrls": member.peer_urls}));
     let mut manifest = json!({
@@ -233,7 +228,7 @@ fn manifest(survey: &Survey, wish: &Wish) -> Value {
 }
 
 /// Checks what a person may have changed.
-fn mismatches(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String> {
+fn mismatches(survey: &Survey, manifest: &Value) -> Vec<String> {
     let image = at(manifest, "spec.etcd.image").as_str().and_then(Minor::of_image);
     let version = image.zip(survey.release()).filter(|(image, running)| !running.minor.may_become(*image));
     let version = version.map(|(image, Release { minor, .. })| {
@@ -249,7 +244,7 @@ fn mismatches(survey: &Survey, manifest: &Value) -> impl Iterator<Item = String>
             bytes(path).is_some_and(|room| room <= survey.size().saturating_mul(*copies))
         })
         .map(|(path, _)| format!("{path} is too small for a database of {}: raise it", size(survey.size())));
-    version.into_iter().chain(small).collect::<Vec<_>>().into_iter()
+    version.into_iter().chain(small).collect()
 }
 
 fn notes(survey: &Survey, wish: &Wish, manifest: &Value) -> Vec<String> {

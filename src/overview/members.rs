@@ -181,7 +181,6 @@ fn trouble(etcd: &Etcd, ordinal: u32, pod: Option<&Pod>) -> Option<String> {
 fn listed_one(etcd: &Etcd, listed: &Listed) -> Member {
     let is_source = sources(etcd).any(|name| name == listed.name);
     Member {
-        name: listed.name.clone(),
         of: if is_source { Of::Source } else { Of::Other },
         id: Some(listed.id.to_string()),
         role: Some(if listed.learner { Role::Learner } else { Role::Voter }),

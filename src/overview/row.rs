@@ -81,11 +81,10 @@ impl Row {
             namespace: etcd.namespace.clone(),
             name: etcd.name.clone(),
             level,
-            phase: status
-                .join
-                .iter()
-                .filter(|_| phase == "Joining")
-                .fold(phase.clone(), |phase, join| format!("{phase}, {join}")),
+            phase: match &status.join {
+                Some(join) if phase == "Joining" => format!("{phase}, {join}"),
+                _ => phase,
+            },
             ready: format!("{ready}/{}", etcd.spec.replicas),
             problem: abridge(&problem.filter(|_| level != Level::Hibernated).unwrap_or_default()),
         }

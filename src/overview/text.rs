@@ -9,8 +9,7 @@ use crate::etcd::operation::State;
 use crate::etcd::{FormerCluster, Operation, OwnedCondition};
 use crate::member::{Progress, Role};
 use crate::table::aligned;
-use crate::text::counted;
-use crate::text::{escaped, shortened, size};
+use crate::text::{counted, escaped, shortened, size};
 
 /// Maximum length of untrusted text in a line, in characters.
 const TEXT_MAX: usize = 600;
@@ -235,16 +234,8 @@ fn conditions(summary: &Summary, ages: Ages) -> Vec<Line> {
     let bad = problems(&summary.conditions).map(|condition| {
         let OwnedCondition { kind, status, reason, message, last_transition_time, .. } = &condition;
         let since = since(last_transition_time, ages);
-        line(
-            Mark::Bad,
-            format!(
-                "  {} is {} since {since}, {}: {}",
-                clean(kind),
-                clean(status),
-                clean(reason),
-                clean(message)
-            ),
-        )
+        let [kind, status, reason, message] = [kind, status, reason, message].map(|text| clean(text));
+        line(Mark::Bad, format!("  {kind} is {status} since {since}, {reason}: {message}"))
     });
     titled("conditions that aren't as they should be", bad)
 }
@@ -270,25 +261,19 @@ fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
 }
 
 /// Lists the advice about a disaster, or all other advice.
-fn advice(summary: &Summary, about_disaster: bool) -> impl Iterator<Item = Line> {
-    let section = move |at: usize| {
-        let kind = &summary.recommendations.get(at)?.kind;
-        DISASTERS.iter().find(|(disaster, _)| disaster == kind).map(|(_, section)| section)
-    };
-    summary
-        .advice
-        .iter()
-        .enumerate()
-        .filter(move |(at, _)| section(*at).is_some() == about_disaster)
-        .flat_map(move |(at, text)| {
-            let command = summary
-                .recommendations
-                .get(at)
-                .map(|it| line(Mark::Plain, format!("    {}", escaped(&it.command))));
-            let steps =
-                section(at).map(|it| line(Mark::Plain, format!("  all steps: docs/troubleshooting.md#{it}")));
-            std::iter::once(line(Mark::Waiting, format!("  {}", clean(text)))).chain(command).chain(steps)
-        })
+fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for (at, text) in summary.advice.iter().enumerate() {
+        let parts = summary.recommendations.get(at);
+        let disaster = parts.and_then(|it| DISASTERS.iter().find(|(kind, _)| *kind == it.kind));
+        if disaster.is_some() == about_disaster {
+            lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
+            let command = parts.map(|it| format!("    {}", escaped(&it.command)));
+            let steps = disaster.map(|(_, it)| format!("  all steps: docs/troubleshooting.md#{it}"));
+            lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
+        }
+    }
+    lines
 }
 
 fn events(summary: &Summary, ages: Ages) -> Vec<Line> {
@@ -307,8 +292,8 @@ fn event_line(event: &Event, ages: Ages) -> Line {
     line(mark, format!("  {} {reason}{name}{often}: {message}", since(&event.time, ages)))
 }
 
-fn titled(title: &str, lines: impl Iterator<Item = Line>) -> Vec<Line> {
-    let lines: Vec<Line> = lines.collect();
+fn titled(title: &str, lines: impl IntoIterator<Item = Line>) -> Vec<Line> {
+    let lines: Vec<Line> = lines.into_iter().collect();
     if lines.is_empty() { lines } else { [line(Mark::Title, title)].into_iter().chain(lines).collect() }
 }
 

@@ -201,10 +201,8 @@ impl<'a> Report<'a> {
             let log = Target::in_namespace("get", "pods/log", &namespace, &name)
                 .call(api.logs(&name, &params))
                 .await?;
-            Ok::<_, RemoteError>((
-                format!("logs/{name}/{container}{}.log", if previous { ".previous" } else { "" }),
-                log,
-            ))
+            let run = if previous { ".previous" } else { "" };
+            Ok::<_, RemoteError>((format!("logs/{name}/{container}{run}.log"), log))
         });
         for read in join_all(reads).await {
             if let Some((file, log)) = self.note(read) {

@@ -87,12 +87,8 @@ pub(crate) async fn webhook(named: &Named) -> Result<Option<String>, RemoteError
 pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), RemoteError> {
     fn find<'v>(value: &'v Value, names: &mut BTreeSet<&'v str>) {
         for (key, value) in value.as_object().into_iter().flatten() {
-            names.extend(
-                value
-                    .get("name")
-                    .and_then(Value::as_str)
-                    .filter(|name| key.ends_with("ecretRef") && !name.is_empty()),
-            );
+            let name = value.get("name").and_then(Value::as_str);
+            names.extend(name.filter(|name| key.ends_with("ecretRef") && !name.is_empty()));
             find(value, names);
         }
     }

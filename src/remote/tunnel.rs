@@ -38,7 +38,7 @@ impl Tunnel {
         ordinal: u32,
         clients: &Clients,
     ) -> Result<Self, RemoteError> {
-        let (pod, port) = (format!("{}-{ordinal}", etcd.name), etcd.desired().client_port());
+        let (pod, port) = (etcd.pod_name(ordinal), etcd.desired().client_port());
         let failed = |why: &str| {
             RemoteError::Member(escaped(&format!(
                 "can't reach {pod} by kubectl port-forward: {}",

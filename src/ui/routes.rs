@@ -9,9 +9,8 @@ use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use serde_json::{Value, json};
 
-use super::PageError;
-use super::Sources;
 use super::recoverable::{Commands, Window};
+use super::{PageError, Sources};
 use crate::remote::Named;
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";

@@ -101,10 +101,8 @@ impl Collector<'_> {
         let etcd = &inputs.etcd;
         let ordinals = inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd));
         // What is being deleted doesn't grow.
-        let pods: Vec<String> = ordinals
-            .filter(|_| !etcd.is_terminating)
-            .map(|ordinal| format!("{}-{ordinal}", etcd.name))
-            .collect();
+        let pods: Vec<String> =
+            ordinals.filter(|_| !etcd.is_terminating).map(|ordinal| etcd.pod_name(ordinal)).collect();
         for pod in pods {
             let name = claim_name(etcd, &pod);
             let found: Option<PersistentVolumeClaim> =
@@ -134,8 +132,7 @@ impl Collector<'_> {
                 object: json!(set),
             }));
         }
-        let own: BTreeSet<ClusterId> =
-            inputs.pods.iter().filter_map(Pod::report).flat_map(clusters).collect();
+        let own: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
         let names = self.watches.related_names(&inputs.etcd, &own);
         for name in &names {
             let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };

@@ -81,6 +81,7 @@ impl Health {
         }
     }
 
+    /// Resets what this replica reports as the leader.
     pub(super) fn rest(&self) {
         self.faults().clear();
         self.metrics.phases.forget();

@@ -7,7 +7,7 @@ use tokio::sync::watch::Sender;
 use super::cache::Key;
 use super::index::{own_sources, source};
 use crate::controller::observe::source_set::place;
-use crate::controller::observe::{Inputs, Pod, clusters};
+use crate::controller::observe::{Inputs, clusters};
 use crate::member::ClusterRecord;
 
 /// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
@@ -19,8 +19,7 @@ pub(super) fn scope(inputs: &Inputs) -> Scope {
     let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
     scope.extend(related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))));
 
-    let reported = inputs.pods.iter().filter_map(Pod::report).flat_map(clusters);
-    scope.extend(reported.map(|id| Key::Cluster(id.to_string())));
+    scope.extend(inputs.reports().flat_map(clusters).map(|id| Key::Cluster(id.to_string())));
     let recorded = inputs
         .cluster_record()
         .and_then(|record| record.object.get("data")?.get(ClusterRecord::KEY)?.as_str());

@@ -116,6 +116,6 @@ impl Controller {
             () = reconciler.keep_phase_metrics() => {}
             () = reconciler.keep_ops_tasks() => {}
         }
-        reconciler.rest();
+        reconciler.health.rest();
     }
 }

@@ -129,11 +129,6 @@ impl Reconciler {
         self.health.metrics.phases.keep(&self.watches.etcds, &self.watches.pods).await;
     }
 
-    /// Resets what this replica reports as the leader.
-    pub(super) fn rest(&self) {
-        self.health.rest();
-    }
-
     /// Forgets an Etcd that is gone.
     fn forget(&self, name: &Name) {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner).remove(name);

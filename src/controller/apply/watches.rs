@@ -22,6 +22,7 @@ use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
+use crate::etcd::raw::{at, items_of};
 use crate::kubernetes::watch_failed;
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
@@ -191,12 +192,8 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
 }
 
 fn host_path(set: &DynamicObject) -> Vec<Key> {
-    let volumes = set.data.pointer("/spec/template/spec/volumes").and_then(|volumes| volumes.as_array());
-    volumes
-        .into_iter()
-        .flatten()
-        .filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH))
-        .collect()
+    let volumes = items_of(at(&set.data, "spec.template.spec.volumes"));
+    volumes.iter().filter_map(|volume| volume.get("hostPath").map(|_| WITH_HOST_PATH)).collect()
 }
 
 /// Finds the Etcd that a task is about. It may wait for the result.
@@ -239,20 +236,13 @@ fn logged<K: Send + 'static>(
     health: Arc<Health>,
 ) -> impl Stream<Item = Event<K>> + Send + 'static {
     events.filter_map(move |event| {
-        let good = match event {
-            Ok(event) => {
-                // The beginning of a list proves nothing.
-                if !matches!(event, Event::Init) {
-                    health.watched(resource);
-                }
-                Some(event)
-            }
-            Err(error) => {
-                health.not_watched(resource, &watch_failed(error, resource).to_string());
-                None
-            }
-        };
-        ready(good)
+        let report = |error| health.not_watched(resource, &watch_failed(error, resource).to_string());
+        let event = event.map_err(report).ok();
+        // The beginning of a list proves nothing.
+        if !matches!(event, None | Some(Event::Init)) {
+            health.watched(resource);
+        }
+        ready(event)
     })
 }
 

@@ -114,7 +114,7 @@ fn is_required_voter(observed: &Derived, pod: &Pod) -> bool {
 /// Whether the pod itself, the status, or a list of the cluster's members shows a member in this pod.
 fn is_known(observed: &Derived, pod: &Pod) -> bool {
     let name = observed.etcd.member(pod.ordinal);
-    let mut listed = observed.pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
+    let mut listed = observed.reports().flat_map(|report| &report.members);
     pod.report().is_some_and(|report| report.id.is_some())
         || observed.lists(pod)
         || listed.any(|member| member.name == name)

@@ -1,7 +1,7 @@
 //! The claim of a member's volume: the size that it requests, and how far the volume is with growing to it.
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimCondition};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 
 use crate::etcd::checks::Quantity;
 
@@ -43,12 +43,10 @@ impl Claim {
         let requests = claim.spec.as_ref().and_then(|spec| spec.resources.as_ref()?.requests.as_ref());
         let status = claim.status.as_ref();
         let capacity = status.and_then(|status| status.capacity.as_ref());
-        let conditions = || status.and_then(|status| status.conditions.as_ref()).into_iter().flatten();
-        let holds = |condition: &&PersistentVolumeClaimCondition, kind: &str| {
-            condition.type_ == kind && condition.status == "True"
-        };
-        let fault = conditions().find(|condition| FAULTS.iter().any(|kind| holds(condition, kind)));
-        let awaits_node = conditions().find(|condition| holds(condition, AWAITS_NODE));
+        let conditions = status.and_then(|status| status.conditions.as_deref()).unwrap_or_default();
+        let holding = || conditions.iter().filter(|condition| condition.status == "True");
+        let fault = holding().find(|condition| FAULTS.contains(&condition.type_.as_str()));
+        let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
         Some(Self {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,

@@ -24,29 +24,25 @@ pub(in crate::controller) enum Join {
 impl Derived {
     /// Returns how far the join is, where the spec names a source cluster.
     pub(in crate::controller) fn join(&self) -> Option<Join> {
-        self.etcd.spec.source().map(|source| join(self, source))
+        let source = self.etcd.spec.source()?;
+        let wanted = self.target.pods;
+        let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| self.pod(ordinal)).collect();
+        let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
+        let mut why = self.waits(|pod| {
+            let reason = || pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name));
+            (!votes(pod)).then(reason)
+        });
+        let all: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
+        match all.filter(|_| why.is_empty() && wanted > 0) {
+            None if wanted == 0 => why.push("spec.replicas is 0: nothing joins yet".to_owned()),
+            None => {}
+            Some(all) => match proved(&all, source) {
+                Ok(cluster) => return Some(Join::Complete(cluster)),
+                Err(missing) => why.push(missing),
+            },
+        }
+        Some(Join::Waits { joined, why })
     }
-}
-
-/// Works out how far the join to `source` is, by the members' own reports.
-fn join(observed: &Derived, source: &OwnedBootstrap) -> Join {
-    let wanted = observed.target.pods;
-    let pods: Vec<Option<&Pod>> = (0..wanted).map(|ordinal| observed.pod(ordinal)).collect();
-    let joined = pods.iter().flatten().filter(|pod| votes(pod)).count();
-    let mut why = observed.waits(|pod| {
-        let reason = || pod.waits_for().unwrap_or_else(|| format!("{} is being joined", pod.name));
-        (!votes(pod)).then(reason)
-    });
-    let all: Option<Vec<&Report>> = pods.into_iter().map(|pod| pod.and_then(Pod::report)).collect();
-    match all.filter(|_| why.is_empty() && wanted > 0) {
-        None if wanted == 0 => why.push("spec.replicas is 0: nothing joins yet".to_owned()),
-        None => {}
-        Some(all) => match proved(&all, source) {
-            Ok(cluster) => return Join::Complete(cluster),
-            Err(missing) => why.push(missing),
-        },
-    }
-    Join::Waits { joined, why }
 }
 
 fn votes(pod: &Pod) -> bool {

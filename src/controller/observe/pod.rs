@@ -354,12 +354,10 @@ impl Pod {
     /// Explains what it waits for; nothing if it doesn't report that it waits.
     pub(crate) fn waits_for(&self) -> Option<String> {
         let what = match &self.report_state {
-            _ if self.is_terminating => {
-                format!(
-                    " is terminating{}",
-                    self.trouble.as_ref().map(|trouble| format!(", and {trouble}")).unwrap_or_default()
-                )
-            }
+            _ if self.is_terminating => match &self.trouble {
+                Some(trouble) => format!(" is terminating, and {trouble}"),
+                None => " is terminating".to_owned(),
+            },
             ReportState::Missing | ReportState::Stale => match &self.trouble {
                 Some(trouble) => format!(" {trouble}"),
                 None => " has not reported yet".to_owned(),
@@ -431,19 +429,12 @@ fn trouble(pod: &KubernetesPod) -> Option<String> {
         return Some(format!("can't be scheduled: {}", unscheduled.message.as_deref().unwrap_or_default()));
     }
     let status = pod.status.as_ref()?;
-    let all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
-    let waiting = all.filter_map(|status| Some((&status.name, status.state.as_ref()?.waiting.as_ref()?)));
-    // Every pod passes through these.
-    let mut troubled = waiting.filter(|(_, waiting)| {
-        waiting
-            .reason
-            .as_deref()
-            .is_some_and(|reason| !matches!(reason, "PodInitializing" | "ContainerCreating"))
-    });
-    let (name, waiting) = troubled.next()?;
-    let reason = waiting.reason.as_deref().unwrap_or_default();
-    Some(format!(
-        "can't start its container {name}: {reason}: {}",
-        waiting.message.as_deref().unwrap_or_default()
-    ))
+    let mut all = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
+    all.find_map(|status| {
+        let waiting = status.state.as_ref()?.waiting.as_ref()?;
+        let (reason, message) = (waiting.reason.as_deref()?, waiting.message.as_deref().unwrap_or_default());
+        // Every pod passes through these.
+        let is_usual = matches!(reason, "PodInitializing" | "ContainerCreating");
+        (!is_usual).then(|| format!("can't start its container {}: {reason}: {message}", status.name))
+    })
 }

@@ -9,8 +9,7 @@ use zeroize::Zeroizing;
 use super::inputs::Inputs;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Protection, Side, binding_host, overlapping_cas};
-use crate::controller::render::users::binding_of_source;
-use crate::controller::render::users::wanted_users;
+use crate::controller::render::users::{binding_of_source, wanted_users};
 use crate::controller::secret::Secret;
 use crate::etcd::MemberUrl;
 use crate::etcd::desired::{Holder, Issuer, OwnSecret, Port, SecretNames};
@@ -26,6 +25,7 @@ pub(in crate::controller) const KEY: &str = "tls.key";
 
 /// Names the Secrets that a decision depends on. `present` is what the pods have.
 pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protection>) -> BTreeSet<String> {
+    let desired = etcd.desired();
     let (wanted, mut names) = (Protection::wanted(etcd), BTreeSet::new());
     for protection in present.into_iter().chain([&wanted]) {
         for side in Port::ALL.iter().filter_map(|port| protection.side(*port).secrets()) {
@@ -33,31 +33,25 @@ pub(in crate::controller) fn secret_names(etcd: &Etcd, present: Option<&Protecti
         }
         if let Some(credentials) = &protection.authentication {
             names.extend([credentials.root.secret.clone(), OwnSecret::TokenKey.name(&etcd.name)]);
-            names.extend(etcd.desired().bindings().flat_map(|binding| {
+            names.extend(desired.bindings().flat_map(|binding| {
                 binding_of_source(etcd, binding).into_iter().chain([binding.secret(&etcd.name)])
             }));
         }
     }
-    names.extend(
-        Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)).then(|| etcd.desired().ca_secret()),
-    );
+    names.extend(Port::ALL.iter().any(|port| desired.has_own_ca(*port)).then(|| desired.ca_secret()));
     names.extend(
         (etcd.spec.security.tls.is_some() || etcd.status.binding.is_some())
             .then(|| OwnSecret::Binding.name(&etcd.name)),
     );
     let may_overlap = present
         .is_some_and(|present| present.clients.certificates != wanted.clients.certificates)
-        || matches!(etcd.desired().issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
+        || matches!(desired.issuer(Port::Clients), Some((Issuer::CertManager(_), _)));
     names.extend(may_overlap.then(|| overlapping_cas(etcd).secret));
-    let gateway = etcd.desired().issuer(Port::Clients).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
+    let gateway = desired.issuer(Port::Clients).filter(|_| etcd.spec.etcd.enable_grpc_gateway);
     names.extend(gateway.map(|(issuer, _)| issuer.secret(&etcd.name, Holder::Gateway.as_ref())));
-    for (port, purpose) in etcd
-        .desired()
-        .bindings()
-        .map(|binding| (Port::Clients, binding.holder()))
-        .chain([(Port::Peers, Holder::Peer.as_ref().to_owned())])
-    {
-        if let Some((issuer @ Issuer::CertManager(_), _)) = etcd.desired().issuer(port) {
+    let holders = desired.bindings().map(|binding| (Port::Clients, binding.holder()));
+    for (port, purpose) in holders.chain([(Port::Peers, Holder::Peer.as_ref().to_owned())]) {
+        if let Some((issuer @ Issuer::CertManager(_), _)) = desired.issuer(port) {
             names.insert(issuer.secret(&etcd.name, &purpose));
         }
     }

@@ -9,14 +9,13 @@ use super::object::LiveObject;
 use super::quota::{Demand, Room, quantity, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
-use crate::controller::render::claim_name;
-use crate::controller::render::claim_template;
+use crate::controller::render::{claim_name, claim_template};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 
 /// Returns the pod that the StatefulSet would create from a template, under a name that no member has.
 pub(in crate::controller) fn trial_pod(etcd: &Etcd, set: &LiveObject, template: &Value) -> Value {
-    let (name, first) = (&etcd.name, format!("{}-0", etcd.name));
+    let (name, first) = (&etcd.name, etcd.pod_name(0));
     let data = json!({"name": claim_template(etcd), "persistentVolumeClaim": {"claimName": claim_name(etcd, &first)}});
     let volumes: Vec<&Value> = items_of(at(template, "spec.volumes")).iter().chain([&data]).collect();
     let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": name, "uid": set.uid, "controller": true});
