@@ -153,7 +153,8 @@ pub(super) fn declared_users(view: &View<'_>, _: &Settings, report: &mut Report)
 
 /// Whether the controller writes other things to a Secret, or pods mount it.
 fn has_other_use(view: &View<'_>, secret: &str) -> bool {
-    let spec: OwnedSpec = view.etcd.spec.own(None).unwrap_or_default();
+    let security = view.security().and_then(|security| security.own(None)).unwrap_or_default();
+    let spec = OwnedSpec { security, ..OwnedSpec::default() };
     Desired { name: view.name(), spec: &spec }.own_secrets().iter().any(|own| own == secret)
         || secret_references(view)
             .iter()

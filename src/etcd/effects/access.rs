@@ -157,24 +157,22 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
+    let settings = edit.both(Desired::settings);
     let needs_1_3 =
-        |desired: Desired<'_>| desired.settings().get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3");
-    let suites = |desired: Desired<'_>| {
-        Some(
-            desired.settings().get(CIPHERS)?.as_str()?.split(',').map(str::to_owned).collect::<BTreeSet<_>>(),
-        )
-    };
-    match (edit.change(needs_1_3), edit.change(suites)) {
-        (Some([_, true]), _) => effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out"),
-        (Some([_, false]), _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),
-        (None, Some([old, Some(new)])) if old.as_ref().is_none_or(|old| !old.is_subset(&new)) => {
+        settings.each_ref().map(|all| all.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3"));
+    let suites =
+        settings.each_ref().map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
+    match (needs_1_3, suites) {
+        ([false, true], _) => effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out"),
+        ([true, false], _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),
+        (_, [old, Some(new)]) if old.as_ref().is_none_or(|old| !old.is_subset(&new)) => {
             effects.add(
                 ClientAccess,
                 SETTINGS,
                 "clients with TLS 1.2 and none of the remaining cipher suites are locked out",
             );
         }
-        (None, _) => {}
+        _ => {}
     }
 }
 
