@@ -149,7 +149,7 @@ fn untried(observed: &Derived, next: Option<&Value>, plan: &Plan, risk: Risk) ->
 
 /// Whether a pod is missing. In a new Etcd, that counts only once its StatefulSet has failed to create it for a while.
 fn lacks_pod(observed: &Derived) -> bool {
-    if (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some()) {
+    if observed.missing_pod().is_none() {
         return false;
     }
     let status = observed

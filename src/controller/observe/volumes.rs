@@ -9,7 +9,7 @@ use crate::etcd::checks::Quantity;
 
 impl Derived {
     fn wanted_class(&self) -> Option<&str> {
-        self.etcd.spec.storage_class.as_deref().filter(|class| !class.is_empty())
+        self.etcd.desired().storage_class()
     }
 
     fn wanted_size(&self) -> Option<Quantity> {
