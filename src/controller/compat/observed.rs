@@ -139,7 +139,7 @@ impl Pod {
         fn runs_no_etcd(&self) -> bool;
         /// Whether it has no member in any cluster, and never will. `id` is the last known one.
         fn is_outside(&self, id: Option<MemberId>) -> bool;
-        /// Whether its member is out of the cluster, whoever removed it, and the agent only has to record that.
+        /// Whether its member has been removed from the cluster, and the agent only has to record that.
         fn is_unlisted(&self) -> bool;
         /// Returns why it waits, as it reports it.
         fn wait_reason(&self) -> Option<WaitReason>;

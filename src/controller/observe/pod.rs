@@ -311,7 +311,7 @@ impl Pod {
         self.has_left() || self.gave_up_joining() && self.report().is_some_and(is_unlisted)
     }
 
-    /// Whether its member is out of the cluster, whoever removed it, and the agent only has to record that.
+    /// Whether its member has been removed from the cluster, and the agent only has to record that.
     pub(crate) fn is_unlisted(&self) -> bool {
         let has_id = self.report().is_some_and(|report| report.id.is_some());
         has_id && (self.gave_up_joining() || self.wait_reason() == Some(WaitReason::Removed))

@@ -23,7 +23,7 @@ pub(super) const IN_CRD: [&str; 2] = ["member-name-prefix-immutable", "bootstrap
 pub(super) struct Admission {
     /// With `Warn`, only the rules [`IN_CRD`] reject.
     pub(super) enforcement: Enforcement,
-    /// Whether its watch delivers only when it is told to.
+    /// Whether its watch delivers events only on request.
     pub(super) is_late: bool,
     watched: Watched,
     /// The ids of the warnings that admitted requests have got, each with the index of its Etcd.

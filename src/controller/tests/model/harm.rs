@@ -80,7 +80,7 @@ impl World {
     fn excuse(&self, voters: usize, stopped: &[usize]) -> Option<&'static str> {
         let editing = self.editing.as_ref()?;
         let is_recent = |time: &Duration| self.now.saturating_sub(*time) < NEWS_TAKE;
-        // Without admission, nobody gets a warning.
+        // Without admission, there are no warnings.
         let is_warned = |at: usize, id| {
             self.admission.enforcement == Enforcement::Warn || self.admission.warnings.contains(&(at, id))
         };
