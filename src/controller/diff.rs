@@ -8,42 +8,56 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::render::{annotation, hash};
+use crate::etcd::annotations::PREFIX;
 use crate::etcd::checks::Quantity;
 use crate::etcd::raw::at;
 
 /// Annotation with the hash of what was applied last.
 const APPLIED: &str = "etcd-warden.dev/applied";
 
-/// Lists in which an added element takes effect, so that they must be equal as a whole.
-const WHOLE: &[&str] = &["/rules", "/subjects"];
+/// A place at which an object differs from the wanted one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Difference {
+    /// The keys and indices that lead to it.
+    keys: Vec<String>,
+    /// The value that the object has there.
+    value: Value,
+}
 
-/// What the safety of a cluster rests on. No webhook may change it.
-const ESSENTIAL: &[&str] = &[
-    "/data",
-    "/spec/replicas",
-    "/spec/updateStrategy",
-    "/spec/minAvailable",
-    "/spec/selector",
-    "/metadata/annotations/etcd-warden.dev",
-];
+impl Difference {
+    fn at(keys: &[&str], value: &Value) -> Self {
+        Self { keys: keys.iter().map(|key| (*key).to_owned()).collect(), value: value.clone() }
+    }
 
-/// The paths at which an object differs from the wanted one, each with the value that it has.
-pub(super) type Differences = Vec<(String, Value)>;
+    pub(super) fn is_in_metadata(&self) -> bool {
+        self.keys.first().is_some_and(|key| key == "metadata")
+    }
+
+    /// Whether the safety of a cluster rests on it. No webhook may change it.
+    fn is_essential(&self) -> bool {
+        match self.keys.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+            ["data", ..] | ["spec", "replicas" | "updateStrategy" | "minAvailable" | "selector", ..] => true,
+            ["metadata", "annotations", key] => key.starts_with(PREFIX),
+            _ => false,
+        }
+    }
+
+    fn path(&self) -> String {
+        format!("/{}", self.keys.join("/"))
+    }
+}
 
 /// How the API server has changed the objects that were applied last, by kind and name. Its answer is accepted: a webhook or a
 /// platform would make the same change again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Adjustments(BTreeMap<String, Differences>);
+pub(super) struct Adjustments(BTreeMap<String, Vec<Difference>>);
 
 impl Adjustments {
     /// Notes the answer to an apply. Returns a warning if it differs in a new way, and an error if it can't be accepted.
     pub(super) fn note(&mut self, wanted: &Value, answer: &Value) -> Result<Option<String>, String> {
         let (title, found) = (title(wanted), differences(wanted, answer));
         let before = self.0.remove(&title);
-        let paths: Vec<&str> = found.iter().map(|(path, _)| path.as_str()).collect();
-        if let Some(path) =
-            paths.iter().find(|path| ESSENTIAL.iter().any(|essential| path.starts_with(essential)))
-        {
+        if let Some(path) = found.iter().find(|it| it.is_essential()).map(Difference::path) {
             return Err(format!(
                 "a webhook changes {path} of the {title}, which the controller must decide: exempt it"
             ));
@@ -51,6 +65,7 @@ impl Adjustments {
         if found.is_empty() {
             return Ok(None);
         }
+        let paths: Vec<String> = found.iter().map(Difference::path).collect();
         let warning =
             format!("the API server has stored the {title} with other values: {}", paths.join(", "));
         let is_new = before.as_ref() != Some(&found);
@@ -80,32 +95,36 @@ pub(super) fn with_hash(mut object: Value) -> Value {
     object
 }
 
-pub(super) fn differences(wanted: &Value, existing: &Value) -> Differences {
+pub(super) fn differences(wanted: &Value, existing: &Value) -> Vec<Difference> {
     let mut found = Vec::new();
-    compare(wanted, existing, "", &mut found);
+    compare(wanted, existing, &[], &mut found);
     found
 }
 
-fn compare(wanted: &Value, existing: &Value, path: &str, found: &mut Differences) {
+fn compare(wanted: &Value, existing: &Value, keys: &[&str], found: &mut Vec<Difference>) {
+    // In these lists an added element takes effect, so they must be equal as a whole.
+    let is_whole = matches!(keys, ["rules" | "subjects"]);
     match (wanted, existing) {
         (Value::Object(wanted), _) => {
             for (key, wanted) in wanted {
                 let existing = existing.get(key).unwrap_or(&Value::Null);
                 if wanted != existing {
-                    compare(wanted, existing, &format!("{path}/{key}"), found);
+                    compare(wanted, existing, &[keys, &[key.as_str()]].concat(), found);
                 }
             }
         }
         // Objects may be in any order, scalars may not.
         (Value::Array(wanted), Value::Array(all))
-            if wanted.first().is_some_and(Value::is_object) && !WHOLE.contains(&path) =>
+            if wanted.first().is_some_and(Value::is_object) && !is_whole =>
         {
             for (index, wanted) in
                 wanted.iter().enumerate().filter(|(_, wanted)| !all.iter().any(|one| contains(one, wanted)))
             {
+                let index = index.to_string();
+                let keys = [keys, &[index.as_str()]].concat();
                 match all.iter().find(|one| wanted.get("name").is_some_and(|name| one["name"] == *name)) {
-                    Some(namesake) => compare(wanted, namesake, &format!("{path}/{index}"), found),
-                    None => found.push((format!("{path}/{index}"), existing.clone())),
+                    Some(namesake) => compare(wanted, namesake, &keys, found),
+                    None => found.push(Difference::at(&keys, existing)),
                 }
             }
         }
@@ -116,7 +135,7 @@ fn compare(wanted: &Value, existing: &Value, path: &str, found: &mut Differences
         (Value::Array(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::Null) if wanted.is_empty() => {}
         (Value::String(wanted), Value::String(existing)) if same_quantity(wanted, existing) => {}
-        _ => found.extend((wanted != existing).then(|| (path.to_owned(), existing.clone()))),
+        _ => found.extend((wanted != existing).then(|| Difference::at(keys, existing))),
     }
 }
 
@@ -137,7 +156,7 @@ mod tests {
     use super::*;
 
     fn difference(wanted: &Value, existing: &Value) -> Option<String> {
-        differences(wanted, existing).into_iter().next().map(|(path, _)| path)
+        differences(wanted, existing).first().map(Difference::path)
     }
 
     #[test]
@@ -152,6 +171,16 @@ mod tests {
         answer["spec"]["cpu"] = "1".into();
         assert!(!all.is_applied(&wanted, &answer));
         assert!(all.note(&wanted, &set("50m", 2)).unwrap_err().contains("/spec/replicas"));
+    }
+
+    #[test]
+    fn own_annotations_are_essential_and_others_are_not() {
+        let note = |key: &str| {
+            let object = |value: &str| json!({"metadata": {"annotations": {key: value}}});
+            Adjustments::default().note(&object("a"), &object("b"))
+        };
+        assert!(note(APPLIED).unwrap_err().contains("/metadata/annotations/etcd-warden.dev/applied"));
+        assert!(note("example.com/owner").is_ok());
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::template::keep_template;
-use crate::controller::diff::{differences, with_hash};
+use crate::controller::diff::{Difference, differences, with_hash};
 use crate::controller::kind::Kind;
 use crate::controller::observe::{Derived, LiveObject, Observed};
 use crate::controller::plan::{Need, Plan, Progress, Write};
@@ -68,9 +68,9 @@ fn need_of(observed: &Observed, write: &Write) -> Option<Need> {
         Kind::Service => Need::Addresses,
         Kind::ServiceAccount | Kind::Role | Kind::RoleBinding => Need::Access,
     };
-    let is_cosmetic = observed.object(*kind, name).is_some_and(|live| {
-        differences(object, &live.object).iter().all(|(path, _)| path.starts_with("/metadata"))
-    });
+    let is_cosmetic = observed
+        .object(*kind, name)
+        .is_some_and(|live| differences(object, &live.object).iter().all(Difference::is_in_metadata));
     (!is_cosmetic || !Safeguard::NeededWritesOnly.is_on()).then_some(need)
 }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
 use crate::controller::observe::{Derived, LiveObject, ReportState};
 use crate::controller::render::Target;
+use crate::etcd::MemberNames;
 use crate::member::MemberId;
 
 pub(super) fn shape(observed: &mut Derived) {
@@ -18,7 +19,7 @@ pub(super) fn shape(observed: &mut Derived) {
     }
     observed.target.others = others(observed);
     observed.target.has_voter = observed.etcd.status.members.iter().any(has_vote);
-    observed.target.departed = departed(&observed.target);
+    observed.target.departed = departed(&observed.etcd.name, &observed.target);
 }
 
 /// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
@@ -79,14 +80,14 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
 
 /// Returns the last id of each member that has left since fewer were wanted: those known before, and those of pods that aren't
 /// needed any more.
-fn departed(target: &Target) -> BTreeMap<String, MemberId> {
+fn departed(name: &str, target: &Target) -> BTreeMap<String, MemberId> {
     let mut departed =
         target.frozen.as_ref().map(|frozen| frozen.config.departed.clone()).unwrap_or_default();
     let needed = target.pods;
     if needed > 0 {
         departed.extend(target.starts.pods().filter_map(|(pod, seen)| {
-            let ordinal: u32 = pod.rsplit('-').next()?.parse().ok()?;
-            (ordinal >= needed).then(|| (pod.to_owned(), seen.member))
+            let ordinal = MemberNames { prefix: None, name }.ordinal(pod)?;
+            (ordinal >= u64::from(needed)).then(|| (pod.to_owned(), seen.member))
         }));
     }
     departed

@@ -69,6 +69,11 @@ impl<'a> Destination<'a> {
     }
 }
 
+/// Whether an Etcd is backed up to a directory of its nodes.
+pub(in crate::controller) fn has_local_store(etcd: &Etcd) -> bool {
+    matches!(Destination::of(etcd), Destination::Store(_, "file"))
+}
+
 /// Returns where the pods back up to: nowhere, if they must not mount the store.
 fn destination(render: Render<'_>) -> Destination<'_> {
     if render.target.refused_store.is_some() { Destination::None } else { Destination::of(render.etcd) }

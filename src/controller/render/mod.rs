@@ -39,6 +39,7 @@ use crate::member::{ClusterRecord, Config};
 use crate::text::sha256;
 
 pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
+pub(super) use backup::has_local_store;
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
 pub use compat::{RenderInputs, render};

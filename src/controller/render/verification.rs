@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, volumes};
+use super::backup::{CREDENTIALS, CREDENTIALS_VOLUME, backup_store, has_local_store, volumes};
 use super::config_map::config;
 use super::container::container_security;
 use super::names::apart;
@@ -78,7 +78,7 @@ fn cron_job(render: Render<'_>, schedule: &str) -> Result<Value, String> {
 
 fn pod(render: Render<'_>) -> Result<Value, String> {
     let (spec, store) = (&render.etcd.spec, backup_store(render.etcd)?);
-    if store.url.starts_with('/') {
+    if has_local_store(render.etcd) {
         return Err("a Local store is on the members' nodes: run etcd-warden backup verify there".to_owned());
     }
     let (program, credentials) = (program_mount(render), apart(render, CREDENTIALS_VOLUME));

@@ -6,7 +6,7 @@ use super::kind::{Fault, NOT_READY};
 use super::succession::{NO_DATA, Origin, Successor};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Observed;
-use crate::controller::render::backup_store;
+use crate::controller::render::{backup_store, has_local_store};
 use crate::etcd::RESTORE_PREFIX;
 use crate::member::ClusterId;
 use crate::moment::Moment;
@@ -32,9 +32,9 @@ impl Successor for Restore {
         if let Err(error) = self.moment.parse::<Moment>() {
             return Err(Fault::new(NO_DATA, format!("the moment is {:?}: {error}", self.moment)));
         }
-        let store = backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
+        backup_store(etcd).map_err(|why| Fault::new(NO_DATA, why))?;
         // The pod would mount that directory instead of its own.
-        if store.url.starts_with('/') && etcd.annotations.contains_key(RESTORE_PREFIX) {
+        if has_local_store(etcd) && etcd.annotations.contains_key(RESTORE_PREFIX) {
             return Err(Fault::new(NOT_READY, format!("remove the annotation {RESTORE_PREFIX} first")));
         }
         Ok(())
