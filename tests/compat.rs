@@ -3,6 +3,7 @@
 //! after this release. `tests/audit/sample.log` covers the format of the audit log.
 
 #[cfg(test)]
+#[allow(deprecated, reason = "earlier releases wrote these types")]
 mod tests {
     use std::collections::BTreeMap;
     use std::fs;

@@ -39,9 +39,11 @@ pub use report::{
     Alarm, Eviction, Expiring, Listed, Progress, Report, Role, TaskResult, TooLong, Volume, WaitReason,
     Waiting,
 };
+#[allow(deprecated)]
+pub use requests::TaskRequest;
 pub use requests::{
     Action, ActionRequest, BootstrapPermit, EvictionRequest, Preparation, RemovalRequest, RestoreRequest,
-    SnapshotRequest, Task, TaskRequest,
+    SnapshotRequest, Task,
 };
 pub use security::{Authentication, PasswordRef, SecurityReport};
 pub use starts::{SeenStarts, Starts};

@@ -104,6 +104,7 @@ pub struct EvictionRequest {
 /// Asks a member to do something once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[deprecated = "use `ActionRequest`, which has all tasks"]
 pub struct TaskRequest {
     /// Names the occasion, such as the time of a schedule. The member does nothing twice for the same one.
     pub occasion: String,
@@ -265,6 +266,7 @@ mod tests {
     }
 
     #[test]
+    #[allow(deprecated)]
     fn task_request_is_read_as_an_action() {
         for task in [Task::Lead, Task::Defragment { seconds: 5 }] {
             let text = encode(&TaskRequest { occasion: "now".to_owned(), task: task.clone() });

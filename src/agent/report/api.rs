@@ -12,7 +12,7 @@ use crate::member::users::Users;
 use crate::member::{
     ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, DRAIN_KEY,
     EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report,
-    SeenStarts, Starts, TASK_REQUEST, TaskRequest, TooLong, WaitReason, format,
+    SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -76,7 +76,8 @@ pub struct OwnPod {
     permit: Option<BootstrapPermit>,
     removal_request: Option<RemovalRequest>,
     eviction_request: Option<EvictionRequest>,
-    task_request: Option<TaskRequest>,
+    #[allow(deprecated)]
+    task_request: Option<crate::member::TaskRequest>,
     action_request: Option<ActionRequest>,
     report: Option<Report>,
 }
@@ -270,9 +271,10 @@ impl OwnPod {
         self.action_request.as_ref()
     }
 
-    /// Returns the same, if it is a [`TaskRequest`].
+    /// Returns the same, if it is a [`TaskRequest`](crate::member::TaskRequest).
     #[deprecated = "it knows only the first tasks"]
-    pub const fn task_request(&self) -> Option<&TaskRequest> {
+    #[allow(deprecated)]
+    pub const fn task_request(&self) -> Option<&crate::member::TaskRequest> {
         self.task_request.as_ref()
     }
 

@@ -1,5 +1,6 @@
 //! The released way to call the decision, as adapters. The controller doesn't use them.
 #![deprecated = "the controller's decision isn't part of the library's future API"]
+#![allow(deprecated, reason = "adapters use each other")]
 
 mod facts;
 mod observed;
