@@ -12,7 +12,7 @@ use tokio::task::spawn_blocking;
 use super::compression::Decoder;
 use super::object::Full;
 use super::replay::{Progress, Recovered, Recovery, ReplayError, create_private};
-use super::snapshot::{Checked, Stored};
+use super::snapshot::{Checked, Metadata};
 use super::store::{Store, StoreError};
 use crate::data_dir::database::{self, Position};
 use crate::member::ClusterId;
@@ -27,7 +27,7 @@ pub(super) async fn read_description(
     store: &Store,
     directory: ClusterId,
     full: &Full,
-) -> Result<Stored, ReplayError> {
+) -> Result<Metadata, ReplayError> {
     let name = full.name(directory);
     let parsed = serde_json::from_slice(&store.read(&name).await?);
     parsed.map_err(|error| ReplayError::Part { name, fault: io::Error::from(error).into() })
@@ -35,12 +35,11 @@ pub(super) async fn read_description(
 
 impl Recovery<'_> {
     /// Downloads a snapshot of this timeline.
-    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Stored), ReplayError> {
+    pub(super) async fn download_full(&self, full: &Full) -> Result<(Recovered, Metadata), ReplayError> {
         let name = full.snapshot_name();
-        let (stored, stream) =
+        let (description, stream) =
             tokio::join!(read_description(self.store, self.cluster, full), self.store.stream(&name));
-        let stored = stored?;
-        let description = &stored.description;
+        let description = description?;
         self.can_read(&description.etcd)?;
         let (mut base, sha256) = self.save(&name, stream?, description.size).await?;
         // Members that take a snapshot of one revision in the same second write the same file, with other bytes.
@@ -52,7 +51,7 @@ impl Recovery<'_> {
         }
         // A database's own index omits the last entries if they changed no key.
         base.index = base.index.max(full.at_least);
-        Ok((base, stored))
+        Ok((base, description))
     }
 
     /// Downloads a snapshot that has no description.

@@ -12,7 +12,7 @@ use super::druid;
 use super::history::History;
 use super::label::Label;
 use super::object::Full;
-use super::snapshot::{BLOCK, Description, SnapshotError, Taken, VERSION, copy, now_in_seconds};
+use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy, now_in_seconds};
 use super::store::{Store, StoreError};
 use crate::data_dir::database::{self, Position};
 use crate::data_dir::snapshot::{FileError, SnapshotFile};
@@ -75,8 +75,17 @@ pub(crate) async fn import(
         return Err(ImportError::Taken);
     }
     let etcd = database::cluster_version(&file.database).ok().flatten().unwrap_or_default();
-    let description = Description { version: VERSION, etcd, member: MemberId(0), size, sha256, check: None };
-    Taken { cluster: id, full, description, lacks_v2: false }.describe(store, id, None).await?;
+    let description = Metadata {
+        version: VERSION,
+        etcd,
+        member: MemberId(0),
+        size,
+        sha256,
+        check: None,
+        entry: None,
+        lacks_v2: false,
+    };
+    Taken { cluster: id, full, description }.describe(store, id, None).await?;
     Ok(id)
 }
 

@@ -127,7 +127,7 @@ impl Prepared {
         let Source::Wal { history, fulls, last } = &self.source else { return None };
         let (directory, full) = (history.directory(), fulls.first()?);
         // The recovery has its own way with an object that can't be read.
-        let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.description.etcd);
+        let first = Minor::of_version(&read_description(store, directory, full).await.ok()?.etcd);
         let Some(part) = last.and_then(|_| parts_until(history, full, *last).pop()) else { return first };
         let Ok(content) = read_part(store, directory, &part).await else { return first };
         first.max(Minor::of_version(&content.header.etcd))
@@ -197,7 +197,7 @@ impl Prepared {
         let (mut skipped, mut too_new) = (Vec::new(), None);
         for full in fulls {
             let (base, lacks_v2) = match recovery.download_full(full).await {
-                Ok((base, stored)) => (base, stored.lacks_v2),
+                Ok((base, description)) => (base, description.lacks_v2),
                 Err(error) if error.is_about_object() => {
                     skipped.push(error);
                     continue;

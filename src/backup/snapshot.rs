@@ -31,8 +31,34 @@ pub(super) const BLOCK: usize = 1024 * 1024;
 const CORES_MAX: usize = 4;
 
 /// The description of a full snapshot, in JSON.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Metadata {
+    /// The version of this format. Later ones only add fields.
+    pub(super) version: u32,
+    /// The release of the member that it was taken from.
+    pub(super) etcd: String,
+    /// That member.
+    pub(super) member: MemberId,
+    /// Size of the database, in bytes.
+    pub(super) size: u64,
+    /// The SHA-256 of the database, in hexadecimal.
+    pub(super) sha256: String,
+    /// What the cluster contained then, or soon afterwards. A recovered copy is compared with it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) check: Option<Check>,
+    /// The last request before the snapshot. A member whose WAL has it continues the snapshot's history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) entry: Option<Fingerprint>,
+    /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
+    #[serde(default, rename = "lacksV2Keys", skip_serializing_if = "std::ops::Not::not")]
+    pub(super) lacks_v2: bool,
+}
+
+/// The fields that the description of a full snapshot had in the first release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
+#[deprecated = "use `etcd-warden backup` instead"]
 pub struct Description {
     /// The version of this format. Later ones only add fields.
     pub version: u32,
@@ -90,25 +116,11 @@ impl Fingerprint {
     }
 }
 
-/// A description as it is stored. [`Description`] can't get new fields, since other crates construct it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Stored {
-    #[serde(flatten)]
-    pub(super) description: Description,
-    /// The last request before the snapshot. A member whose WAL has it continues the snapshot's history.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) entry: Option<Fingerprint>,
-    /// Whether the cluster had keys of the v2 API, which the snapshot lacks.
-    #[serde(default, rename = "lacksV2Keys", skip_serializing_if = "std::ops::Not::not")]
-    pub(super) lacks_v2: bool,
-}
-
 /// A snapshot that is in the store, and belongs to no timeline yet.
 pub(super) struct Taken {
     pub(super) cluster: ClusterId,
     pub(super) full: Full,
-    pub(super) description: Description,
-    pub(super) lacks_v2: bool,
+    pub(super) description: Metadata,
 }
 
 impl Taken {
@@ -119,8 +131,7 @@ impl Taken {
         directory: ClusterId,
         entry: Option<Fingerprint>,
     ) -> Result<Full, SnapshotError> {
-        let json =
-            serde_json::to_vec(&Stored { description: self.description, entry, lacks_v2: self.lacks_v2 });
+        let json = serde_json::to_vec(&Metadata { entry, ..self.description });
         store.create(&self.full.name(directory), json.map_err(io::Error::from)?.into()).await?;
         Ok(self.full)
     }
@@ -177,8 +188,17 @@ pub(super) async fn upload(
         hash.inspect_err(|fault| tracing::info!(%fault, "this snapshot has no hash to be compared with"));
     let check = hash.ok().map(|hash| Check { index: at_least, hash });
     let member = MemberId(header.member_id);
-    let description = Description { version: VERSION, etcd: before.version, member, size, sha256, check };
-    Ok(Taken { cluster: ClusterId(header.cluster_id), full, description, lacks_v2 })
+    let description = Metadata {
+        version: VERSION,
+        etcd: before.version,
+        member,
+        size,
+        sha256,
+        check,
+        entry: None,
+        lacks_v2,
+    };
+    Ok(Taken { cluster: ClusterId(header.cluster_id), full, description })
 }
 
 /// Returns the current time in seconds, rounded up: what the snapshot contains was there at that time.
@@ -265,6 +285,16 @@ impl Checked {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn released_descriptions_are_written_as_they_are_read() {
+        let first = include_str!("../../tests/compat/0.1.0/backup-full.json").trim_end();
+        let more = r#","entry":{"index":8,"term":2,"sha256":"5d"},"lacksV2Keys":true}"#;
+        for text in [first.to_owned(), first.strip_suffix('}').unwrap().to_owned() + more] {
+            let read: Metadata = serde_json::from_str(&text).unwrap();
+            assert_eq!(serde_json::to_string(&read).unwrap(), text);
+        }
+    }
 
     #[test]
     fn checksum_follows_the_database() {

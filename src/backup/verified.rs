@@ -15,7 +15,7 @@ use super::object::{Full, Part};
 use super::plan::Refusal;
 use super::prepared::mark_of;
 use super::replay::{Recovered, Recovery, ReplayError, parse_part};
-use super::snapshot::{Check, Stored};
+use super::snapshot::Check;
 use super::store::Store;
 use crate::pb::backuppb::Mark;
 use crate::time::next_second;
@@ -72,13 +72,13 @@ async fn replay(
     compared: &mut Vec<i64>,
     marks: &mut BTreeMap<Part, Vec<Mark>>,
 ) -> Result<(Recovered, bool), RecoveryError> {
-    let (base, Stored { description, lacks_v2, .. }) = recovery.download_full(full).await?;
+    let (base, description) = recovery.download_full(full).await?;
     let (mut last, _) = history.reach(full);
     let mut checks: Vec<Check> = history.hashes().filter(|check| check.index >= base.index).collect();
     checks.extend(description.check);
     if let Some(next) = next.filter(|next| next.at_least <= last) {
         last = last.min(next.at_most + 1);
-        checks.extend(read_description(recovery.store, recovery.cluster, next).await?.description.check);
+        checks.extend(read_description(recovery.store, recovery.cluster, next).await?.check);
     }
     checks.retain(|check| check.index <= last || Some(*check) == description.check);
     checks.sort_by_key(|check| check.index);
@@ -91,7 +91,7 @@ async fn replay(
     }
     cursor.advance_to(last).await?;
     marks.extend(cursor.read.iter().cloned());
-    let lacks_v2 = lacks_v2 || cursor.has_dropped_v2;
+    let lacks_v2 = description.lacks_v2 || cursor.has_dropped_v2;
     Ok((cursor.finish().await?, lacks_v2))
 }
 

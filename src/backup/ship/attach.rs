@@ -108,7 +108,7 @@ impl Session {
                     // A member that has just joined can go on when another one has uploaded a little more.
                     if waits > 0 {
                         waits -= 1;
-                        let period = link.shipper.settings.period.unwrap_or_default();
+                        let period = link.backup.period.unwrap_or_default();
                         stop.run_until_cancelled(sleep(period.min(OTHER_UPLOADS))).await;
                         continue;
                     }
@@ -150,7 +150,7 @@ impl Session {
         let history = catalog.find(timeline.directory());
         link.report(&catalog, timeline.directory());
         link.check_rival(&catalog, cluster)?;
-        let is_working = link.shipper.state.borrow().is_working;
+        let is_working = link.backup.state.borrow().is_working;
         let (place, last) =
             (Place { timeline, era: look.era }, Part { first: 1, last: 0, until: Timestamp::UNIX_EPOCH });
         let mut start = Start { place, header, last, mark: Mark::default(), taken: None, is_working };
@@ -181,7 +181,7 @@ impl Session {
         };
         let is_whole = described.is_some() && choose_fulls(history, Target::Latest).is_ok();
         let taken = newest.filter(|_| is_whole).map(|full| full.taken);
-        if link.shipper.settings.period.is_none() {
+        if link.backup.period.is_none() {
             start.taken = taken;
             let is_behind = newest.is_some_and(|full| look.header().revision < full.revision);
             let is_rewound = confirmed.is_some_and(|index| index < stored || is_behind);
@@ -236,15 +236,15 @@ impl Link {
     fn check_member(&self, look: &Look) -> Result<Header, ShipError> {
         let etcd = look.status.as_ref().map_err(Clone::clone)?.version.clone();
         let answer = look.header();
-        if self.shipper.settings.period.is_some() {
-            let ids =
-                wal::read_in(&self.wal).and_then(|ids| ids.ok_or_else(|| WalError::NoFile(self.wal.clone())));
+        if self.backup.period.is_some() {
+            let ids = wal::read_in(&self.backup.wal)
+                .and_then(|ids| ids.ok_or_else(|| WalError::NoFile(self.backup.wal.clone())));
             let (member, _) = ids.map_err(FollowError::from)?;
             if member.0 != answer.member_id {
                 return Err(ShipError::OtherMember {
-                    url: self.shipper.endpoint.url().to_owned(),
+                    url: self.backup.endpoint.url().to_owned(),
                     answers: MemberId(answer.member_id).to_string(),
-                    data: self.wal.display().to_string(),
+                    data: self.backup.wal.display().to_string(),
                     holds: member.to_string(),
                 });
             }
@@ -257,7 +257,7 @@ impl Link {
         let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
         // A cluster that has lost its nodes notes no end in the store.
         let is_former =
-            |history: &History| self.shipper.data.with_file_name(former_name(history.id.cluster)).exists();
+            |history: &History| self.backup.data.with_file_name(former_name(history.id.cluster)).exists();
         let others =
             catalog.histories.iter().filter(is_other).filter(|history| {
                 history.replaced().is_none() && !history.is_imported() && !is_former(history)
@@ -274,8 +274,8 @@ impl Link {
 
     /// Whether no other member may have been backed up meanwhile. If one was, it has marks that this process lacks.
     async fn may_be_alone(&self) -> bool {
-        let is_in_pod = self.shipper.ends_with_member;
-        !is_in_pod || self.shipper.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
+        let is_in_pod = self.backup.ends_with_member;
+        !is_in_pod || self.backup.endpoint.list(None).await.is_ok_and(|list| list.members.len() == 1)
     }
 
     /// Notes that this process no longer backs up a timeline.

@@ -77,7 +77,6 @@ pub(super) struct Chores {
 
 /// The hashes that `verify` compares.
 struct Hashes {
-    every: Option<Duration>,
     /// When the last one was begun, and of which revision.
     last: (Instant, i64),
     task: JoinSet<Result<Check, Fault>>,
@@ -86,12 +85,7 @@ struct Hashes {
 }
 
 impl Chores {
-    pub(super) fn new(
-        link: &Link,
-        place: Place,
-        taken: Option<Timestamp>,
-        hash_every: Option<Duration>,
-    ) -> Self {
+    pub(super) fn new(link: &Link, place: Place, taken: Option<Timestamp>) -> Self {
         let now = Instant::now();
         Self {
             link: link.clone(),
@@ -104,7 +98,7 @@ impl Chores {
             wanted_wal: None,
             wanted: None,
             served: None,
-            hash: Hashes { every: hash_every, last: (now, 0), task: JoinSet::new(), waiting: None },
+            hash: Hashes { last: (now, 0), task: JoinSet::new(), waiting: None },
             noted: now,
             listed_next: now + notes_period(link) * LISTINGS.0,
             led: 0,
@@ -121,9 +115,7 @@ impl Chores {
         self.requests.wal_is_stored(&self.link, stored);
         let are_notes_due = self.noted.elapsed() >= notes_period(&self.link);
         let is_idle = self.full.is_empty();
-        if are_notes_due
-            && is_idle
-            && self.link.shipper.credentials.as_ref().is_some_and(Mounted::has_changed)
+        if are_notes_due && is_idle && self.link.backup.credentials.as_ref().is_some_and(Mounted::has_changed)
         {
             tracing::info!("the credentials for the store have changed");
             return Turn::Reconnect;
@@ -221,7 +213,7 @@ impl Chores {
         let is_wanted = |(wanted, seen): &(Vec<Timestamp>, Instant)| {
             wanted.iter().any(|at| *at >= taken) && seen.elapsed() >= later.unsigned_abs()
         };
-        let scheduled = self.link.shipper.settings.fulls.after(taken).saturating_add(later);
+        let scheduled = self.link.backup.fulls.after(taken).saturating_add(later);
         self.wanted.as_ref().is_some_and(is_wanted) || scheduled.is_ok_and(|due| Timestamp::now() >= due)
     }
 
@@ -254,7 +246,7 @@ impl Chores {
             return Ok(true);
         }
         let last = self.list().await?;
-        Ok(!is_working || self.link.shipper.settings.period.is_none() || last >= stored)
+        Ok(!is_working || self.link.backup.period.is_none() || last >= stored)
     }
 
     async fn hash_if_due(&mut self, look: &Look, is_working: bool, stored: u64) -> Result<(), ShipError> {
@@ -269,11 +261,12 @@ impl Chores {
             self.link.label(self.place.timeline, Label::Hash(check)).await?;
         }
         let ((begun, hashed), revision) = (self.hash.last, look.header().revision);
-        let is_due = self.hash.every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
-        let has_wal = self.link.shipper.settings.period.is_some();
+        let is_due =
+            self.link.backup.hash_every.is_some_and(|every| begun.elapsed() >= every) && revision != hashed;
+        let has_wal = self.link.backup.period.is_some();
         let is_idle = self.hash.task.is_empty() && self.hash.waiting.is_none() && self.full.is_empty();
         if is_due && is_working && has_wal && is_idle {
-            let endpoint = self.link.shipper.endpoint.clone();
+            let endpoint = self.link.backup.endpoint.clone();
             self.hash.last = (Instant::now(), revision);
             self.hash.task.spawn(async move { snapshot::check(&endpoint).await });
         }
@@ -299,7 +292,7 @@ impl Chores {
             self.wanted = Some((wanted, Instant::now())).filter(|(wanted, _)| !wanted.is_empty());
         }
         let verified = history.and_then(|history| history.timeline.verified());
-        self.link.shipper.state.send_if_modified(|state| {
+        self.link.backup.state.send_if_modified(|state| {
             let is_newer = verified > state.verified;
             state.verified = state.verified.max(verified);
             is_newer
@@ -334,5 +327,5 @@ impl Chores {
 }
 
 fn notes_period(link: &Link) -> Duration {
-    link.shipper.settings.period.map_or(NOTES.1, |period| period.saturating_mul(NOTES.0).min(NOTES.1))
+    link.backup.period.map_or(NOTES.1, |period| period.saturating_mul(NOTES.0).min(NOTES.1))
 }

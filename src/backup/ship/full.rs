@@ -18,7 +18,7 @@ impl Link {
         if timeline.number > 1 {
             self.label(timeline, Label::TimelineOf(timeline.cluster)).await?;
         }
-        let taken = snapshot::upload(&self.shipper.endpoint, store, stop).await?;
+        let taken = snapshot::upload(&self.backup.endpoint, store, stop).await?;
         let entry = self.last_request(taken.full.at_least).await;
         let is_same = taken.cluster == timeline.cluster
             && !self.has_left_wal_of(timeline.directory()).await?
@@ -48,7 +48,7 @@ impl Link {
                 store.create(&Label::Replaced(at).name(other.directory()), bytes::Bytes::new()).await?;
             }
         }
-        let retention = self.shipper.settings.retention;
+        let retention = self.backup.retention;
         let expired =
             retention.map(|retention| retention.expired_names(&catalog, directory, Timestamp::now()));
         if let Some(expired) = expired.filter(|expired| !expired.is_empty()) {

@@ -11,9 +11,11 @@
 //! | `chores` | snapshots by schedule and on request, hashes, notes |
 //! | `requests` | the controller's requests for snapshots |
 //! | `full` | takes a snapshot for a timeline, and deletes what has expired |
+//! | `compat` | released names, as adapters |
 
 mod attach;
 mod chores;
+mod compat;
 mod full;
 mod observer;
 mod proof;
@@ -32,6 +34,8 @@ use tokio::task::JoinError;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+#[allow(deprecated)]
+pub use self::compat::{Settings, Shipper, run};
 use self::observer::Observer;
 use self::upload::Upload;
 use super::catalog::Catalog;
@@ -40,7 +44,6 @@ use super::retention::Retention;
 use super::snapshot::SnapshotError;
 use super::store::{Mounted, Store, StoreError};
 use crate::data_dir::follower::{Bookmark, FollowError};
-use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 use crate::kubernetes::Backoff;
@@ -50,18 +53,6 @@ use crate::member::{BackupReport, ClusterId, TaskResult};
 pub(super) const FAULT_MAX: usize = 500;
 /// Shortest time until a full snapshot is taken again after a failure.
 const BETWEEN_FULLS: Duration = Duration::from_mins(5);
-
-/// How to back up.
-#[derive(Clone, Copy, Debug)]
-pub struct Settings {
-    /// Time between two uploads. If all members are lost, so are the writes since the last one. `None` means that only
-    /// full snapshots are taken.
-    pub period: Option<Duration>,
-    /// When full snapshots are taken.
-    pub fulls: FullsDue,
-    /// What to keep. `None` means that nothing is ever deleted.
-    pub retention: Option<Retention>,
-}
 
 /// When full snapshots are taken.
 #[derive(Clone, Copy, Debug)]
@@ -101,23 +92,32 @@ pub struct State {
 
 /// An etcd that is backed up.
 #[derive(Clone, Debug)]
-pub struct Shipper {
+pub(crate) struct Backup {
     /// The member, on this machine.
-    pub endpoint: Endpoint,
+    pub(crate) endpoint: Endpoint,
     /// Its data directory.
-    pub data: PathBuf,
+    pub(crate) data: PathBuf,
+    /// The directory of its WAL files.
+    pub(crate) wal: PathBuf,
     /// Where the backups go.
-    pub store: Store,
+    pub(crate) store: Store,
     /// The mounted credentials for it, if there are any.
-    pub credentials: Option<Mounted>,
-    /// How to back up.
-    pub settings: Settings,
+    pub(crate) credentials: Option<Mounted>,
+    /// Time between two uploads. If all members are lost, so are the writes since the last one. `None` means that only
+    /// full snapshots are taken.
+    pub(crate) period: Option<Duration>,
+    /// When full snapshots are taken.
+    pub(crate) fulls: FullsDue,
+    /// What to keep. `None` means that nothing is ever deleted.
+    pub(crate) retention: Option<Retention>,
+    /// Time between two hashes of all keys, which `verify` compares.
+    pub(crate) hash_every: Option<Duration>,
     /// Whether the member ends when the backup does. Clients can write until then.
-    pub ends_with_member: bool,
+    pub(crate) ends_with_member: bool,
     /// A file in which a snapshot can be requested, if there is one.
-    pub requests: Option<PathBuf>,
+    pub(crate) requests: Option<PathBuf>,
     /// Receives how far the backup is.
-    pub state: watch::Sender<State>,
+    pub(crate) state: watch::Sender<State>,
 }
 
 /// Why a backup is interrupted.
@@ -178,25 +178,9 @@ pub enum ShipError {
     },
 }
 
-/// Further settings. [`Shipper`] and [`Settings`] can't get new fields, since other crates construct them.
-#[derive(Clone, Debug)]
-pub(crate) struct Options {
-    /// The member's `--wal-dir`, if it has one.
-    pub(crate) wal: Option<PathBuf>,
-    /// Time between two hashes of all keys, which `verify` compares.
-    pub(crate) hash_every: Option<Duration>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { wal: None, hash_every: Some(Duration::from_hours(1)) }
-    }
-}
-
 /// What a backup process keeps across interruptions.
 #[derive(Default)]
 pub(crate) struct Session {
-    options: Options,
     observer: Observer,
     /// The timeline that it has backed up last.
     timeline: Option<TimelineId>,
@@ -210,26 +194,12 @@ pub(crate) struct Session {
     has_seen_v2: bool,
 }
 
-/// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
-/// and with the credentials as they are by then.
-#[deprecated = "use `etcd-warden backup` instead"]
-pub async fn run(
-    connect: impl Fn() -> Result<Shipper, ShipError>,
-    state: &watch::Sender<State>,
-    stop: &CancellationToken,
-) {
-    Session::default().run(connect, state, stop).await;
-}
-
 impl Session {
-    pub(crate) fn new(options: Options) -> Self {
-        Self { options, ..Self::default() }
-    }
-
-    /// Does what [`run`] describes.
+    /// Backs up until `stop` is cancelled. It then uploads what is left. Whatever fails is tried again, with a new connection
+    /// and with the credentials as they are by then.
     pub(crate) async fn run(
         &mut self,
-        connect: impl Fn() -> Result<Shipper, ShipError>,
+        connect: impl Fn() -> Result<Backup, ShipError>,
         state: &watch::Sender<State>,
         stop: &CancellationToken,
     ) {
@@ -237,7 +207,9 @@ impl Session {
         self.store_failed |= state.borrow().fault.is_some();
         while !stop.is_cancelled() {
             let began = Instant::now();
-            let done = AssertUnwindSafe(async { self.back_up(&connect()?, stop).await }).catch_unwind().await;
+            let done = AssertUnwindSafe(async { Box::pin(self.back_up(connect()?, stop)).await })
+                .catch_unwind()
+                .await;
             let fault = match done {
                 Ok(Ok(())) => continue,
                 Ok(Err(error)) => {
@@ -255,11 +227,11 @@ impl Session {
         }
     }
 
-    async fn back_up(&mut self, shipper: &Shipper, stop: &CancellationToken) -> Result<(), ShipError> {
-        self.observer.watch(&shipper.endpoint);
-        let link = Link::new(shipper, &self.options, &self.observer);
+    async fn back_up(&mut self, backup: Backup, stop: &CancellationToken) -> Result<(), ShipError> {
+        self.observer.watch(&backup.endpoint);
+        let link = Link::new(backup, &self.observer);
         while let Some(start) = self.attach(&link, stop).await? {
-            let (store, timeline) = (shipper.store.location(), start.place.timeline);
+            let (store, timeline) = (link.store().location(), start.place.timeline);
             tracing::info!(%store, cluster = %timeline, from = start.last.last + 1, "uploads the log");
             if !Upload::new(&link, self, start).follow(stop).await? {
                 break;
@@ -269,20 +241,10 @@ impl Session {
     }
 }
 
-impl Shipper {
-    /// Backs up until `stop` is cancelled, the credentials change, or something fails.
-    #[deprecated = "use `etcd-warden backup` instead"]
-    pub async fn back_up(&self, stop: &CancellationToken) -> Result<(), ShipError> {
-        Session::default().back_up(self, stop).await
-    }
-}
-
 /// A member and a store, with one set of credentials.
 #[derive(Clone)]
 struct Link {
-    shipper: Shipper,
-    /// The directory of the member's WAL files.
-    wal: PathBuf,
+    backup: Backup,
     /// The last known position in the WAL that was compared with the store.
     bookmark: watch::Sender<Option<Bookmark>>,
     observer: observer::Handle,
@@ -291,11 +253,9 @@ struct Link {
 }
 
 impl Link {
-    fn new(shipper: &Shipper, options: &Options, observer: &Observer) -> Self {
-        let wal = options.wal.clone().unwrap_or_else(|| wal::directory(&shipper.data));
+    fn new(backup: Backup, observer: &Observer) -> Self {
         Self {
-            shipper: shipper.clone(),
-            wal,
+            backup,
             bookmark: watch::Sender::default(),
             notice: watch::Sender::default(),
             observer: observer.handle(),
@@ -303,7 +263,7 @@ impl Link {
     }
 
     const fn store(&self) -> &Store {
-        &self.shipper.store
+        &self.backup.store
     }
 
     /// Reports what can be recovered.
@@ -316,7 +276,7 @@ impl Link {
             tracing::warn!("{notice}");
         }
         let newest = history.and_then(|history| history.periods().pop());
-        self.shipper.state.send_modify(|state| {
+        self.backup.state.send_modify(|state| {
             state.fault = notice.or_else(|| state.fault.take());
             state.from = newest.map(|period| period.from);
             state.until = newest.map(|period| period.until);

@@ -67,8 +67,8 @@ pub(super) fn if_readable<T>(read: Result<T, ReplayError>) -> Result<Option<T>, 
 impl Link {
     /// Notes where the member's WAL ends. What is proven from now on holds while [`Self::confirm_wal`] succeeds.
     pub(super) async fn mark_wal(&self) -> Result<(), ShipError> {
-        if self.shipper.settings.period.is_some() {
-            let wal = self.wal.clone();
+        if self.backup.period.is_some() {
+            let wal = self.backup.wal.clone();
             self.bookmark.send_replace(spawn_blocking(move || Bookmark::at_end(&wal)).await??);
         }
         Ok(())
@@ -77,7 +77,7 @@ impl Link {
     /// Returns whether the member still has the WAL of the bookmark. Its answers don't show that: a rewound cluster can
     /// pass its former index between two of them.
     pub(super) async fn confirm_wal(&self) -> Result<bool, ShipError> {
-        let (Some(bookmark), wal) = (self.bookmark.borrow().clone(), self.wal.clone()) else {
+        let (Some(bookmark), wal) = (self.bookmark.borrow().clone(), self.backup.wal.clone()) else {
             return Ok(true);
         };
         let is_same = spawn_blocking(move || bookmark.is_in(&wal)).await?.map_err(FollowError::from)?;
@@ -90,7 +90,7 @@ impl Link {
     /// Returns whether the store's WAL has entries that the member will never have. After `--force-new-cluster` its own WAL
     /// goes on, while other members may have uploaded more of the former one.
     pub(super) async fn has_left_wal_of(&self, directory: ClusterId) -> Result<bool, ShipError> {
-        if self.shipper.settings.period.is_none() {
+        if self.backup.period.is_none() {
             return Ok(false);
         }
         let catalog = Catalog::read(self.store()).await?;
@@ -137,7 +137,7 @@ impl Link {
     /// Compares entries that follow each other with those that the member has applied.
     pub(super) async fn compare(&self, expected: &[Fingerprint], applied: u64) -> Result<Proof, ShipError> {
         let (Some(first), Some(last)) = (expected.first(), expected.last()) else { return Ok(Proof::Same) };
-        let (wal, range) = (self.wal.clone(), (first.index, last.index.min(applied)));
+        let (wal, range) = (self.backup.wal.clone(), (first.index, last.index.min(applied)));
         let found = match spawn_blocking(move || read_entries(&wal, range)).await? {
             Ok(found) => found,
             Err(error @ FollowError::Wal(_)) => return Err(error.into()),
@@ -154,7 +154,7 @@ impl Link {
 
     /// Returns the last request up to an entry, if the member's WAL has one.
     pub(super) async fn last_request(&self, index: u64) -> Option<Fingerprint> {
-        let wal = self.wal.clone();
+        let wal = self.backup.wal.clone();
         let read =
             spawn_blocking(move || match read_entries(&wal, (index.saturating_sub(ENTRIES).max(1), index)) {
                 Err(FollowError::Gap { found, .. }) => read_entries(&wal, (found, index)),

@@ -22,7 +22,7 @@ pub(super) struct Requests(Option<Requested>);
 impl Requests {
     /// Reads the file with the request. Nothing is done twice for the same occasion.
     pub(super) async fn read(&mut self, link: &Link) {
-        let Some(file) = &link.shipper.requests else { return };
+        let Some(file) = &link.backup.requests else { return };
         // The file is empty, or not there yet, while nothing is requested.
         let text = std::fs::read_to_string(file).unwrap_or_default();
         let request = format::decode::<SnapshotRequest>(&text).ok();
@@ -30,7 +30,7 @@ impl Requests {
             return;
         }
         self.0 = None;
-        let done = link.shipper.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
+        let done = link.backup.state.borrow().requested.as_ref().map(|done| done.occasion.clone());
         let Some(request) = request.filter(|request| done.as_ref() != Some(&request.occasion)) else {
             return;
         };
@@ -39,7 +39,7 @@ impl Requests {
             Ok(index) => self.0 = Some(Requested { request, since: (Instant::now(), time, index) }),
             Err(fault) => tracing::info!(%fault, "the requested snapshot waits for a quorum"),
         }
-        if self.wants_wal() && link.shipper.settings.period.is_none() {
+        if self.wants_wal() && link.backup.period.is_none() {
             let hint =
                 "only full snapshots are taken: set spec.backup.deltaSnapshotPeriod, or request a full one";
             self.answer(link, Err(hint.to_owned()));
@@ -82,6 +82,6 @@ impl Requests {
         tracing::info!(occasion, full, failed, "{message}");
         let kind = if full { "full" } else { "delta" }.to_owned();
         let result = TaskResult { kind, occasion, message, failed };
-        link.shipper.state.send_modify(|state| state.requested = Some(result));
+        link.backup.state.send_modify(|state| state.requested = Some(result));
     }
 }

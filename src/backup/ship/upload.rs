@@ -81,10 +81,10 @@ impl<'s> Upload<'s> {
     pub(super) fn new(link: &'s Link, session: &'s mut Session, start: Start) -> Self {
         let Start { place, header, last, mark, taken, is_working } = start;
         let now = Instant::now();
-        link.shipper.state.send_modify(|state| state.is_working = is_working);
+        link.backup.state.send_modify(|state| state.is_working = is_working);
         Self {
-            chores: Chores::new(link, place, taken, session.options.hash_every),
-            follower: Follower::in_directory(&link.wal, last.last + 1),
+            chores: Chores::new(link, place, taken),
+            follower: Follower::in_directory(&link.backup.wal, last.last + 1),
             pending: Pending::new(last.last + 1, is_working, now),
             last: (last, now),
             foreign: Vec::new(),
@@ -151,7 +151,7 @@ impl<'s> Upload<'s> {
                     look.quorum.as_ref().err().map(|fault| format!("the member has no quorum: {fault}"));
                 let fault = quorum.or_else(|| self.chores.fault());
                 self.link
-                    .shipper
+                    .backup
                     .state
                     .send_if_modified(|state| std::mem::replace(&mut state.fault, fault) != state.fault);
             }
@@ -167,12 +167,12 @@ impl<'s> Upload<'s> {
 
     /// Reads what the member has applied by now. If it ends together with the backup, clients can write until it has.
     async fn read_the_rest(&mut self) -> Result<(), End> {
-        let (shipper, late) = (&self.link.shipper, CancellationToken::new());
+        let (backup, late) = (&self.link.backup, CancellationToken::new());
         let deadline = Instant::now() + LAST_ENTRIES;
         let mut applied = 0;
-        while shipper.settings.period.is_some() && Instant::now() < deadline {
+        while backup.period.is_some() && Instant::now() < deadline {
             // Once the member has ended, its WAL says which entries are committed.
-            let is_last = !shipper.ends_with_member || database::is_closed(&shipper.data);
+            let is_last = !backup.ends_with_member || database::is_closed(&backup.data);
             let look = self.link.observer.fresh().await;
             self.check(&look)?;
             applied = look.applied().max(applied);
@@ -190,7 +190,7 @@ impl<'s> Upload<'s> {
 
     /// Reads the WAL up to an entry, as far as it is written, and uploads full parts on the way.
     async fn read_until(&mut self, applied: u64, stop: &CancellationToken) -> Result<(), End> {
-        if self.link.shipper.settings.period.is_none() {
+        if self.link.backup.period.is_none() {
             self.link.observer.forget_until(Timestamp::MAX);
             self.session.store_failed = false;
             return Ok(());
@@ -213,7 +213,8 @@ impl<'s> Upload<'s> {
     /// Returns the next entries of the WAL, about a part of them.
     async fn read_entries(&mut self, applied: u64) -> Result<Vec<Entry>, End> {
         // In a thread of its own, since a disk may be slow.
-        let mut follower = std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.wal, 0));
+        let mut follower =
+            std::mem::replace(&mut self.follower, Follower::in_directory(&self.link.backup.wal, 0));
         let reading = spawn_blocking(move || (follower.entries(applied, PART), follower));
         let (entries, follower) = reading.await?;
         self.follower = follower;
@@ -261,7 +262,7 @@ impl<'s> Upload<'s> {
 
     /// Uploads what is pending, except what another member has uploaded meanwhile.
     async fn upload(&mut self, when: When) -> Result<(), End> {
-        let Some(period) = self.link.shipper.settings.period else { return Ok(()) };
+        let Some(period) = self.link.backup.period else { return Ok(()) };
         let is_due = |pending: &Pending| match when {
             When::Now => pending.records().next().is_some(),
             When::IfDue => pending.due(period, false, Instant::now()).is_some(),
@@ -354,7 +355,7 @@ impl<'s> Upload<'s> {
         self.session.store_failed = false;
         self.chores.wal_is_stored(part.until);
         self.link.observer.forget_until(part.until);
-        self.link.shipper.state.send_modify(|state| {
+        self.link.backup.state.send_modify(|state| {
             state.until = state.until.max(Some(part.until));
             state.from = state.from.max(from.map(|from| from.min(part.until)));
             state.is_working = self.pending.is_working();

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 use super::{ETCD, StoreAccess, failed};
 use crate::backup::report::{self, OwnPod};
 use crate::backup::retention::{Fulls, Retention};
-use crate::backup::ship::{FullsDue, Options, Session, Settings, ShipError, Shipper, State};
+use crate::backup::ship::{Backup, FullsDue, Session, ShipError, State};
 use crate::backup::store::{Location, Mounted, StoreError};
 use crate::backup::supervisor::earlier_fault;
 use crate::cli::logs::LogArgs;
@@ -147,7 +147,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(failed)?;
     let state = watch::Sender::new(State { fault: earlier_fault(), ..State::default() });
     let stop = CancellationToken::new();
-    let connect = || args.shipper(&state);
+    let connect = || args.backup(&state);
     let pod = args.pod.own();
     if pod.is_none() {
         // A person sees at once what is wrong. In a pod it is reported, since a container that ends would take the member
@@ -155,8 +155,7 @@ async fn back_up(args: Args) -> Result<(), Failure> {
         args.location().map_err(usage)?;
         args.check_member(&connect().map_err(failed)?).await?;
     }
-    let hash_every = Some(args.hash_every).filter(|every| !every.is_zero());
-    let mut session = Session::new(Options { wal: args.wal_dir.clone(), hash_every });
+    let mut session = Session::default();
     let reports = async {
         match pod {
             Some(pod) => report::run(pod, state.subscribe()).await,
@@ -182,21 +181,21 @@ impl PodArgs {
 
 impl Args {
     /// Connects with the credentials as they are now.
-    fn shipper(&self, state: &watch::Sender<State>) -> Result<Shipper, ShipError> {
+    fn backup(&self, state: &watch::Sender<State>) -> Result<Backup, ShipError> {
         let signed = |time: Duration| SignedDuration::try_from(time).unwrap_or(SignedDuration::MAX);
         let every = FullsDue::Every(signed(self.full_every));
         let retention = Retention { fulls: self.keep, log: signed(self.keep_log) };
         let secrets = [&self.access.credentials, &self.access.encryption_key, &self.password_file];
-        Ok(Shipper {
+        Ok(Backup {
             credentials: Some(Mounted::of_paths(secrets.into_iter().flatten().cloned().collect())),
             endpoint: self.connect()?,
             data: self.data_dir.clone(),
+            wal: self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir)),
             store: self.access.open(&self.location()?)?,
-            settings: Settings {
-                period: Some(self.period).filter(|period| !period.is_zero()),
-                fulls: self.full_schedule.map_or(every, FullsDue::At),
-                retention: Some(retention).filter(|_| !self.keep_all),
-            },
+            period: Some(self.period).filter(|period| !period.is_zero()),
+            fulls: self.full_schedule.map_or(every, FullsDue::At),
+            retention: Some(retention).filter(|_| !self.keep_all),
+            hash_every: Some(self.hash_every).filter(|every| !every.is_zero()),
             ends_with_member: self.pod.report,
             requests: self.pod.requests.clone(),
             state: state.clone(),
@@ -222,14 +221,14 @@ impl Args {
     }
 
     /// Fails if the flags don't fit a member that answers. One that doesn't may still be starting.
-    async fn check_member(&self, shipper: &Shipper) -> Result<(), Failure> {
+    async fn check_member(&self, backup: &Backup) -> Result<(), Failure> {
         let has_tls = self.endpoint.starts_with("https:");
         if has_tls && self.cacert.is_none() && !self.insecure_skip_tls_verify {
             return Err(usage(
                 "for a member with TLS, give --cacert, and --cert and --key if it demands a client certificate",
             ));
         }
-        if let Err(fault) = shipper.endpoint.status().await {
+        if let Err(fault) = backup.endpoint.status().await {
             let tls = if has_tls {
                 ""
             } else {
@@ -238,11 +237,10 @@ impl Args {
             tracing::warn!("the member doesn't answer: {fault}{tls}");
             return Ok(());
         }
-        let directory = self.wal_dir.clone().unwrap_or_else(|| wal::directory(&self.data_dir));
-        if shipper.settings.period.is_some() && wal::read_in(&directory).map_err(failed)?.is_none() {
+        if backup.period.is_some() && wal::read_in(&backup.wal).map_err(failed)?.is_none() {
             return Err(Failure::Usage(format!(
                 "there is no WAL in {}: give the member's --data-dir, and its --wal-dir if it has one",
-                directory.display()
+                backup.wal.display()
             )));
         }
         Ok(())
