@@ -1,7 +1,7 @@
 //! Improves findings by what only the text of a manifest shows.
 
-use super::fields::parent;
-use super::own::{self, UNKNOWN_FIELD};
+use super::fields::UnknownField;
+use super::own;
 use crate::diagnostics::{Finding, Level};
 use crate::etcd::crd::TYPE_RULE;
 use crate::etcd::is_dns1035_label;
@@ -11,34 +11,21 @@ use crate::text::quoted;
 use std::collections::{HashMap, HashSet};
 
 /// Reports a mistyped required field once, at its place. Otherwise there would be an error about the missing field, and
-/// one about the unknown one.
-pub(super) fn merge_mistyped(findings: &mut Vec<Finding>) {
+/// one about the unknown one. Adds the other unknown fields to the findings.
+pub(super) fn merge_mistyped(findings: &mut Vec<Finding>, unknown: Vec<UnknownField>) {
     let missing =
         findings.iter().enumerate().filter(|(_, finding)| finding.place.is_some_and(|place| place.missing));
     let mut missing: HashMap<String, usize> =
         missing.rev().filter_map(|(at, finding)| Some((finding.field.clone()?, at))).collect();
-    let unknown = findings.iter().filter(|finding| finding.rule == UNKNOWN_FIELD);
-    let pairs = unknown.filter_map(|mistyped| Some((missing.remove(&meant(mistyped)?)?, mistyped.clone())));
-    let mut merged = HashSet::new();
-    for (at, mistyped) in pairs.collect::<Vec<_>>() {
-        let Some(missing) = findings.get_mut(at) else { continue };
-        let name = mistyped.field.as_deref().map(|field| quoted(last(field))).unwrap_or_default();
-        missing.message = format!("{}: {name} is no field", missing.message);
-        (missing.place, missing.help) = (mistyped.place, mistyped.help);
-        merged.insert(mistyped.field);
+    for UnknownField { finding, typo } in unknown {
+        let pair = typo.and_then(|typo| Some((findings.get_mut(missing.remove(&typo.meant)?)?, typo.name)));
+        if let Some((missing, name)) = pair {
+            missing.message = format!("{}: {} is no field", missing.message, quoted(&name));
+            (missing.place, missing.help) = (finding.place, finding.help);
+        } else {
+            findings.push(finding);
+        }
     }
-    findings.retain(|finding| finding.rule != UNKNOWN_FIELD || !merged.contains(&finding.field));
-}
-
-/// Returns the path of the field that was probably meant by an unknown one.
-fn meant(mistyped: &Finding) -> Option<String> {
-    let name = mistyped.help.as_deref()?.strip_prefix("write \"")?.strip_suffix('"')?;
-    let above = parent(mistyped.field.as_deref()?);
-    Some(if above.is_empty() { name.to_owned() } else { format!("{above}.{name}") })
-}
-
-fn last(field: &str) -> &str {
-    field.rsplit('.').next().unwrap_or(field)
 }
 
 /// Keeps one warning for each unknown value, however many rules read it.
@@ -58,7 +45,6 @@ pub(super) fn merge_encrypted(findings: &mut Vec<Finding>) {
 
 /// Names `--with-controller` at the findings that are only about etcd-druid: those in the one verdict, and not in the other.
 pub(super) fn name_controller_flag(findings: &mut [Finding], for_druid: &Verdict, for_controller: &Verdict) {
-    const FLAG: &str = "--with-controller";
     fn places(verdict: &Verdict) -> HashSet<(&str, &str)> {
         let warnings =
             verdict.warnings.iter().map(|warning| (warning.id, warning.field.as_deref().unwrap_or_default()));
@@ -72,8 +58,9 @@ pub(super) fn name_controller_flag(findings: &mut [Finding], for_druid: &Verdict
     let only_for_druid = &places(for_druid) - &places(for_controller);
     for finding in findings {
         let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
-        if only_for_druid.contains(&place) && finding.help.as_ref().is_none_or(|help| !help.contains(FLAG)) {
-            finding.add_help(&format!("for etcd-warden's controller, lint with {FLAG}"));
+        // That warning names the flag itself.
+        if only_for_druid.contains(&place) && finding.rule != "druid-security" {
+            finding.add_help("for etcd-warden's controller, lint with --with-controller");
         }
     }
 }

@@ -36,6 +36,25 @@ const FORMER: [(&str, &str, &str); 2] = [
     ("spec.backup", "compactionResources", "write it as resources below snapshotCompaction"),
 ];
 
+/// The finding about a field that the resource doesn't have.
+pub(super) struct UnknownField {
+    pub(super) finding: Finding,
+    pub(super) typo: Option<Typo>,
+}
+
+/// A name that is probably that of another field of the same object.
+pub(super) struct Typo {
+    pub(super) name: String,
+    /// The path of that other field.
+    pub(super) meant: String,
+}
+
+impl From<Finding> for UnknownField {
+    fn from(finding: Finding) -> Self {
+        Self { finding, typo: None }
+    }
+}
+
 /// Returns the schema of the resource, as the CRD has it.
 fn schema() -> &'static Value {
     static SCHEMA: OnceLock<Value> = OnceLock::new();
@@ -44,14 +63,14 @@ fn schema() -> &'static Value {
 }
 
 /// Reports the fields of an Etcd that the resource doesn't have.
-pub(super) fn unknown(etcd: Part<'_>) -> Vec<Finding> {
+pub(super) fn unknown(etcd: Part<'_>) -> Vec<UnknownField> {
     let mut found = Vec::new();
     let Some(properties) = properties(schema()) else { return found };
     for (name, part) in etcd.fields() {
         match (name, properties.get(name)) {
             ("metadata", _) => metadata(part, &mut found),
             // SOPS needs it to decrypt the file, and removes it then.
-            ("sops", _) => found.push(own::variable(part.location().at_key().span, &own::encrypted())),
+            ("sops", _) => found.push(own::variable(part.location().at_key().span, &own::encrypted()).into()),
             (_, Some(schema)) => below(part, schema, name, &mut found),
             (_, None) => found.push(finding(part, name, "", &names(properties))),
         }
@@ -59,7 +78,7 @@ pub(super) fn unknown(etcd: Part<'_>) -> Vec<Finding> {
     found
 }
 
-fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
+fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<UnknownField>) {
     if let Some(items) = schema.get("items") {
         for (index, item) in part.items().enumerate() {
             below(item, items, &format!("{path}[{index}]"), found);
@@ -75,9 +94,9 @@ fn below(part: Part<'_>, schema: &Value, path: &str, found: &mut Vec<Finding>) {
     }
 }
 
-fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
+fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
     if let Some((.., help)) = FORMER.iter().find(|former| (former.0, former.1) == (path, name)) {
-        return unknown_field(part, name, path, Some((*help).to_owned()));
+        return unknown_field(part, name, path, Some((*help).to_owned())).into();
     }
     if matches!(name, "enabled" | "enable" | "disabled") && switches().contains(&path) {
         let block = path.rsplit('.').next().unwrap_or_default();
@@ -88,12 +107,26 @@ fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> Finding {
             "security" => "write tls: {} and authentication: {}".to_owned(),
             _ => format!("remove it: {block} is on if it is there"),
         };
-        return unknown_field(part, name, path, Some(help));
+        return unknown_field(part, name, path, Some(help)).into();
     }
-    let misplaced = || elsewhere(name).map(|path| format!("there is {path}, if that is meant"));
-    let nearest = || nearest(name, known.iter().copied()).map(|known| format!("write \"{known}\""));
     let is_miscased = known.iter().any(|known| known.eq_ignore_ascii_case(name));
-    unknown_field(part, name, path, misplaced().filter(|_| !is_miscased).or_else(nearest))
+    match elsewhere(name).filter(|_| !is_miscased) {
+        Some(other) => {
+            unknown_field(part, name, path, Some(format!("there is {other}, if that is meant"))).into()
+        }
+        None => mistyped(part, name, path, known),
+    }
+}
+
+/// Reports a field with the known name that is nearest to it, if there is one.
+fn mistyped(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
+    let meant = nearest(name, known.iter().copied());
+    let finding = unknown_field(part, name, path, meant.map(|known| format!("write \"{known}\"")));
+    let meant = meant.filter(|_| finding.rule == UNKNOWN_FIELD);
+    UnknownField {
+        finding,
+        typo: meant.map(|known| Typo { name: name.to_owned(), meant: join(path, known) }),
+    }
 }
 
 /// Returns the path of the field with this name, if the resource has exactly one.
@@ -106,12 +139,9 @@ fn elsewhere(name: &str) -> Option<String> {
     }
 }
 
-fn metadata(part: Part<'_>, found: &mut Vec<Finding>) {
+fn metadata(part: Part<'_>, found: &mut Vec<UnknownField>) {
     let unknown = part.fields().filter(|(name, _)| !METADATA.contains(name));
-    found.extend(unknown.map(|(name, field)| {
-        let help = nearest(name, METADATA).map(|known| format!("write \"{known}\""));
-        unknown_field(field, name, "metadata", help)
-    }));
+    found.extend(unknown.map(|(name, field)| mistyped(field, name, "metadata", &METADATA)));
 }
 
 fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -> Finding {
@@ -122,13 +152,15 @@ fn unknown_field(part: Part<'_>, name: &str, path: &str, help: Option<String>) -
     let parent = if path.is_empty() { "an Etcd" } else { path };
     let message = format!("{} is no field of {parent}: kubectl rejects it", quoted(name));
     let help = help.unwrap_or_else(|| "remove it, or look for its name with kubectl explain etcd".to_owned());
-    let field = if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
-    Finding { field: Some(field), ..own::at(Level::Error, UNKNOWN_FIELD, span, message, Some(help)) }
+    Finding {
+        field: Some(join(path, name)),
+        ..own::at(Level::Error, UNKNOWN_FIELD, span, message, Some(help))
+    }
 }
 
-/// Returns the path of the object that contains a field.
-pub(super) fn parent(field: &str) -> &str {
-    field.rsplit_once('.').map_or("", |(parent, _)| parent)
+/// Returns the path of a field of the object at `path`.
+fn join(path: &str, name: &str) -> String {
+    if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") }
 }
 
 /// Returns the properties of an object with a known set of fields.

@@ -283,12 +283,14 @@ impl<'l> Run<'l> {
         source: &Source,
     ) -> Vec<Finding> {
         let (part, mut found) = (etcd.part, self.etcd(etcd));
-        let own = fields::unknown(part).into_iter();
-        let own = own.chain(own::duplicate_keys(document, part, source));
-        let own = own.chain(own::replaced_bytes(document, part));
+        let of_rules = found.len();
+        advice::merge_mistyped(&mut found, fields::unknown(part));
+        found.extend(own::duplicate_keys(document, part, source));
+        found.extend(own::replaced_bytes(document, part));
         let object = select::described(part, self.lint.namespace.as_deref());
-        found.extend(own.map(|finding| finding.about(&object)));
-        advice::merge_mistyped(&mut found);
+        for own in found.iter_mut().skip(of_rules) {
+            own.object = Some(object.clone());
+        }
         advice::merge_variables(&mut found);
         for finding in &mut found {
             let field = finding.field.as_deref().filter(|field| !field.is_empty());

@@ -73,10 +73,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
         {
             warn(&format!("entries {} to {} are missing in the store", before.last + 1, after.first - 1));
         }
-        if !args.key.is_empty()
-            && !found.is_empty()
-            && found.values().all(|(_, text)| text.starts_with("end lease"))
-        {
+        if !found.is_empty() && !found.values().any(|(_, request)| request.concerns(args.key.as_bytes())) {
             warn("no request of that time names such a key. These leases may have had any keys");
         }
         if !found.is_empty() {
@@ -131,16 +128,16 @@ async fn find_requests(
     history: &History,
     parts: &[Part],
     (window, key): (Period, &[u8]),
-) -> Result<BTreeMap<u64, (Period, String)>, ReplayError> {
+) -> Result<BTreeMap<u64, (Period, Description)>, ReplayError> {
     // Two members may have uploaded the same entries.
     let (mut found, mut waiting) = (BTreeMap::new(), Vec::new());
     let mut before = history.timeline.fulls.first().map(|full| full.taken);
-    let mut add = |waiting: &mut Vec<(u64, String)>, from: Option<Timestamp>, until: Timestamp| {
+    let mut add = |waiting: &mut Vec<(u64, Description)>, from: Option<Timestamp>, until: Timestamp| {
         let applied = Period { from: from.unwrap_or(until).min(until), until };
-        for (index, text) in
+        for (index, request) in
             waiting.drain(..).filter(|_| applied.until >= window.from && applied.from <= window.until)
         {
-            found.entry(index).or_insert((applied, text));
+            found.entry(index).or_insert((applied, request));
         }
     };
     let mut fetched = prefetch(store, history, parts);
@@ -154,7 +151,7 @@ async fn find_requests(
                 Some(Content::Entry(entry)) => {
                     let is_wanted = |request: &Description| request.concerns(key) || revokes_lease(&entry);
                     waiting.extend(
-                        Description::of(&entry).filter(is_wanted).map(|request| (entry.index, request.text)),
+                        Description::of(&entry).filter(is_wanted).map(|request| (entry.index, request)),
                     );
                 }
                 Some(Content::Mark(mark)) => {
@@ -172,7 +169,7 @@ async fn find_requests(
 }
 
 /// Describes the requests of a timeline. Writing to a string can't fail.
-fn describe(id: &str, found: BTreeMap<u64, (Period, String)>) -> String {
+fn describe(id: &str, found: BTreeMap<u64, (Period, Description)>) -> String {
     let mut text = format!("Cluster {id}\n\nINDEX      TIME (UTC)           REQUEST\n");
     let mut explained = None;
     for (index, (applied, request)) in found {
@@ -181,7 +178,7 @@ fn describe(id: &str, found: BTreeMap<u64, (Period, String)>) -> String {
             let _ =
                 writeln!(text, "(Those with the next time were applied between {} and then.)", shown(from));
         }
-        let _ = writeln!(text, "{index:<9}  {}  {request}", shown(until));
+        let _ = writeln!(text, "{index:<9}  {}  {}", shown(until), request.text);
     }
     text
 }

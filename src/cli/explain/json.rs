@@ -103,13 +103,12 @@ impl<'a> From<&'a Entry> for Listed<'a> {
 fn example<'a>(page: &'a Page<'_>, title: &str) -> Option<Example<'a>> {
     let section = page.section(title)?;
     let code = |kind: &str| section.code(kind).map(|(_, text)| text);
-    let (operation, object) =
-        OPERATIONS.iter().find_map(|(kind, operation)| Some((*operation, code(kind)?)))?;
+    let (&(kind, operation), object) = OPERATIONS.iter().find_map(|row| Some((row, code(row.0)?)))?;
     // The section `Fix` doesn't repeat the stored object of `Example`.
     let stored = || page.section("Example")?.code("stored").map(|(_, text)| text);
     Some(Example {
         text: section.prose(),
-        stored: code("stored").or_else(|| stored().filter(|_| operation.starts_with("UPDATE"))),
+        stored: code("stored").or_else(|| stored().filter(|_| matches!(kind, "update" | "status"))),
         operation,
         object,
         answer: code("text").map(|text| unwrapped(text).trim_end().to_owned()),

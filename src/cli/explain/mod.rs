@@ -76,10 +76,9 @@ fn look_up(words: &str) -> Result<Found, Failure> {
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
     // In lower case, a word such as "certificate" is a search for rules.
     let is_named = |name: &str| name == word || rules.is_empty() && name.eq_ignore_ascii_case(word);
-    let alarm = format!("alarm {word},");
     let reasons: Vec<_> = explanations()
         .filter(|it| {
-            is_named(&it.id) || it.summary.contains(&alarm) || it.conditions.iter().any(|kind| is_named(kind))
+            is_named(&it.id) || it.alarm == Some(word) || it.conditions.iter().any(|kind| is_named(kind))
         })
         .collect();
     if reasons.is_empty() && rules.is_empty() {

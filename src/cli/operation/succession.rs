@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
+use kube::ResourceExt as _;
 use serde_json::{Value, json};
 
 use super::Confirmed;
@@ -70,17 +69,22 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
     for ordinal in 0..etcd.spec.replicas {
-        let (member, pod) = (etcd.member(ordinal), read_pod(&named, ordinal).await?);
+        let (member, pod) = (etcd.member(ordinal), named.pod(&etcd.pod_name(ordinal)).await?);
         let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
-        let has =
-            lost.map_or_else(|| survivor(pod.as_ref()), |node| format!("its node {node} doesn't answer"));
-        lost_nodes.extend(lost.map(str::to_owned));
-        if from == Some(&member) && has == EMPTY {
+        let report = pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
+        let is_empty = lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
+        if from == Some(&member) && is_empty {
             return Err(Failure::Failed(format!(
                 "{member} has no readable data, since {EMPTY}: leave --from out"
             )));
         }
+        let has = match lost {
+            Some(node) => format!("its node {node} doesn't answer"),
+            None if pod.is_none() => "has no pod".to_owned(),
+            None => survivor(report),
+        };
         lines.push(format!("  {member}: {has}"));
+        lost_nodes.extend(lost.map(str::to_owned));
     }
     if !lost_nodes.is_empty() {
         let fence = how_to_fence(lost_nodes.iter().map(String::as_str));
@@ -101,17 +105,8 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     request(&named, &etcd, flags, &recovery, &warning).await
 }
 
-async fn read_pod(named: &Named, ordinal: u32) -> Result<Option<Pod>, Failure> {
-    let pods: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
-    let name = format!("{}-{ordinal}", named.name);
-    let target = crate::kubernetes::Target::in_namespace("get", "pods", &named.namespace, &name);
-    Ok(target.call(pods.get_opt(&name)).await?)
-}
-
 /// Says what a member has, by its last report.
-fn survivor(pod: Option<&Pod>) -> String {
-    let Some(pod) = pod else { return "has no pod".to_owned() };
-    let report = pod.metadata.annotations.as_ref().and_then(|all| Report::read(all.get(MEMBER_REPORT)?).ok());
+fn survivor(report: Option<Report>) -> String {
     match report.map(|report| (report.volume, report.committed)) {
         None => "has not reported".to_owned(),
         Some((Volume::Empty, _)) => EMPTY.to_owned(),

@@ -43,7 +43,7 @@ impl Submitted {
             Self::Annotation { name, time } => {
                 operation.is_from(Source::Annotation)
                     && annotation_of(&operation.kind) == Some(name)
-                    && operation.id.ends_with(time)
+                    && operation.requested_at == *time
             }
         }
     }

@@ -21,12 +21,15 @@ pub(crate) struct Explanation {
     pub(crate) summary: &'static str,
     /// The section of the manual.
     pub(crate) steps: Option<String>,
+    /// The alarm of etcd that causes it.
+    #[serde(skip)]
+    pub(crate) alarm: Option<&'static str>,
 }
 
 impl Explanation {
     pub(super) fn new(reason: impl std::fmt::Debug, summary: &'static str, page: &str) -> Self {
         let steps = (!page.is_empty()).then(|| format!("docs/{page}"));
-        Self { id: format!("{reason:?}"), conditions: Vec::new(), status: None, summary, steps }
+        Self { id: format!("{reason:?}"), conditions: Vec::new(), status: None, summary, steps, alarm: None }
     }
 
     pub(super) fn of(self, conditions: &'static str, status: &'static str) -> Self {

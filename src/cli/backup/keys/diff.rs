@@ -81,8 +81,9 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
         }
         Ok(text)
     })?;
-    let [deleted, modified, created] =
-        ["deleted", "changed", "created"].map(|word| changes.iter().filter(|it| it.word() == word).count());
+    let deleted = changes.iter().filter(|it| it.after.is_none()).count();
+    let created = changes.iter().filter(|it| it.before.is_none()).count();
+    let modified = changes.len() - deleted - created;
     print_line(&format!(
         "{deleted} deleted, {modified} changed and {created} created, from {earlier} to {later}."
     ))

@@ -48,20 +48,20 @@ fn print_steps(steps: &[&Step<'_>], omitted: &[&[u8]]) -> Result<(), Failure> {
 pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Result<(), Failure> {
     let to = read.later.as_ref().map_or_else(|| "now".to_owned(), Seen::to_string);
     print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
-    let of = |actions: &[&str]| {
-        plan.steps.iter().filter(|step| actions.contains(&outcome(step).0)).collect::<Vec<_>>()
-    };
-    let (writes, failing) = (of(&["restore", "revert", "delete"]), of(&["conflict", "refuse"]));
+    let writes: Vec<_> = plan.writes().collect();
+    let failing: Vec<_> = plan.steps.iter().filter(|step| step.has_failed()).collect();
     print_steps(&[&writes[..], &failing].concat(), &plan.omitted)?;
     print_line(&format!(
         "{} to write, {} in conflict or refused, {} undone already.",
         count_keys(writes.len()),
         failing.len(),
-        of(&["done"]).len()
+        plan.steps.iter().filter(|step| step.verdict == Verdict::Done).count()
     ))?;
     let mut skipped = std::collections::BTreeMap::new();
-    for step in of(&["skip"]) {
-        *skipped.entry(outcome(step).1).or_default() += 1;
+    for step in &plan.steps {
+        if let Verdict::LeftOut(why) = &step.verdict {
+            *skipped.entry(why).or_default() += 1;
+        }
     }
     for (why, &count) in &skipped {
         print_line(&format!("Skipped, {why}: {}.", count_keys(count)))?;

@@ -5,7 +5,7 @@ use crate::controller::status::explanation::{
 };
 
 macro_rules! reasons {
-    ($($reason:ident: $status:literal, $conditions:literal, $page:expr, $summary:literal;)+) => {
+    ($($reason:ident: $status:literal, $conditions:literal, $page:expr, $summary:literal $(, alarm $alarm:literal)?;)+) => {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumIter)]
         pub(in crate::controller::status) enum Reason { $($reason,)+ }
 
@@ -15,7 +15,10 @@ macro_rules! reasons {
             }
 
             pub(in crate::controller::status) fn explain(self) -> Explanation {
-                match self { $(Self::$reason => Explanation::new(self, $summary, $page).of($conditions, $status),)+ }
+                match self { $(Self::$reason => Explanation {
+                    $(alarm: Some($alarm),)?
+                    ..Explanation::new(self, $summary, $page).of($conditions, $status)
+                },)+ }
             }
         }
     };
@@ -41,9 +44,9 @@ reasons! {
     NoAlarm: "True", "Writable", "",
         "A quorum answers, and no alarm is raised.";
     NoSpace: "False", "Writable", FULL,
-        "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.";
+        "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.", alarm "NOSPACE";
     MembersDiffer: "False", "Writable", "troubleshooting.md#members-have-different-data",
-        "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.";
+        "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.", alarm "CORRUPT";
     NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN,
         "The condition can't be checked without a quorum.";
     AllMembersReady: "True", "AllMembersReady", "",
