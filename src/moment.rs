@@ -60,7 +60,9 @@ impl Moment {
         };
         let target = match moment.split_once([':', ' ', '=']) {
             Some(("before", index)) => Target::Before(index.trim().parse().ok()?),
-            Some(("revision", revision)) => Target::Revision(revision.trim().parse().ok()?),
+            Some(("revision", revision)) => {
+                Target::Revision(revision.trim().parse().ok().filter(|it| *it >= 0)?)
+            }
             _ if moment == "latest" => Target::Latest,
             _ => Target::Time(time(moment)?),
         };

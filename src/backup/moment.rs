@@ -57,6 +57,7 @@ mod tests {
             "before 4711",
             "before x of 1f",
             "revision 9",
+            "revision -1 of 1f",
             "latest of main",
             "2026-11-29",
         ] {

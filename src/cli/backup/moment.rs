@@ -98,14 +98,9 @@ fn one_cluster(moment: Option<Moment>, other: Option<ClusterId>) -> Result<Optio
 }
 
 fn moment(text: &str) -> Result<Moment, String> {
-    Moment::parse_with(text, |text| crate::time::parse_any(text, Timestamp::now()))
-        .filter(|moment| !matches!(moment.target, Target::Revision(..0)))
-        .ok_or_else(|| {
-            format!(
-                "{}. Or write before:INDEX, revision:NUMBER or latest",
-                time(text).err().unwrap_or_default()
-            )
-        })
+    Moment::parse_with(text, |text| crate::time::parse_any(text, Timestamp::now())).ok_or_else(|| {
+        format!("{}. Or write before:INDEX, revision:NUMBER or latest", time(text).err().unwrap_or_default())
+    })
 }
 
 fn earlier(text: &str) -> Result<Moment, String> {
