@@ -29,10 +29,7 @@ pub fn tail(text: &str) -> String {
     if escaped.len() <= TAIL_MAX {
         return escaped;
     }
-    let mut from = escaped.len() - TAIL_MAX;
-    while !escaped.is_char_boundary(from) {
-        from += 1;
-    }
+    let from = escaped.ceil_char_boundary(escaped.len() - TAIL_MAX);
     format!("…{}", escaped.get(from..).unwrap_or_default())
 }
 

@@ -184,6 +184,6 @@ pub(crate) fn parse_part(
 }
 
 /// Creates a file that only its owner can read: a database contains every Secret.
-pub(super) fn create_private(path: &Path) -> io::Result<File> {
+pub(crate) fn create_private(path: &Path) -> io::Result<File> {
     File::options().write(true).create_new(true).mode(0o600).open(path)
 }

@@ -1,11 +1,7 @@
 //! The flags by which a person names a running etcd. They and their variables are etcdctl's.
 
-use std::future::ready;
 use std::path::PathBuf;
 use std::time::Duration;
-
-use futures_util::FutureExt as _;
-use zeroize::Zeroizing;
 
 use super::values::duration;
 use super::{Failure, usage};
@@ -120,10 +116,7 @@ impl EtcdAccess {
                 both.split_once(':').ok_or_else(|| usage("--user has no password: set ETCDCTL_PASSWORD"))?,
             ),
         };
-        let user = user.map(|(name, password)| {
-            let password = Zeroizing::new(password.to_owned());
-            User { name: name.to_owned(), password: Box::new(move || ready(Ok(password.clone())).boxed()) }
-        });
+        let user = user.map(|(name, password)| User::with_password(name, password));
         Ok(Dialler {
             clients: Clients::new(None, user),
             files: Files {

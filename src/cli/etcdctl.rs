@@ -56,7 +56,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
     let named = args.etcd.connect().await?;
     let etcd = named.etcd().await?;
-    let pod = format!("{}-{}", etcd.name, ordinal(&etcd, args.member.as_deref())?);
+    let pod = etcd.pod_name(ordinal(&etcd, args.member.as_deref())?);
     let mut command = args.etcd.cluster.kubectl();
     command.args(["exec", "--stdin", &pod, "--namespace", &named.namespace, "--container", CONTAINER]);
     command.args((io::stdin().is_terminal() && io::stdout().is_terminal()).then_some("--tty"));

@@ -1,8 +1,7 @@
 //! `report`: writes an archive for a bug report.
 
-use std::fs::{self, File};
+use std::fs::{self};
 use std::io::ErrorKind;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
@@ -10,6 +9,7 @@ use jiff::Timestamp;
 use super::output::print_as_is;
 use super::which::EtcdArgs;
 use super::{Failure, VERSION};
+use crate::backup::replay::create_private;
 use crate::remote::report::Report;
 use crate::telemetry::warn;
 
@@ -41,7 +41,7 @@ pub(super) async fn report(args: Args) -> Result<(), Failure> {
     let failed = |why: &dyn std::fmt::Display| {
         Failure::Failed(format!("can't write {}: {why}; choose another --file", path.display()))
     };
-    let file = File::options().write(true).create_new(true).mode(0o600).open(&path).map_err(|error| {
+    let file = create_private(&path).map_err(|error| {
         if error.kind() == ErrorKind::AlreadyExists { failed(&"it exists") } else { failed(&error) }
     })?;
     if let Err(error) = report.write(file, &title) {

@@ -3,6 +3,8 @@
 use clap::builder::BoolishValueParser;
 
 use super::Failure;
+use super::cluster::AllowanceArgs;
+use crate::admission::Options;
 use crate::lint::find;
 use crate::rules::{Levels, Setting, SettingError, Settings};
 
@@ -55,10 +57,12 @@ fn settings(text: &str) -> Result<Entries, String> {
 }
 
 impl LevelArgs {
-    /// Returns the levels, unless two entries contradict each other.
-    pub(super) fn levels(&self) -> Result<Levels, Failure> {
+    /// Returns the levels with these allowances, unless two entries contradict each other.
+    pub(super) fn options(&self, allowed: &AllowanceArgs) -> Result<Options, Failure> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
-        Levels::new(settings).map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))
+        let levels =
+            Levels::new(settings).map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?;
+        Ok(Options { allowances: allowed.allowances(), levels })
     }
 }
 

@@ -12,7 +12,7 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done, usage};
-use crate::admission::{Options, Scanned, Scanner, VALUES_MAX};
+use crate::admission::{Scanned, Scanner, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::kubernetes::{CallError, Watched, has_own_crd, list};
 use crate::remote::RemoteError;
@@ -80,7 +80,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
     }
-    let options = Options { allowances: args.allowed.allowances(), levels: args.levels.levels()? };
+    let options = args.levels.options(&args.allowed)?;
     run_until_done(async move {
         let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
         let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;

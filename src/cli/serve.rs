@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use crate::admission::{Audited, Enforcement, Options, Scanner};
+use crate::admission::{Audited, Enforcement, Scanner};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
 use crate::rules::still_enforced;
@@ -234,8 +234,7 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(failed)?;
     let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
-    let options =
-        Options { allowances: args.controlling.allowed.allowances(), levels: args.rules.levels.levels()? };
+    let options = args.rules.levels.options(&args.controlling.allowed)?;
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;

@@ -7,11 +7,11 @@ use std::time::Duration;
 use anstyle::{AnsiColor, Style};
 use jiff::Timestamp;
 
-use super::Failure;
 use super::format::Output;
 use super::output::{ColorArgs, print_as_is, reader_is_gone};
 use super::values::duration;
 use super::which::Selection;
+use super::{Failure, run_until_done};
 use crate::overview::row::{Row, table};
 use crate::overview::{Ages, Line, Mark};
 use crate::remote::Named;
@@ -42,9 +42,7 @@ pub(super) struct Args {
 
 /// Shows the Etcd once or, with `--watch`, until it is deleted.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
-    runtime.block_on(show(args))
+    run_until_done(show(args))
 }
 
 async fn show(args: &Args) -> Result<(), Failure> {

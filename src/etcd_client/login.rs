@@ -1,6 +1,7 @@
 //! How a client proves who it is: by a user's password, or by a token that it signs itself.
 
 use std::fmt;
+use std::future::ready;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
@@ -22,6 +23,14 @@ pub(crate) type ReadPassword =
 pub(crate) struct User {
     pub(crate) name: String,
     pub(crate) password: ReadPassword,
+}
+
+impl User {
+    /// Returns a user whose password doesn't change.
+    pub(crate) fn with_password(name: &str, password: &str) -> Self {
+        let password = Zeroizing::new(password.to_owned());
+        Self { name: name.to_owned(), password: Box::new(move || Box::pin(ready(Ok(password.clone())))) }
+    }
 }
 
 impl fmt::Debug for User {

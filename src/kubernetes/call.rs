@@ -56,6 +56,11 @@ impl Target {
         Self { verb, resource, namespace: None, name: None }
     }
 
+    /// Returns a request for the objects of a namespace, or of all namespaces.
+    pub(crate) fn list(resource: &'static str, namespace: Option<&str>) -> Self {
+        Self { namespace: namespace.map(str::to_owned), ..Self::all("list", resource) }
+    }
+
     /// Waits for the response to a request, for a limited time.
     pub async fn call<T>(self, request: impl Future<Output = kube::Result<T>>) -> Result<T, CallError> {
         match timeout(CALL, request).await {

@@ -16,8 +16,7 @@ pub(crate) async fn list(client: &Client, namespace: Option<&str>) -> Result<Vec
     };
     let (mut all, mut params) = (Vec::new(), ListParams::default().limit(PAGE));
     loop {
-        let target = Target { namespace: namespace.map(str::to_owned), ..Target::all("list", DEFINITION) };
-        let page = target.call(api.list(&params)).await?;
+        let page = Target::list(DEFINITION, namespace).call(api.list(&params)).await?;
         all.extend(page.items);
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params = params.continue_token(&token),

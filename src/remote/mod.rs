@@ -15,11 +15,11 @@ pub(crate) mod tunnel;
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::Secret;
-use kube::Api;
+use k8s_openapi::api::core::v1::{Pod, Secret};
+use k8s_openapi::{ByteString, NamespaceResourceScope};
 use kube::api::ListParams;
 use kube::core::DynamicObject;
+use kube::{Api, Resource};
 
 use crate::backup::store::{Credentials, Location, Provider, Store};
 use crate::controller::render::{BackupStore, backup_store};
@@ -88,17 +88,28 @@ impl Named {
 
     /// Reads the Etcd.
     pub(crate) async fn read(&self) -> Result<DynamicObject, RemoteError> {
-        let found = self.request("get").call(self.api().get_opt(&self.name)).await?;
-        found.ok_or_else(|| self.missing())
+        self.find().await?.ok_or_else(|| self.missing())
+    }
+
+    /// Reads the Etcd as it is stored, if it exists.
+    pub(crate) async fn find(&self) -> Result<Option<DynamicObject>, CallError> {
+        self.request("get").call(self.api().get_opt(&self.name)).await
+    }
+
+    /// Returns the API of a kind in the Etcd's namespace.
+    fn objects<K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>>(&self) -> Api<K> {
+        Api::namespaced(self.cluster.client.clone(), &self.namespace)
+    }
+
+    /// Reads a pod of the Etcd's namespace, if it exists.
+    pub(crate) async fn pod(&self, name: &str) -> Result<Option<Pod>, CallError> {
+        Target::in_namespace("get", "pods", &self.namespace, name).call(self.objects().get_opt(name)).await
     }
 
     /// Lists the Etcds in its namespace, or in all.
     pub(crate) async fn list(&self, everywhere: bool) -> Result<Vec<DynamicObject>, RemoteError> {
         let api = if everywhere { Api::all_with(self.cluster.client.clone(), &etcds()) } else { self.api() };
-        let target = Target {
-            namespace: (!everywhere).then(|| self.namespace.clone()),
-            ..Target::all("list", DEFINITION)
-        };
+        let target = Target::list(DEFINITION, (!everywhere).then_some(&self.namespace));
         Ok(target.call(api.list(&ListParams::default())).await?.items)
     }
 
@@ -136,9 +147,8 @@ impl Named {
     }
 
     async fn secret_data(&self, name: &str) -> Result<BTreeMap<String, ByteString>, CallError> {
-        let secrets: Api<Secret> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
         let target = Target::in_namespace("get", "secrets", &self.namespace, name);
-        Ok(target.call(secrets.get(name)).await?.data.unwrap_or_default())
+        Ok(target.call(self.objects::<Secret>().get(name)).await?.data.unwrap_or_default())
     }
 
     async fn credentials(&self, secret: &str) -> Result<Credentials, RemoteError> {

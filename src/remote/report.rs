@@ -231,8 +231,7 @@ impl<'a> Report<'a> {
             label_selector: (!labels.is_empty()).then(|| labels.to_owned()),
             ..ListParams::default()
         };
-        let target = Target { namespace: namespace.map(str::to_owned), ..Target::all("list", title) };
-        let listed = target.call(api.list(&params)).await;
+        let listed = Target::list(title, namespace).call(api.list(&params)).await;
         self.note(listed).map(|list| list.items).unwrap_or_default()
     }
 

@@ -3,7 +3,6 @@
 use k8s_openapi::api::apps::v1::StatefulSet;
 use k8s_openapi::api::core::v1::Pod as KubernetesPod;
 use k8s_openapi::api::events::v1::Event;
-use kube::Api;
 use kube::api::ListParams;
 use serde_json::json;
 
@@ -22,8 +21,7 @@ impl Named {
 
     /// Reads the Etcd, its pods and its events. Returns `None` if the Etcd doesn't exist.
     pub(crate) async fn observe(&self) -> Result<Option<Summary>, RemoteError> {
-        let found = self.request("get").call(self.api().get_opt(&self.name)).await?;
-        let Some(found) = found else { return Ok(None) };
+        let Some(found) = self.find().await? else { return Ok(None) };
         let etcd = Etcd::read(&found)?;
         let set = self.stateful_set().await?;
         let pods = match &set {
@@ -36,35 +34,32 @@ impl Named {
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.
     async fn stateful_set(&self) -> Result<Option<String>, RemoteError> {
-        let sets: Api<StatefulSet> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
+        let sets = self.objects::<StatefulSet>();
         let set = self.target("get", "statefulsets.apps").call(sets.get_opt(&self.name)).await?;
         Ok(set.and_then(|set| set.metadata.uid))
     }
 
     async fn pods(&self, etcd: &Etcd, set: &str) -> Result<Vec<Pod>, RemoteError> {
-        let pods: Api<KubernetesPod> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
+        let pods = self.objects::<KubernetesPod>();
         let labelled = ListParams::default().labels(&render::selector(&etcd.name));
-        let pods = self.all("list", "pods").call(pods.list(&labelled)).await?;
+        let pods = Target::list("pods", Some(&self.namespace)).call(pods.list(&labelled)).await?;
         Ok(pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect())
     }
 
     /// Lists events. Returns `None` if the user may not list them, because the rest is still useful.
     async fn events(&self, selectors: &[String]) -> Result<Option<Vec<Event>>, RemoteError> {
-        let events: Api<Event> = Api::namespaced(self.cluster.client.clone(), &self.namespace);
+        let events = self.objects::<Event>();
         let mut all = Vec::new();
         for selector in selectors {
             let params = ListParams::default().fields(selector);
-            match self.all("list", "events.events.k8s.io").call(events.list(&params)).await {
+            match Target::list("events.events.k8s.io", Some(&self.namespace)).call(events.list(&params)).await
+            {
                 Ok(listed) => all.extend(listed.items),
                 Err(error) if error.is_forbidden() => return Ok(None),
                 Err(error) => return Err(error.into()),
             }
         }
         Ok(Some(all))
-    }
-
-    pub(super) fn all(&self, verb: &'static str, resource: &'static str) -> Target {
-        Target { verb, resource, namespace: Some(self.namespace.clone()), name: None }
     }
 }
 

@@ -94,7 +94,7 @@ pub(crate) async fn release_secrets(named: &Named, etcd: &Etcd) -> Result<(), Re
     }
     let (spec, mut secrets) = (json!(etcd.spec), BTreeSet::new());
     find(&spec, &mut secrets);
-    let api: Api<Secret> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
+    let api = named.objects::<Secret>();
     for name in secrets {
         let target = |verb| Target::in_namespace(verb, "secrets", &named.namespace, name);
         let Some(secret) = target("get").call(api.get_metadata_opt(name)).await? else {

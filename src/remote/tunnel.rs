@@ -3,9 +3,6 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use k8s_openapi::api::core::v1::Pod;
-use kube::Api;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
@@ -18,7 +15,6 @@ use crate::controller::render::{client_secrets, root_password};
 use crate::etcd::desired::OwnSecret;
 use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Trust, User};
-use crate::kubernetes::Target;
 use crate::member::PasswordRef;
 use crate::member::security::{ROOT, TOKEN_KEY, without_line_end};
 use crate::text::escaped;
@@ -68,9 +64,8 @@ impl Tunnel {
         // It writes a line for each connection, and would end at a closed pipe.
         tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
         let host = format!("{pod}.{}-peer.{}.svc", etcd.name, etcd.namespace);
-        let pods: Api<Pod> = Api::namespaced(named.cluster.client.clone(), &named.namespace);
-        let found = Target::in_namespace("get", "pods", &named.namespace, &pod).call(pods.get(&pod)).await;
-        let files = match client_secrets(etcd, &json!(found.ok())) {
+        let found = named.pod(&pod).await.ok().flatten();
+        let files = match client_secrets(etcd, &json!(found)) {
             Some([ca, certificate, key]) => Some(Files {
                 ca: named.secret(&ca).await?,
                 certificate: named.secret(&certificate).await?,
@@ -103,12 +98,7 @@ pub(crate) async fn as_root(named: &Named, etcd: &Etcd) -> Result<Clients, Remot
         Err(failure) if key.is_none() => return Err(failure),
         secret => secret.ok().map(Zeroizing::new),
     };
-    let user = secret.map(|secret| {
-        let password = Zeroizing::new(without_line_end(&String::from_utf8_lossy(&secret)).to_owned());
-        User {
-            name: ROOT.to_owned(),
-            password: Box::new(move || std::future::ready(Ok(password.clone())).boxed()),
-        }
-    });
+    let user =
+        secret.map(|secret| User::with_password(ROOT, without_line_end(&String::from_utf8_lossy(&secret))));
     Ok(Clients::new(None, user).signing_with(key.as_deref().map(Vec::as_slice)))
 }

@@ -71,7 +71,7 @@ impl Fleet {
     /// Returns the rows, the troubled ones first, or `null` while they are being listed.
     pub(super) async fn to_json(&self) -> Result<Value, PageError> {
         // A watch notices a dead connection only after minutes.
-        let target = Target { namespace: self.namespace.clone(), ..Target::all("list", DEFINITION) };
+        let target = Target::list(DEFINITION, self.namespace.as_deref());
         target
             .call(self.api.list_metadata(&ListParams::default().limit(1)))
             .await

@@ -65,7 +65,7 @@ fn open_once(path: &Path) -> io::Result<Vec<Opened>> {
     let listed = numbers(path)?;
     let numbers: BTreeSet<u64> = listed.into_iter().flat_map(|number| number - 1..=number + 1).collect();
     for number in numbers.into_iter().filter(|number| *number > 0) {
-        let Some(old) = opened(with_number(path, number))? else { continue };
+        let Some(old) = opened(path.with_added_extension(number.to_string()))? else { continue };
         if files.iter().all(|known| known.id != old.id) {
             files.push(old);
         }
@@ -156,12 +156,6 @@ fn number(text: &str) -> Option<u64> {
     Some(number.into())
 }
 
-fn with_number(path: &Path, number: u64) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(format!(".{number}"));
-    name.into()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -198,10 +192,13 @@ mod tests {
         let rotate = |round: u64| {
             for number in (1..KEPT).rev() {
                 // The first rounds have fewer files, so a rename may fail.
-                let _ = fs::rename(with_number(&path, number), with_number(&path, number + 1));
+                let _ = fs::rename(
+                    path.with_added_extension(number.to_string()),
+                    path.with_added_extension((number + 1).to_string()),
+                );
             }
             if round > 0 {
-                fs::rename(&path, with_number(&path, 1)).unwrap();
+                fs::rename(&path, path.with_added_extension("1")).unwrap();
             }
             fs::write(&path, round.to_string()).unwrap();
         };

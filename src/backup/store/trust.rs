@@ -2,12 +2,10 @@
 //!
 //! The HTTP client of `object_store` rejects a server whose certificate is a CA itself, as `openssl req -x509` writes it.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::client::{HttpClient, HttpConnector};
 use object_store::{ClientConfigKey, ClientOptions};
-use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::{ClientConfig, RootCertStore};
@@ -42,10 +40,7 @@ impl Connector {
         for certificate in &own {
             roots.add(certificate.clone())?;
         }
-        let builder = ClientConfig::builder_with_provider(Arc::new(default_provider()))
-            .with_safe_default_protocol_versions()?;
-        let verifier = Arc::new(Trusted::new(roots, own)?);
-        Ok(Self(builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()))
+        Ok(Self(Trusted::new(roots, own)?.client_config()?))
     }
 }
 
@@ -68,7 +63,10 @@ impl HttpConnector for Connector {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
+    use rustls::crypto::aws_lc_rs::default_provider;
     use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::TcpListener;
 

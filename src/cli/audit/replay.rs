@@ -7,7 +7,7 @@ use std::io::{self, BufWriter, StdoutLock, Write};
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::admission::{Missing, Options, Replayed, ValueRemoved, decide_again, recorded_decision};
+use crate::admission::{Missing, Replayed, ValueRemoved, decide_again, recorded_decision};
 use crate::audit::Decision;
 use crate::audit::query::{Entry, Recorded};
 use crate::cli::cluster::AllowanceArgs;
@@ -114,7 +114,7 @@ struct Difference<'e> {
 /// Validates the records again, and prints the verdicts that changed.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     args.rules.check().map_err(usage)?;
-    let options = Options { allowances: args.allowed.allowances(), levels: args.rules.levels.levels()? };
+    let options = args.rules.levels.options(&args.allowed)?;
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(filter, false)?;

@@ -101,8 +101,7 @@ fn write(html: &Path, report: &Report<'_>) -> io::Result<()> {
         return write_to(OpenOptions::new().write(true).open(html)?, report);
     }
     let html = fs::canonicalize(html).unwrap_or_else(|_| html.to_owned());
-    let mut temporary = html.clone().into_os_string();
-    temporary.push(format!(".{}", process::id()));
+    let temporary = html.with_added_extension(process::id().to_string());
     let file = OpenOptions::new().write(true).create(true).truncate(true).mode(MODE).open(&temporary);
     let written = file.and_then(|file| write_to(file, report)).and_then(|()| fs::rename(&temporary, &html));
     if written.is_err() {

@@ -1,10 +1,8 @@
 //! `backup run`: backs up the etcd of this machine.
 
-use std::future::ready;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use jiff::SignedDuration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -216,8 +214,7 @@ impl Args {
         let (Some(name), Some(path)) = (&self.user, &self.password_file) else { return Ok(None) };
         let unreadable = |cause| ShipError::Certificate { path: path.clone(), cause };
         let text = Zeroizing::new(std::fs::read_to_string(path).map_err(unreadable)?);
-        let password = move || ready(Ok(without_line_end(&text).to_owned().into())).boxed();
-        Ok(Some(User { name: name.clone(), password: Box::new(password) }))
+        Ok(Some(User::with_password(name, without_line_end(&text))))
     }
 
     /// Fails if the flags don't fit a member that answers. One that doesn't may still be starting.

@@ -8,7 +8,6 @@ use super::ids::IdParser;
 use super::output::ColorArgs;
 use super::rules::{LevelArgs, NamesNothing, given, names_nothing};
 use super::{Failure, usage};
-use crate::admission::Options;
 use crate::diagnostics::Source;
 use crate::etcd::is_rfc1123_label;
 use crate::lint::discovery::kustomize::Kustomizations;
@@ -183,7 +182,7 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     };
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.options = Options { allowances: args.allowed.allowances(), levels: args.levels.levels()? };
+    lint.filter.options = args.levels.options(&args.allowed)?;
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }

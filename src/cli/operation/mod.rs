@@ -296,7 +296,7 @@ async fn replace_with_volume(flags: &Confirmed, member: &str) -> Result<(), Fail
             etcd.name, etcd.namespace
         )));
     }
-    let claim = claim_name(&etcd, &format!("{}-{}", etcd.name, etcd.ordinal(member).unwrap_or_default()));
+    let claim = claim_name(&etcd, &etcd.pod_name(etcd.ordinal(member).unwrap_or_default()));
     let down: Vec<&str> =
         etcd.status.members.iter().filter(|it| it.status != "Ready").map(|it| it.name.as_str()).collect();
     let slip = down.first().filter(|_| !down.contains(&member));

@@ -87,7 +87,7 @@ pub(super) async fn watch(
     let commands = format!("{} -n {}", named.name, named.namespace);
     loop {
         sleep(wait.timeout.map_or(EVERY, |timeout| timeout.min(EVERY))).await;
-        match named.request("get").call(named.api().get_opt(&named.name)).await {
+        match named.find().await {
             // The operation goes on meanwhile.
             Err(error) if !error.is_final() => {
                 seen = Instant::now();

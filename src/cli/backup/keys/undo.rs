@@ -1,7 +1,6 @@
 //! `backup undo`: writes keys of an earlier moment to the running cluster.
 
 use std::fs::File;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use jiff::Timestamp;
@@ -14,6 +13,7 @@ use crate::backup::error::RecoveryError;
 use crate::backup::moment::Moment;
 use crate::backup::plan::Refusal;
 use crate::backup::prepared::Prepared;
+use crate::backup::replay::create_private;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
 use crate::cli::backup::failed;
@@ -228,8 +228,7 @@ impl Args {
         let path = self.save.clone().unwrap_or_else(|| {
             format!("undo-{}.jsonl", Timestamp::now().strftime("%Y%m%d-%H%M%S%.3f")).into()
         });
-        let file = File::options().write(true).create_new(true).mode(0o600).open(&path);
-        let file = file.map_err(|error| {
+        let file = create_private(&path).map_err(|error| {
             Failure::Failed(format!(
                 "can't create {}: {error}; give a new file with --save. Nothing was written",
                 path.display()
