@@ -32,6 +32,9 @@ mod joining;
 #[cfg(test)]
 mod log;
 #[cfg(test)]
+#[path = "../support/long.rs"]
+mod long;
+#[cfg(test)]
 mod metrics;
 #[cfg(test)]
 mod network;

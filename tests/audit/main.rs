@@ -12,6 +12,9 @@ mod levels;
 #[cfg(test)]
 mod logs;
 #[cfg(test)]
+#[path = "../support/long.rs"]
+mod long;
+#[cfg(test)]
 mod memory;
 #[cfg(test)]
 mod pairs;

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::process::{Child, Stdio};
 
+use super::long::is_long;
 use super::support::process::command;
 
 /// Upper limit of the command's resident memory, without the pages of its code: a debug build has over 30 MiB of those.
@@ -17,10 +18,6 @@ const UNPAIRED: u64 = 16 * 1024;
 
 /// Upper limit of what the last quarter of the long log adds: 8 bytes for each record.
 const GROWTH_MAX: u64 = 1024;
-
-fn is_long() -> bool {
-    std::env::var_os("ETCD_WARDEN_LONG").is_some()
-}
 
 /// Returns the size of the log: a gigabyte if `ETCD_WARDEN_LONG` is set.
 fn mebibytes() -> u64 {

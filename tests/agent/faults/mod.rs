@@ -17,6 +17,7 @@ use std::time::Duration;
 use self::fault::Fault;
 use self::step::Step;
 use self::trial::{Outcome, Trial};
+use crate::long::is_long;
 use crate::seed::seed;
 
 const MINORS: [&str; 3] = ["3.5", "3.6", "3.7"];
@@ -55,10 +56,6 @@ impl Cell {
         }
         panic!("{step:?} was over before it could be hit, {TRIES} times", step = self.step);
     }
-}
-
-fn is_long() -> bool {
-    std::env::var_os("ETCD_WARDEN_LONG").is_some()
 }
 
 fn cells() -> Vec<Cell> {

@@ -65,6 +65,11 @@ fn had(steps: &[Step], state: &State, (from, until): (Timestamp, Timestamp)) -> 
     steps[first..].iter().any(|step| step.sent <= until && step.state == *state)
 }
 
+/// Splits the flags that a refusal names into arguments.
+fn words(flags: &str) -> Vec<String> {
+    flags.split_whitespace().map(str::to_owned).collect()
+}
+
 impl World {
     fn command(&mut self, name: &str, arguments: &[&str]) -> Output {
         let (directory, keys) = (self.s3.directory(), self.key_flags());
@@ -91,7 +96,7 @@ impl World {
         let (_, choices) = refusal.split_once("may have begun empty").filter(|_| self.is_rewound_as_other)?;
         let (former, newest) = choices.split_once(": give ")?.1.split_once(" for those, or ")?;
         let choices = [former, newest.split_once(" for the newest")?.0];
-        Some(choices.map(|flags| flags.split_whitespace().map(str::to_owned).collect()))
+        Some(choices.map(words))
     }
 
     /// Returns whether `verify` has passed the whole store.
@@ -199,8 +204,7 @@ impl World {
                 let (from, until) = period.trim_end_matches(')').split_once(" to ").unwrap();
                 from.parse::<Timestamp>().unwrap() <= meant && meant <= until.parse().unwrap()
             });
-            let choices: Vec<Vec<String>> =
-                choices.map(|(flags, _)| flags.split_whitespace().map(str::to_owned).collect()).collect();
+            let choices: Vec<Vec<String>> = choices.map(|(flags, _)| words(flags)).collect();
             if let Some(choice) = choices.last() {
                 self.tally.count("asked to choose a timeline first");
                 result = self.recover_moment(&[flags.clone(), choice.clone()].concat());

@@ -204,8 +204,3 @@ pub fn script(arguments: &[&str]) -> Command {
 pub fn part(name: &str) -> PathBuf {
     Output::of(&mut script(&["part", name]), "").ok().trim_end().into()
 }
-
-/// Whether the long forms of scenarios are requested (`tests/run --long`).
-pub fn is_long() -> bool {
-    std::env::var_os("ETCD_WARDEN_LONG").is_some()
-}

@@ -17,6 +17,8 @@ mod history;
 pub mod installed;
 mod kubectl;
 mod load;
+#[path = "../../support/long.rs"]
+mod long;
 mod manual;
 mod namespace;
 mod source;
@@ -28,13 +30,14 @@ mod warden;
 mod writer;
 
 pub use audit::{Mark, Write};
-pub use bed::{Bed, FOLDER, Options, is_long, part};
+pub use bed::{Bed, FOLDER, Options, part};
 pub use dice::Dice;
 pub use etcd::{Etcd, IMAGE_3_5, IMAGE_3_6, IMAGE_3_7, IMAGE_WITHOUT, Listed, joining, secure, spec};
 pub use follow::Follow;
 pub use installed::Installed;
 pub use kubectl::Output;
 pub use load::Load;
+pub use long::is_long;
 pub use manual::Shell;
 pub use namespace::Namespace;
 pub use source::Source;
