@@ -21,9 +21,9 @@ mod stored;
 
 pub use mutate::{Mutation, mutate};
 pub use outcome::{Facts, Outcome, review, timed_out};
-pub(crate) use outcome::{check_review, review_within, validate_write};
-pub(crate) use policy::Options;
+pub(crate) use outcome::{check_review, validate_write};
 pub use policy::{Audited, Enforcement, Policy};
+pub(crate) use policy::{FullPolicy, Options};
 pub use replay::{Missing, Replayed, decided, replay};
 pub(crate) use replay::{ValueRemoved, decide_again, recorded_decision};
 pub use review::NoReview;

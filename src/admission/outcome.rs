@@ -6,7 +6,7 @@ use super::case::{Case, Change, Target};
 use super::hint::hint;
 use super::manifest::Manifests;
 use super::mutate::{Mutation, mutate};
-use super::policy::{Audited, Enforcement, Options, Policy};
+use super::policy::{Audited, Enforcement, FullPolicy, Options, Policy};
 use super::review::{NoReview, Request};
 use super::stored::{look_up, validate_scale};
 use crate::audit::{Decision, Record, Stage, User};
@@ -14,7 +14,7 @@ use crate::etcd::Operator;
 use crate::rules::{self, Findings, NOT_VALIDATED, Settings, Verdict, View, Violation, Warning};
 use crate::text::{escaped, shortened};
 use std::cell::OnceCell;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Maximum length of a text from the request in a log line, in characters.
@@ -62,19 +62,7 @@ pub struct Facts {
 
 /// Answers a webhook call.
 pub fn review(stage: Stage, body: &[u8], policy: &Policy<'_>) -> Result<Outcome, NoReview> {
-    static DEFAULT: LazyLock<Options> = LazyLock::new(Options::default);
-    review_within(&DEFAULT, stage, body, policy)
-}
-
-/// Answers a webhook call with these levels and limits.
-pub(crate) fn review_within(
-    options: &Options,
-    stage: Stage,
-    body: &[u8],
-    policy: &Policy<'_>,
-) -> Result<Outcome, NoReview> {
-    let (request, about) = About::read(stage, body)?;
-    Ok(validate(request, &about, policy, options).outcome(about, policy))
+    FullPolicy::from(*policy).review(stage, body)
 }
 
 /// Returns what `/validate` finds in a review, without a response and a record.
@@ -84,7 +72,12 @@ pub(crate) fn check_review(
     options: &Options,
 ) -> Result<Validated, NoReview> {
     let (request, about) = About::read(Stage::Validate, body)?;
-    Ok(validate(request, &about, &Policy::new(settings, Audited::Nothing), options))
+    let (audited, enforcement) = (Audited::Nothing, Enforcement::Deny);
+    Ok(validate(
+        request,
+        &about,
+        &FullPolicy { settings, options, audited, enforcement, stored: None, docs_url: None },
+    ))
 }
 
 /// Answers a review that wasn't validated in time: `/validate` rejects it with code 504 and reason Timeout, `/mutate`
@@ -95,16 +88,29 @@ pub fn timed_out(
     limit: Duration,
     policy: &Policy<'_>,
 ) -> Result<Outcome, NoReview> {
-    let (_, about) = About::read(stage, body)?;
-    let message = format!(
-        "the review was not validated within {} ms: the server is overloaded, try again",
-        limit.as_millis()
-    );
-    let validated = match stage {
-        Stage::Mutate => Validated::default(),
-        Stage::Validate => Validated::rejected(Rejection::new(504, "Timeout", message)),
-    };
-    Ok(validated.outcome(about, policy))
+    FullPolicy::from(*policy).timed_out(stage, body, limit)
+}
+
+impl FullPolicy<'_> {
+    /// Does what [`review`] describes.
+    pub(crate) fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
+        let (request, about) = About::read(stage, body)?;
+        Ok(validate(request, &about, self).outcome(about, self))
+    }
+
+    /// Does what [`timed_out`] describes.
+    pub(crate) fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
+        let (_, about) = About::read(stage, body)?;
+        let message = format!(
+            "the review was not validated within {} ms: the server is overloaded, try again",
+            limit.as_millis()
+        );
+        let validated = match stage {
+            Stage::Mutate => Validated::default(),
+            Stage::Validate => Validated::rejected(Rejection::new(504, "Timeout", message)),
+        };
+        Ok(validated.outcome(about, self))
+    }
 }
 
 /// The object of a review, and the user who sent the request.
@@ -202,7 +208,7 @@ impl Validated {
     }
 }
 
-fn validate(request: Request<'_>, about: &About<'_>, policy: &Policy<'_>, options: &Options) -> Validated {
+fn validate(request: Request<'_>, about: &About<'_>, policy: &FullPolicy<'_>) -> Validated {
     let stage = about.stage;
     let mut case = match Case::of(request, about.target) {
         Ok(case) => case,
@@ -217,7 +223,7 @@ fn validate(request: Request<'_>, about: &About<'_>, policy: &Policy<'_>, option
         Ok(scaled) => scaled,
         Err(why) => return Validated::rejected_at(stage, Rejection::not_yet(&why)),
     };
-    match verdict(&case, scaled.as_deref(), policy, options, about) {
+    match verdict(&case, scaled.as_deref(), policy, about) {
         Ok(Findings { mut verdict, tolerated }) => {
             if policy.enforcement == Enforcement::Deny {
                 verdict.enforce();
@@ -249,11 +255,10 @@ fn mutation(case: &mut Case<'_>) -> Mutation {
 fn verdict(
     case: &Case<'_>,
     scaled: Option<&str>,
-    policy: &Policy<'_>,
-    options: &Options,
+    policy: &FullPolicy<'_>,
     about: &About<'_>,
 ) -> Result<Findings, String> {
-    let (settings, user) = (policy.settings, about.user.name.as_str());
+    let (FullPolicy { settings, options, .. }, user) = (*policy, about.user.name.as_str());
     let levels = options.levels.in_namespace(&about.namespace);
     let view = |etcd| View::new(etcd, &about.namespace);
     let validate = |request: &rules::Request<'_>| rules::find(request, settings, user, levels, Vec::new());
@@ -300,7 +305,7 @@ fn with_ratcheted(mut found: Findings, about: &About<'_>) -> Findings {
 }
 
 impl Validated {
-    fn outcome(mut self, about: About<'_>, policy: &Policy<'_>) -> Outcome {
+    fn outcome(mut self, about: About<'_>, policy: &FullPolicy<'_>) -> Outcome {
         let decision = self.decision(about.stage, policy.enforcement);
         let warnings = self.take_warnings(decision);
         let answer = match (decision, &self.rejection) {
@@ -371,7 +376,11 @@ impl About<'_> {
 
 /// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
 /// warning if etcd-druid would confuse them with those of one nearby.
-fn find_other_backups(new: &mut View<'_>, old: Option<&View<'_>>, policy: &Policy<'_>) -> Option<Warning> {
+fn find_other_backups(
+    new: &mut View<'_>,
+    old: Option<&View<'_>>,
+    policy: &FullPolicy<'_>,
+) -> Option<Warning> {
     let (stored, place, own) = (policy.stored?, new.new_backup_place(old)?, (new.namespace, new.name()));
     new.backup_place_of = stored.with_backups_at(&place, own);
     if policy.settings.operator() == Operator::Warden {

@@ -1,5 +1,7 @@
 //! The settings for reviews, apart from the rules themselves.
 
+use std::sync::LazyLock;
+
 use crate::etcd::allowances::Allowances;
 use crate::rules::{Levels, Settings};
 
@@ -26,7 +28,7 @@ pub enum Audited {
     All,
 }
 
-/// The settings for reviews.
+/// The settings for reviews that users of the library choose.
 #[derive(Clone, Copy, Debug)]
 pub struct Policy<'a> {
     /// The administrator's settings for the rules.
@@ -39,6 +41,24 @@ pub struct Policy<'a> {
     pub stored: Option<&'a dyn Stored>,
     /// Address of the documentation for people whose request is rejected, without a slash at the end.
     pub docs_url: Option<&'a str>,
+}
+
+/// All settings for reviews. [`Policy`] and [`Options`] explain the fields.
+#[derive(Clone, Copy)]
+pub(crate) struct FullPolicy<'a> {
+    pub(crate) settings: &'a Settings,
+    pub(crate) options: &'a Options,
+    pub(crate) audited: Audited,
+    pub(crate) enforcement: Enforcement,
+    pub(crate) stored: Option<&'a dyn Stored>,
+    pub(crate) docs_url: Option<&'a str>,
+}
+
+impl<'a> From<Policy<'a>> for FullPolicy<'a> {
+    fn from(Policy { settings, audited, enforcement, stored, docs_url }: Policy<'a>) -> Self {
+        static DEFAULT: LazyLock<Options> = LazyLock::new(Options::default);
+        Self { settings, options: &DEFAULT, audited, enforcement, stored, docs_url }
+    }
 }
 
 /// The further settings for reviews, which only the program's own commands set.

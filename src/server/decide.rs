@@ -8,7 +8,7 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{self, Audited, Enforcement, NoReview, Options, Outcome, Policy, Stored};
+use crate::admission::{Audited, Enforcement, FullPolicy, NoReview, Options, Outcome, Stored};
 use crate::audit::Stage;
 use crate::rules::Settings;
 
@@ -25,7 +25,7 @@ pub trait Validator: Send + Sync {
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview>;
 }
 
-/// Validates reviews with the catalogue of rules. [`Policy`] and [`Options`] explain the fields.
+/// Validates reviews with the catalogue of rules. It owns what a [`FullPolicy`] borrows.
 pub(crate) struct Rules {
     pub(crate) settings: Settings,
     pub(crate) options: Options,
@@ -36,9 +36,10 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    fn policy(&self) -> Policy<'_> {
-        Policy {
+    fn policy(&self) -> FullPolicy<'_> {
+        FullPolicy {
             settings: &self.settings,
+            options: &self.options,
             audited: self.audited,
             enforcement: self.enforcement,
             stored: self.stored.as_deref(),
@@ -49,11 +50,11 @@ impl Rules {
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        admission::review_within(&self.options, stage, body, &self.policy())
+        self.policy().review(stage, body)
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        admission::timed_out(stage, body, limit, &self.policy())
+        self.policy().timed_out(stage, body, limit)
     }
 }
 
