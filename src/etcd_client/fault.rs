@@ -2,7 +2,6 @@
 //! releases.
 
 use std::error::Error;
-use std::fmt;
 use std::time::Duration;
 
 use tonic::{Code, Status};
@@ -11,7 +10,8 @@ use crate::member::WaitReason;
 use crate::text::{causes, tail};
 
 /// Why a request failed.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{message}")]
 pub struct Fault {
     /// The kind of fault.
     pub kind: Kind,
@@ -187,11 +187,7 @@ impl Fault {
 
 /// Returns the innermost cause of an error. The errors around it only say "transport error" in several ways.
 fn innermost(error: &(dyn Error + 'static)) -> String {
-    let mut cause = error;
-    while let Some(deeper) = cause.source() {
-        cause = deeper;
-    }
-    cause.to_string()
+    std::iter::successors(Some(error), |&error| error.source()).last().unwrap_or(error).to_string()
 }
 
 const fn remedy(kind: Kind) -> &'static str {
@@ -204,14 +200,6 @@ const fn remedy(kind: Kind) -> &'static str {
         _ => "",
     }
 }
-
-impl fmt::Display for Fault {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.message)
-    }
-}
-
-impl Error for Fault {}
 
 #[cfg(test)]
 mod tests {

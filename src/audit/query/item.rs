@@ -1,7 +1,6 @@
 //! A line of a log: a record, or something else that is skipped and reported.
 
 use std::borrow::Cow;
-use std::fmt;
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -33,7 +32,8 @@ pub struct Recorded {
 }
 
 /// A line that isn't a record.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}:{line}: {why}", escaped(.file))]
 pub struct Skipped {
     /// The file's path; `-` for standard input.
     pub file: String,
@@ -44,33 +44,20 @@ pub struct Skipped {
 }
 
 /// Why a line isn't a record.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Why {
     /// The line is longer than any record; contains its length in bytes.
+    #[error("{0} bytes long, which no record is")]
     TooLong(u64),
     /// The line was cut off in the middle of a record.
+    #[error("torn: it ends in the middle of a record")]
     Torn,
     /// The line isn't JSON.
+    #[error("not JSON")]
     NotJson,
     /// The line is JSON but not a valid record; contains the parser's error.
+    #[error("not a record: {0}")]
     NotRecord(String),
-}
-
-impl fmt::Display for Why {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::TooLong(bytes) => write!(formatter, "{bytes} bytes long, which no record is"),
-            Self::Torn => formatter.write_str("torn: it ends in the middle of a record"),
-            Self::NotJson => formatter.write_str("not JSON"),
-            Self::NotRecord(why) => write!(formatter, "not a record: {why}"),
-        }
-    }
-}
-
-impl fmt::Display for Skipped {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}:{}: {}", escaped(&self.file), self.line, self.why)
-    }
 }
 
 impl Recorded {

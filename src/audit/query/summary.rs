@@ -9,7 +9,7 @@ use crate::audit::Decision;
 use super::entry::{Entry, Time};
 use super::item::Recorded;
 use super::tally::{Row, Tally};
-use super::timeline::Timeline;
+use super::timeline::{Span, Timeline};
 
 /// Counts records by decision, rule, namespace, user, object and time. Its size is bounded, whatever the log contains.
 #[derive(Clone, Debug, Default)]
@@ -100,7 +100,7 @@ impl Summary {
             by_namespace: Counted::from_tally(&self.namespaces),
             by_user: Counted::from_tally(&self.users),
             by_object: Counted::from_tally(&self.objects),
-            by_time: OverTime::from_timeline(&self.times),
+            by_time: OverTime { span_seconds: self.times.seconds(), items: self.times.spans() },
         }
     }
 }
@@ -137,43 +137,21 @@ pub struct SummaryJson<'s> {
 /// A table of counts as JSON.
 #[derive(Debug, Serialize)]
 struct Counted {
-    items: Vec<Item>,
+    items: Vec<Row>,
     /// Records whose names were too many and too rare to be counted separately.
     others: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct Item {
-    name: String,
-    records: u64,
 }
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct OverTime {
     span_seconds: i64,
-    items: Vec<Period>,
-}
-
-#[derive(Debug, Serialize)]
-struct Period {
-    start: String,
-    records: u64,
+    items: Vec<Span>,
 }
 
 impl Counted {
     fn from_tally(tally: &Tally) -> Self {
-        let items =
-            tally.rows().into_iter().map(|Row { name, count }| Item { name, records: count }).collect();
-        Self { items, others: tally.folded() }
-    }
-}
-
-impl OverTime {
-    fn from_timeline(times: &Timeline) -> Self {
-        let period =
-            |span: super::timeline::Span| Period { start: span.start.to_string(), records: span.count };
-        Self { span_seconds: times.seconds(), items: times.spans().into_iter().map(period).collect() }
+        Self { items: tally.rows(), others: tally.folded() }
     }
 }
 

@@ -20,11 +20,12 @@ pub struct Tally {
 }
 
 /// A name, and how often it occurs.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Row {
     /// The name.
     pub name: String,
     /// How often it occurs.
+    #[serde(rename = "records")]
     pub count: u64,
 }
 

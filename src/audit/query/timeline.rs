@@ -28,11 +28,12 @@ pub struct Timeline {
 }
 
 /// A span of time, and how many events it contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Span {
     /// Its start.
     pub start: Timestamp,
     /// Number of events.
+    #[serde(rename = "records")]
     pub count: u64,
 }
 
