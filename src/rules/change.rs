@@ -94,10 +94,9 @@ impl<'a> Change<'a> {
     /// Returns what the change does to the cluster.
     pub(super) fn effects(&self) -> &Effects {
         self.effects.get_or_init(|| {
-            let specs = self.old.spec().zip(self.new.spec());
-            let Some(edit) = specs.and_then(|(old, new)| Edit::between(self.new.name(), old, new)) else {
-                return Effects::default();
-            };
+            let (specs, operator) = (self.old.spec().zip(self.new.spec()), self.settings.operator());
+            let edit = specs.and_then(|(old, new)| Edit::between(self.new.name(), old, new, operator));
+            let Some(edit) = edit else { return Effects::default() };
             let cluster = Cluster {
                 has_members: self.has_members(),
                 sources: self.recorded_sources(),
@@ -105,7 +104,7 @@ impl<'a> Change<'a> {
                     .old
                     .status()
                     .is_some_and(|status| status.other_voters.get().is_some_and(|voters| !voters.is_empty())),
-                operator: self.settings.operator(),
+                operator,
             };
             effects(&edit, &cluster)
         })

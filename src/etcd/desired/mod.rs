@@ -18,7 +18,7 @@ use crate::etcd::{CLIENT_PORT, OwnedSpec, PEER_PORT, READINESS_PORT};
 pub(crate) use backups::DEFAULT_WAL_RETENTION;
 pub(crate) use names::{BACKUP_CONTAINER, COMPONENT, CONTAINER, COPY_AGENT, MEMBERS, NAME, member_labels};
 pub use names::{MANAGED_BY, PART_OF};
-pub(crate) use pods::{Container, RESIZABLE, default_resources, keep_sizes, mounts, variables};
+pub(crate) use pods::{Container, RESIZABLE, default_resources, keep_sizes, mounts, normalize, variables};
 pub(crate) use secrets::{Binding, Holder, Issuer, OwnSecret};
 pub(crate) use tls::{CA_KEY, Certificates, Port, PortTls, SecretNames, TlsSource};
 

@@ -84,34 +84,34 @@ impl<'a> Desired<'a> {
             is_guaranteed: RESIZABLE.into_iter().all(is_at_limit),
         }
     }
+}
 
-    /// Returns the spec with each field replaced by what it means. Two values of a field give the same pods if they are equal then.
-    pub(crate) fn normalized(self) -> OwnedSpec {
-        let mut spec = self.spec.clone();
-        spec.labels = self.pod_labels();
-        spec.service_account_name = self.account().map(str::to_owned);
-        let pull_secrets = self.pull_secrets().into_iter().cloned();
-        spec.image_pull_secrets = pull_secrets.map(|name| OwnedPullSecret { name }).collect();
-        spec.volumes = self.volumes().collect();
-        spec.shared_config.auto_compaction_mode = Some(self.compaction_mode().to_owned());
-        spec.shared_config.auto_compaction_retention = Some(self.compaction_retention().to_owned());
-
-        let etcd = &mut spec.etcd;
-        let bytes = self.quota().and_then(Quantity::rounded_up).and_then(|bytes| bytes.try_into().ok());
-        etcd.quota = bytes.map(IntOrText::Int).unwrap_or_default();
-        etcd.client_port = Some(self.client_port());
-        etcd.wrapper_port = Some(self.readiness_port());
-        etcd.settings = self.settings();
-        etcd.env = variables(&etcd.env);
-        etcd.volume_mounts = mounts(&etcd.volume_mounts);
-
-        let backup = &mut spec.backup;
-        backup.delta_snapshot_retention_period = Some(self.wal_retention(Operator::Warden).to_owned());
-        backup.garbage_collection_period = self.keeps_all_backups().then(|| "0s".to_owned());
-        backup.env = variables(&backup.env);
-        backup.volume_mounts = mounts(&backup.volume_mounts);
-        spec
+/// Replaces each field by what it means to an operator. Two values of a field give the same pods if they are equal then.
+pub(crate) fn normalize(spec: &mut OwnedSpec, operator: Operator) {
+    // Nothing here depends on the name.
+    const fn desired(spec: &OwnedSpec) -> Desired<'_> {
+        Desired { name: "", spec }
     }
+    spec.labels.retain(|key, _| member_labels("", operator).iter().all(|(own, _)| own != key));
+    spec.service_account_name = desired(spec).account().map(str::to_owned);
+    let pull_secrets = desired(spec).pull_secrets().into_iter().cloned();
+    spec.image_pull_secrets = pull_secrets.map(|name| OwnedPullSecret { name }).collect();
+    spec.volumes = desired(spec).volumes().collect();
+    spec.shared_config.auto_compaction_mode = Some(desired(spec).compaction_mode().to_owned());
+    spec.shared_config.auto_compaction_retention = Some(desired(spec).compaction_retention().to_owned());
+
+    let bytes = desired(spec).quota().and_then(Quantity::rounded_up).and_then(|bytes| bytes.try_into().ok());
+    spec.etcd.quota = bytes.map(IntOrText::Int).unwrap_or_default();
+    spec.etcd.client_port = Some(desired(spec).client_port());
+    spec.etcd.wrapper_port = Some(desired(spec).readiness_port());
+    spec.etcd.settings = desired(spec).settings();
+    spec.etcd.env = variables(&spec.etcd.env);
+    spec.etcd.volume_mounts = mounts(&spec.etcd.volume_mounts);
+
+    spec.backup.delta_snapshot_retention_period = Some(desired(spec).wal_retention(operator).to_owned());
+    spec.backup.garbage_collection_period = desired(spec).keeps_all_backups().then(|| "0s".to_owned());
+    spec.backup.env = variables(&spec.backup.env);
+    spec.backup.volume_mounts = mounts(&spec.backup.volume_mounts);
 }
 
 /// Returns the resources of a container for which the spec names none. They are etcd-druid's.

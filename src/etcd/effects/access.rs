@@ -157,11 +157,9 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 fn find_for_handshakes(edit: &Edit<'_>, effects: &mut Effects) {
-    let settings = edit.both(Desired::settings);
-    let needs_1_3 =
-        settings.each_ref().map(|all| all.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3"));
-    let suites =
-        settings.each_ref().map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
+    let settings = edit.both(|desired| &desired.spec.etcd.settings);
+    let needs_1_3 = settings.map(|all| all.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3"));
+    let suites = settings.map(|all| Some(all.get(CIPHERS)?.as_str()?.split(',').collect::<BTreeSet<_>>()));
     match (needs_1_3, suites) {
         ([false, true], _) => effects.add(ClientAccess, SETTINGS, "clients without TLS 1.3 are locked out"),
         ([true, false], _) => effects.add(ProtectionLowered, SETTINGS, "TLS 1.2 is accepted again"),

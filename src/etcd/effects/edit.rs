@@ -1,6 +1,6 @@
 //! The two specs of an update, and the cluster that it applies to.
 
-use crate::etcd::desired::Desired;
+use crate::etcd::desired::{Desired, normalize};
 use crate::etcd::json::own::Own as _;
 use crate::etcd::{Operator, OwnedSpec, Spec};
 
@@ -17,20 +17,29 @@ pub(crate) struct Cluster<'a> {
     pub(crate) operator: Operator,
 }
 
-/// An edit of a spec. A list or a value of one of Kubernetes' own types that it doesn't touch is absent on both sides.
+/// An edit of a spec. A list, a map or a value of Kubernetes' own types that it doesn't touch is absent on both sides.
 pub(crate) struct Edit<'a> {
     name: &'a str,
-    /// The old spec and the new one.
-    specs: [OwnedSpec; 2],
+    /// The old spec and the new one, normalized.
+    pub(super) specs: [OwnedSpec; 2],
 }
 
 impl<'a> Edit<'a> {
     /// Compares two specs of an Etcd. Returns `None` if they are the same.
-    pub(crate) fn between(name: &'a str, old: &Spec<'a>, new: &Spec<'a>) -> Option<Self> {
+    pub(crate) fn between(name: &'a str, old: &Spec<'a>, new: &Spec<'a>, operator: Operator) -> Option<Self> {
         if old == new {
             return None;
         }
-        Some(Self { name, specs: [old.own(Some(new))?, new.own(Some(old))?] })
+        let mut edit = Self { name, specs: [old.own(Some(new))?, new.own(Some(old))?] };
+        for spec in &mut edit.specs {
+            normalize(spec, operator);
+        }
+        // A limit has no part in another policy, or in the change to or from one.
+        if edit.both(Desired::snapshot_limit).contains(&None) {
+            let [old, new] = &mut edit.specs;
+            new.backup.max_backups_limit_based_gc = old.backup.max_backups_limit_based_gc;
+        }
+        Some(edit)
     }
 
     /// Returns what `read` makes of the old and the new spec.

@@ -6,7 +6,7 @@ use super::edit::{Cluster, Edit};
 use super::members::SERVER_PORT;
 use super::result::Effects;
 use crate::etcd::desired::{Container, Desired, keep_sizes};
-use crate::etcd::json::declaration::{Changed, Effect};
+use crate::etcd::json::declaration::Effect;
 use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
 use crate::etcd::{Minor, OwnedSpec};
@@ -14,7 +14,9 @@ use crate::etcd::{Minor, OwnedSpec};
 /// Finds the fields for which pods restart, and those for which they are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     let has_backups = edit.both(|desired| desired.store(cluster.operator)).iter().all(Option::is_some);
-    for field in changed_fields(edit) {
+    let mut changed = Vec::new();
+    OwnedSpec::find_changes(edit.specs.each_ref(), &Path::Field(&Path::Root, "spec"), &mut changed);
+    for field in changed {
         let container = if field.effects.contains(&Effect::Restart) {
             Container::Etcd
         } else if field.effects.contains(&Effect::RestartWithBackups) && has_backups {
@@ -40,18 +42,6 @@ pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects
     if !cluster.has_members && edit.changes(Desired::peer_port) {
         effects.add_restart(SERVER_PORT);
     }
-}
-
-/// Lists the fields whose meaning for the pods differs.
-fn changed_fields(edit: &Edit<'_>) -> Vec<Changed> {
-    let [old, mut new] = edit.both(Desired::normalized);
-    // A limit has no part in another policy, or in the change to or from one.
-    if edit.both(Desired::snapshot_limit).contains(&None) {
-        new.backup.max_backups_limit_based_gc = old.backup.max_backups_limit_based_gc;
-    }
-    let mut found = Vec::new();
-    OwnedSpec::find_changes([&old, &new], &Path::Field(&Path::Root, "spec"), &mut found);
-    found
 }
 
 fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {

@@ -275,7 +275,7 @@ macro_rules! owned {
 
         impl Default for $name {
             fn default() -> Self {
-                Self { $( $field: $crate::etcd::json::schema::default_value(&[$(serde_json::json!($default))?]), )* }
+                Self { $( $field: $crate::etcd::json::schema::default_value([$(serde_json::json!($default))?]), )* }
             }
         }
 

@@ -13,8 +13,8 @@ use super::scalar::{Int, IntOrText, StringMap, Text};
 pub(crate) trait Own<T> {
     /// Returns the owned form. What that can't hold, such as a value of the wrong type, counts as absent.
     ///
-    /// The lists and values of Kubernetes' own types that `other` has too count as absent as well. They are most of the cost,
-    /// and a comparison of the two doesn't need them.
+    /// The lists, maps and values of Kubernetes' own types that `other` has too count as absent as well. They are most of the
+    /// cost, and a comparison of the two doesn't need them.
     fn own(&self, other: Option<&Self>) -> Option<T>;
 }
 
@@ -49,8 +49,9 @@ impl Own<IntOrText<'static>> for IntOrText<'_> {
 }
 
 impl Own<BTreeMap<String, String>> for StringMap<'_> {
-    fn own(&self, _: Option<&Self>) -> Option<BTreeMap<String, String>> {
-        Some(self.0.iter().filter_map(|(key, value)| Some((key.to_string(), value.own(None)?))).collect())
+    fn own(&self, other: Option<&Self>) -> Option<BTreeMap<String, String>> {
+        let entries = self.0.iter().filter_map(|(key, value)| Some((key.to_string(), value.own(None)?)));
+        (other != Some(self)).then(|| entries.collect())
     }
 }
 

@@ -190,8 +190,8 @@ pub(crate) fn compare<T: Schema<Owned: PartialEq>>(
 }
 
 /// Returns the value of an absent field in an owned struct.
-pub(crate) fn default_value<T: DeserializeOwned + Default>(default: &[Value]) -> T {
-    default.first().and_then(|default| T::deserialize(default).ok()).unwrap_or_default()
+pub(crate) fn default_value<T: DeserializeOwned + Default>(default: impl IntoIterator<Item = Value>) -> T {
+    default.into_iter().next().and_then(|default| T::deserialize(default).ok()).unwrap_or_default()
 }
 
 /// Returns the schema of an object with these properties.
