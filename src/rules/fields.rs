@@ -45,7 +45,7 @@ fn add(path: &str, error: &ValidationError, report: &mut Report) {
         None => String::new(),
     };
     let text = value.map(ToString::to_string).unwrap_or_default();
-    report.field_check(cause(error), path, &shown, text, error.message.as_deref().unwrap_or_default());
+    report.add(cause(error), &path, &shown, text, &error.message.as_deref().unwrap_or_default());
 }
 
 fn cause(error: &ValidationError) -> Cause {

@@ -206,6 +206,7 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
         frozen_presence(report, change.old.tls(port), change.new.tls(port));
     }
     if !new.additional_advertise_peer_urls.is_wrong()
+        && new.additional_advertise_peer_urls != old.additional_advertise_peer_urls
         && let Some(what) = advertised_edited(change.old, change.new)
     {
         forbid_setting(report, ADVERTISED, &format!("can't change ({what})"));

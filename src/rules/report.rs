@@ -159,7 +159,7 @@ pub struct Report {
     /// Violations that the old object already had with the same value.
     pub(super) kept: Vec<Violation>,
     /// The identities of all violations, whether kept or not.
-    identities: Vec<u64>,
+    pub(super) identities: Vec<u64>,
     /// The identities of the old object's violations, and how often each may still occur.
     before: HashMap<u64, usize>,
 }
@@ -221,7 +221,7 @@ impl Report {
         }
     }
 
-    fn add(
+    pub(super) fn add(
         &mut self,
         cause: Cause,
         field: &dyn Display,
@@ -333,18 +333,6 @@ impl Report {
     pub fn type_invalid(&mut self, field: impl Display, shown: &str, detail: impl Display) -> &mut Self {
         let text = escaped(&shortened(shown, crate::text::VALUE_MAX));
         self.add(Cause::TypeInvalid, &field, &text, shown.to_owned(), &detail)
-    }
-
-    /// Reports a violation that a field check of the resource found.
-    pub(super) fn field_check(
-        &mut self,
-        cause: Cause,
-        field: impl Display,
-        shown: &str,
-        value: String,
-        detail: &str,
-    ) {
-        self.add(cause, &field, shown, value, &detail);
     }
 }
 

@@ -192,7 +192,7 @@ fn ratchet(change: &Change<'_>) -> Report {
         return Report::default();
     }
     let found = check_object(change.new, change.settings, Report::at(change.levels));
-    if found.violations.is_empty() && found.tolerated.is_empty() {
+    if found.identities.is_empty() || change.old_report().identities.is_empty() {
         return found;
     }
     check_object(change.new, change.settings, Report::ratcheting(change.old_report()))
