@@ -105,11 +105,7 @@ impl FullPolicy<'_> {
             "the review was not validated within {} ms: the server is overloaded, try again",
             limit.as_millis()
         );
-        let validated = match stage {
-            Stage::Mutate => Validated::default(),
-            Stage::Validate => Validated::rejected(Rejection::new(504, "Timeout", message)),
-        };
-        Ok(validated.outcome(about, self))
+        Ok(Validated::rejected_at(stage, Rejection::new(504, "Timeout", message)).outcome(about, self))
     }
 }
 
@@ -197,14 +193,10 @@ impl Validated {
         self.rejection.is_some() || !self.violations.is_empty()
     }
 
-    fn rejected(rejection: Rejection) -> Self {
-        Self { rejection: Some(rejection), ..Self::default() }
-    }
-
     /// Rejects a request at `/validate` only. `/mutate` allows what it can't validate, because only `/validate`
     /// decides.
     fn rejected_at(stage: Stage, rejection: Rejection) -> Self {
-        if stage == Stage::Validate { Self::rejected(rejection) } else { Self::default() }
+        Self { rejection: (stage == Stage::Validate).then_some(rejection), ..Self::default() }
     }
 }
 
