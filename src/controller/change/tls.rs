@@ -93,14 +93,16 @@ impl Switch<'_> {
     /// Checks that peers accept each other while they change over. Those whose present Secrets don't work, or aren't used by all
     /// yet, have nothing to lose. On the client port, bindings that work must keep working.
     fn check_changeover(&self, present: &Side, wanted: &Side) -> Result<(), String> {
+        if present.certificates == wanted.certificates {
+            return Ok(());
+        }
         if let (Port::Clients, Some((secrets, _))) = (self.port, self.secrets) {
             let works = || self.check(present).is_ok() && secrets.rejected_by_bindings(present).is_none();
             return secrets.rejected_by_bindings(wanted).filter(|_| works()).map_or(Ok(()), Err);
         }
-        let both = present.certificates.as_ref().zip(wanted.certificates.as_ref());
-        let differs = both.is_some_and(|(one, other)| one != other);
+        let has_both = present.certificates.is_some() && wanted.certificates.is_some();
         let is_broken = || self.check(present).is_err() || has_lost_quorum(self.observed);
-        if self.port != Port::Peers || !differs || present.shared_scheme() == Scheme::Http || is_broken() {
+        if self.port != Port::Peers || !has_both || present.shared_scheme() == Scheme::Http || is_broken() {
             return Ok(());
         }
         match (present.secrets().zip(wanted.secrets()), self.secrets) {
