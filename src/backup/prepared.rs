@@ -38,8 +38,8 @@ pub(crate) struct Prepared {
 pub(crate) enum Source {
     /// One of these snapshots, and the WAL up to the entry `last`. For a revision, only the replay finds that entry.
     Wal { history: Box<History>, fulls: Vec<Full>, last: Option<u64> },
-    /// Backups of etcd-druid, and the size of each delta.
-    Druid { chain: druid::Chain, sizes: Vec<u64> },
+    /// Backups of etcd-druid, the size of each delta, and the chain to use if the full snapshot is damaged.
+    Druid { chain: druid::Chain, sizes: Vec<u64>, bypass: Option<druid::Chain> },
 }
 
 /// A recovered state, and which one it is.
@@ -90,7 +90,7 @@ impl Prepared {
             Plan::Druid(chain) => {
                 let size = |delta: &druid::Snapshot| catalog.snapshots.get(&delta.name).copied();
                 let sizes = chain.changes.iter().map(|delta| size(delta).unwrap_or(AHEAD)).collect();
-                Source::Druid { chain, sizes }
+                Source::Druid { bypass: druid::bypass(catalog.not_imported(), &chain, target), chain, sizes }
             }
         };
         let newest = catalog.select(None).pop().map(|history| history.id);
@@ -158,21 +158,20 @@ impl Prepared {
                 let time = Self::time_of_state(self.target, history, &full, &marks, recovered.index);
                 (recovered, time, skipped, lacks_v2)
             }
-            Source::Druid { chain, sizes } => {
+            Source::Druid { chain, sizes, bypass } => {
                 let ((recovered, time), skipped) =
                     match recover_of_druid(&recovery, chain, sizes, self.target).await {
                         Err(RecoveryError::Replay(
                             damage @ (ReplayError::Snapshot(_) | ReplayError::Database(_)),
                         )) => {
-                            let names = Catalog::read(store).await?.not_imported();
-                            let Some(longer) = druid::bypass(names, chain, self.target) else {
+                            let Some(longer) = bypass else {
                                 return Err(RecoveryError::Full {
                                     cause: Box::new(damage),
                                     revision: chain.full.revision,
                                 });
                             };
                             let sizes = vec![AHEAD; longer.changes.len()];
-                            (recover_of_druid(&recovery, &longer, &sizes, self.target).await?, vec![damage])
+                            (recover_of_druid(&recovery, longer, &sizes, self.target).await?, vec![damage])
                         }
                         recovered => (recovered?, Vec::new()),
                     };

@@ -242,7 +242,7 @@ pub(in crate::cli) fn describe_plan(prepared: &Prepared) -> String {
             let _ = last.map(|last| writeln!(text, "  index     {last}"));
             history.reach(full).1
         }
-        Source::Druid { chain, sizes } => {
+        Source::Druid { chain, sizes, .. } => {
             let (full, bytes) = (&chain.full, size(sizes.iter().sum()));
             let _ = writeln!(text, "  from      {}", shown_origin(chain));
             let _ = writeln!(text, "  snapshot  {}, taken {} UTC", full.name, shown(full.taken));
