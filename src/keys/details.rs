@@ -1,7 +1,9 @@
 //! The fields of single kinds that decide whether an object can safely return. The numbers are those of Kubernetes' `generated.proto`.
 
 use super::encoding::Node;
-use super::names::{CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES};
+use super::names::{
+    API_BINDINGS, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, METADATA, SERVICES, STATUS, VOLUMES,
+};
 
 /// What matters of an object, next to its metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,6 +46,10 @@ pub(super) enum Details {
         names: Vec<String>,
         versions: Vec<String>,
     },
+    /// An `APIBinding` of kcp, with each `GROUP/RESOURCE` that it brings into its workspace.
+    Binding {
+        resources: Vec<String>,
+    },
 }
 
 impl Details {
@@ -53,7 +59,7 @@ impl Details {
         match resource {
             SERVICES => read_service(spec()),
             ENDPOINTS | "endpointslices" if is_of_controller(whole.get(METADATA)) => Self::Derived,
-            "apiregistration.k8s.io/apiservices" if !spec().has((1, "service")) => Self::Derived,
+            API_SERVICES if !spec().has((1, "service")) => Self::Derived,
             VOLUMES => {
                 let claim = spec().get((4, "claimRef"));
                 let [namespace, name, uid] =
@@ -105,6 +111,11 @@ impl Details {
                         .map(|version| version.text((1, "name")))
                         .collect(),
                 }
+            }
+            API_BINDINGS => {
+                let bound = whole.get(STATUS).items((0, "boundResources")).into_iter();
+                let name = |it: Node<'_>| format!("{}/{}", it.text((0, "group")), it.text((0, "resource")));
+                Self::Binding { resources: bound.map(name).collect() }
             }
             _ => Self::None,
         }

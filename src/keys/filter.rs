@@ -1,9 +1,13 @@
 //! Selects keys, and compares two moments.
 
+use std::collections::BTreeSet;
+
 use super::details::Details;
 use super::kinds::{is_built_in, split};
+use super::layout::shows_prefix;
 use super::names::NAMESPACES;
 use super::object::Object;
+use super::place::ControlPlane;
 use super::state::{Keys, Version};
 
 /// Selects the keys that meet all of its conditions. An empty list is no condition.
@@ -14,38 +18,65 @@ pub(crate) struct Filter {
     pub(crate) kinds: Vec<String>,
     /// Each selects the Namespace object, too.
     pub(crate) namespaces: Vec<String>,
+    /// Each also selects the objects without a control plane, which may be its own.
+    pub(crate) planes: Vec<String>,
 }
 
 impl Filter {
     pub(crate) fn takes(&self, key: &[u8], version: &Version) -> bool {
-        self.takes_in_any_kind(key, version) && is_any(version, &self.kinds, Object::is_called)
+        let object = version.object.as_deref();
+        self.takes_key(key)
+            && self.takes_plane_of(object)
+            && is_any(key, object, &self.namespaces, is_in)
+            && is_any(key, object, &self.kinds, Object::is_called)
     }
 
-    fn takes_in_any_kind(&self, key: &[u8], version: &Version) -> bool {
-        let is_in =
-            |it: &Object, name: &str| it.namespace == name || (it.resource == NAMESPACES && it.name == name);
-        self.takes_key(key) && is_any(version, &self.namespaces, is_in)
+    pub(super) fn takes_plane_of(&self, object: Option<&Object>) -> bool {
+        let is_named = |plane: &ControlPlane| self.planes.iter().any(|word| plane.is_called(word));
+        self.planes.is_empty() || object.is_some_and(|it| it.plane.as_ref().is_none_or(is_named))
     }
 
-    /// Whether a key can be selected, before `resolve` has run.
+    /// Whether it has a condition that only Kubernetes objects meet.
+    pub(crate) const fn is_about_objects(&self) -> bool {
+        !(self.kinds.is_empty() && self.namespaces.is_empty() && self.planes.is_empty())
+    }
+
+    /// Whether a key can be selected, before its object is placed and `resolve` has run.
     pub(crate) fn may_take(&self, key: &[u8], version: &Version) -> bool {
-        let is_custom = version.object.as_ref().is_some_and(|object| object.custom().is_some());
-        if is_custom { self.takes_in_any_kind(key, version) } else { self.takes(key, version) }
+        let may_fit = |it: &Object| {
+            it.plane.is_none()
+                || (is_any(key, Some(it), &self.namespaces, is_in)
+                    && (it.custom().is_some() || is_any(key, Some(it), &self.kinds, Object::is_called)))
+        };
+        self.takes_key(key) && version.object.as_deref().map_or_else(|| !self.is_about_objects(), may_fit)
     }
 
     /// Whether a key must be read to list the selected ones. Kinds need the CRDs.
     pub(crate) fn needs(&self, key: &[u8]) -> bool {
-        !self.kinds.is_empty() || self.takes_key(key)
+        self.is_about_objects() || self.takes_key(key) || shows_prefix(key)
     }
 
     /// Returns the prefix of the keys that an undo must know. Objects depend on others, anywhere in their API server.
     pub(crate) fn scope(&self, keys: &Keys) -> &[u8] {
+        // Objects aren't placed yet, so an opaque one shows only the first segment of its prefix.
+        fn first(key: &[u8]) -> Option<&[u8]> {
+            key.split(|byte| *byte == b'/').nth(1)
+        }
+        let is_inside = |plane: &ControlPlane| self.prefix.starts_with(plane.prefix.as_bytes());
         let is_near = |(key, version): (&Vec<u8>, &Version)| {
-            version.object.as_ref().is_some_and(|it| {
-                key.starts_with(&self.prefix) || self.prefix.starts_with(it.root.as_bytes())
+            version.object.as_ref().filter(|it| !it.may_be_copy(key)).is_some_and(|it| {
+                key.starts_with(&self.prefix)
+                    || first(key) == first(&self.prefix)
+                    || it.plane.as_ref().is_some_and(is_inside)
             })
         };
         if keys.iter().any(is_near) { &[] } else { &self.prefix }
+    }
+
+    /// Returns the control planes in which it selects an object.
+    pub(crate) fn find_planes<'k>(&self, states: &[&'k Keys]) -> BTreeSet<&'k ControlPlane> {
+        let selected = states.iter().copied().flatten().filter(|(key, version)| self.takes(key, version));
+        selected.filter_map(|(_, version)| version.object.as_ref()?.plane.as_ref()).collect()
     }
 
     fn takes_key(&self, key: &[u8]) -> bool {
@@ -67,7 +98,7 @@ impl Filter {
             let Details::Definition { names, .. } = &object.details else { continue };
             let is_meant =
                 |(name, group)| names.iter().any(|it| it == name) && split(&object.name).1.starts_with(group);
-            if words.iter().map(|word| split(word)).any(is_meant) {
+            if words.iter().map(|word| split(word)).any(is_meant) && self.takes_plane_of(Some(object)) {
                 self.kinds.push(object.name.clone());
             }
         }
@@ -96,10 +127,21 @@ impl Filter {
     }
 }
 
+fn is_in(object: &Object, namespace: &str) -> bool {
+    object.namespace == namespace || (object.resource == NAMESPACES && object.name == namespace)
+}
+
 /// Whether one of the words fits the object of a key, or there are none.
-fn is_any(version: &Version, words: &[String], fits: fn(&Object, &str) -> bool) -> bool {
-    words.is_empty()
-        || version.object.as_ref().is_some_and(|object| words.iter().any(|word| fits(object, word)))
+fn is_any(key: &[u8], object: Option<&Object>, words: &[String], fits: fn(&Object, &str) -> bool) -> bool {
+    let fits = |object: &Object| words.iter().any(|word| fits(object, word));
+    match object {
+        _ if words.is_empty() => true,
+        // Of an opaque value in an unknown place, each segment may be the resource or the namespace.
+        Some(object) if object.kind.is_empty() => String::from_utf8_lossy(key).split('/').any(|segment| {
+            fits(&Object { resource: segment.to_owned(), namespace: segment.to_owned(), ..Object::default() })
+        }),
+        object => object.is_some_and(fits),
+    }
 }
 
 /// A key that differs between two moments.

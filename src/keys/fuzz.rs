@@ -6,6 +6,7 @@ use std::io::Read as _;
 use fastrand::Rng;
 
 use super::filter::Filter;
+use super::layout::Layout;
 use super::plan::{Options, States, plan};
 use super::state::{Keys, Reader, State, Values};
 use super::trail::Trail;
@@ -27,8 +28,14 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
         reads: &|_| true,
         keeps: &|_, _| false,
     };
-    Tally::read(&file.database, b"")?.0.groups(Grouping { by_kind: true, by_namespace: true, depth: 1 });
-    let keys = reader.state(&file.database, None)?.keys;
+    Tally::read(&file.database, b"")?.0.groups(Grouping {
+        by_kind: true,
+        by_namespace: true,
+        by_plane: true,
+        depth: 1,
+    });
+    let mut keys = reader.state(&file.database, None)?.keys;
+    Layout::apply(&mut [&mut keys], true);
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file.database, None)?;
     let none = Keys::new();

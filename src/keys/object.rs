@@ -1,17 +1,20 @@
-//! Reads what the key and the stored value of a Kubernetes object say, without its schema and without decryption.
+//! Reads what the stored value of a Kubernetes object says, without its schema and without decryption.
 
+use super::built_in::BuiltIn;
 use super::details::Details;
 use super::encoding::{Field, Node};
-use super::names::{DEFINITIONS, METADATA, NAMESPACES, OWNERS, SERVICES};
+use super::encryption::Encryption;
+use super::names::{DEFINITIONS, METADATA, OWNERS};
+use super::place::{ControlPlane, directory, locate};
 
 /// A Kubernetes object in etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Object {
-    /// The API server's `--etcd-prefix`, such as `/registry`.
-    pub(crate) root: String,
-    /// The part of its key that names the resource: `secrets`, `services/specs` or `example.com/widgets`.
+    /// `None` if its key fits no known form.
+    pub(crate) plane: Option<ControlPlane>,
+    /// Its resource, as kube-apiserver's keys name it: `secrets`, `services/specs` or `example.com/widgets`.
     pub(crate) resource: String,
-    /// For an opaque value, it is derived from the key.
+    /// For an opaque value, it is derived from the key, and empty without a control plane.
     pub(crate) kind: String,
     /// Empty if it is cluster-scoped.
     pub(crate) namespace: String,
@@ -26,8 +29,7 @@ pub(crate) struct Object {
     pub(super) owners: Vec<Owner>,
     /// Whether it has a `deletionTimestamp`.
     pub(crate) is_terminating: bool,
-    /// Provider, version and name of the key that encrypts it: `aesgcm:v1:key1`.
-    pub(crate) encryption: Option<String>,
+    pub(crate) encryption: Option<Encryption>,
     pub(super) details: Details,
 }
 
@@ -52,73 +54,71 @@ pub(super) fn unwrap(value: &[u8]) -> Node<'_> {
 }
 
 impl Object {
-    /// Returns `None` if the key isn't one of Kubernetes.
+    /// Returns `None` if the value is no object. An opaque one has only its name until a `Layout` places it.
     pub(crate) fn read(key: &[u8], value: &[u8]) -> Option<Self> {
         /// The tag with which CBOR describes itself.
         const CBOR: &[u8] = &[0xd9, 0xd9, 0xf7];
         let key = str::from_utf8(key).ok()?;
-        if let Some(sealed) = value.strip_prefix(b"k8s:enc:") {
-            let parts: Vec<_> =
-                sealed.split(|byte| *byte == b':').take(3).map(String::from_utf8_lossy).collect();
-            return Some(Self { encryption: Some(parts.join(":")), ..Self::of_key(key)? });
+        let opaque = |encryption| {
+            Some(Self { name: key.rsplit('/').next()?.to_owned(), encryption, ..Self::default() })
+        };
+        if let Some(encryption) = Encryption::read(value) {
+            return opaque(Some(encryption));
         }
         let types = match value.strip_prefix(PROTOBUF) {
             Some(envelope) => Node::protobuf(envelope).get((1, "typeMeta")),
             None if value.starts_with(b"{") => Node::json(value),
-            None => return value.starts_with(CBOR).then(|| Self::of_key(key))?,
+            None => return value.starts_with(CBOR).then(|| opaque(None))?,
         };
         let whole = unwrap(value);
         let metadata = whole.get(METADATA);
         let (kind, name, uid) =
             (types.text((2, "kind")), metadata.text((1, "name")), metadata.text((5, "uid")));
-        if kind.is_empty() || uid.is_empty() || (whole.is_json && key.rsplit('/').next() != Some(&name)) {
-            return Self::of_key(key).filter(|_| !whole.is_json);
+        if kind.is_empty() || uid.is_empty() {
+            // The API server's own records, such as its allocated addresses, have no metadata.
+            return if whole.is_json { None } else { opaque(None) };
         }
-        let place = Self::of_key(key)?;
         let api = types.text((1, "apiVersion"));
         let (group, version) = api.split_once('/').unwrap_or(("", &api));
+        let namespace = metadata.text((3, "namespace"));
+        let (plane, resource) =
+            directory(key, &namespace, &name).and_then(|it| locate(it, group, &kind)).unzip();
+        let resource = resource.or_else(|| Some(BuiltIn::of_kind(group, &kind)?.resource.to_owned()));
+        let resource = resource.unwrap_or_default();
         Some(Self {
+            plane,
             kind,
             name,
-            namespace: metadata.text((3, "namespace")),
+            namespace,
             uid: Some(uid),
             group: group.to_owned(),
             version: version.to_owned(),
             is_json: whole.is_json,
-            owners: read_owners(&place.resource, whole, metadata),
+            owners: read_owners(&resource, whole, metadata),
             is_terminating: metadata.has((9, "deletionTimestamp")),
-            details: Details::read(&place.resource, whole),
-            ..place
+            encryption: None,
+            details: Details::read(&resource, whole),
+            resource,
         })
     }
 
-    /// Reads `ROOT/RESOURCE/[NAMESPACE/]NAME`. The root ends with `registry`, or else is the first segment.
-    fn of_key(key: &str) -> Option<Self> {
-        let segments: Vec<&str> = key.split('/').collect();
-        let last_of_root = segments.iter().position(|segment| *segment == "registry").unwrap_or(1);
-        let (root, rest) = segments.split_at_checked(last_of_root + 1)?;
-        let has_two = rest.first().is_some_and(|first| first.contains('.') || *first == "services");
-        let (resource, rest) = rest.split_at_checked(1 + usize::from(has_two))?;
-        let (namespace, name) = match rest {
-            [name] => ("", *name),
-            [.., namespace, name] => (*namespace, *name),
-            [] => return None,
-        };
-        let resource = resource.join("/");
-        let kind = match resource.as_str() {
-            "secrets" => "Secret",
-            "configmaps" => "ConfigMap",
-            NAMESPACES => "Namespace",
-            SERVICES => "Service",
-            other => other.rsplit('/').next().unwrap_or(other),
-        };
-        let (kind, namespace, name) = (kind.to_owned(), namespace.to_owned(), name.to_owned());
-        Some(Self { root: root.join("/"), resource, kind, namespace, name, ..Self::default() })
+    /// Whether it is JSON under a key that no API server would choose.
+    pub(super) fn may_be_copy(&self, key: &[u8]) -> bool {
+        self.is_json && key.rsplit(|byte| *byte == b'/').next() != Some(self.name.as_bytes())
     }
 
-    /// Returns the key of another object of the same API server, by `NAME` or `NAMESPACE/NAME`.
+    /// Returns its `apiVersion`, which is empty for an opaque value.
+    pub(super) fn api_version(&self) -> String {
+        if self.group.is_empty() || self.version.is_empty() {
+            self.version.clone()
+        } else {
+            format!("{}/{}", self.group, self.version)
+        }
+    }
+
+    /// Returns the key of another object of its control plane, by `NAME` or `NAMESPACE/NAME`. Without one, that is no key of etcd.
     pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
-        format!("{}/{resource}/{name}", self.root).into_bytes()
+        self.plane.as_ref().map(|plane| plane.key_of(resource, name)).unwrap_or_default()
     }
 
     /// Returns the key of an object with the same namespace and name.

@@ -42,7 +42,7 @@ pub(crate) struct Version {
     /// Length of the value, in bytes.
     pub(crate) size: usize,
     hash: u64,
-    /// For an object, the hash of all but its status and its generation.
+    /// For an object in a known place, the hash of all but its status and its generation.
     intent: u64,
     /// Where [`Values`] has the value, if it was kept.
     offset: Option<u64>,
@@ -55,7 +55,7 @@ impl Version {
     pub(super) fn of(pair: Pair<'_>) -> Self {
         let hash = HASHER.hash_one(pair.value);
         let object = Object::read(pair.key, pair.value).map(Box::new);
-        let readable = object.as_deref().filter(|object| object.uid.is_some());
+        let readable = object.as_deref().filter(|object| object.uid.is_some() && object.plane.is_some());
         Self {
             create_revision: pair.create_revision,
             mod_revision: pair.mod_revision,

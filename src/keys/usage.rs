@@ -7,7 +7,10 @@ use std::path::Path;
 
 use foldhash::fast::RandomState;
 
+use super::layout::{Layout, shows_prefix};
+use super::names::API_SERVICES;
 use super::object::Object;
+use super::place::{self, ControlPlane};
 use super::state::{KeysError, Pair};
 use crate::data_dir::database::{Revisions, visit_changes};
 
@@ -35,7 +38,8 @@ impl AddAssign for Usage {
 pub(crate) struct Grouping {
     pub(crate) by_kind: bool,
     pub(crate) by_namespace: bool,
-    /// Number of segments after the prefix, for keys that are grouped by neither.
+    pub(crate) by_plane: bool,
+    /// Number of segments after the prefix, for keys that are grouped by none of these.
     pub(crate) depth: usize,
 }
 
@@ -43,6 +47,7 @@ pub(crate) struct Grouping {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Group<'t> {
     pub(crate) prefix: Option<&'t [u8]>,
+    pub(crate) plane: Option<&'t ControlPlane>,
     pub(crate) kind: Option<&'t str>,
     /// Empty for cluster-scoped objects.
     pub(crate) namespace: Option<&'t str>,
@@ -54,8 +59,11 @@ pub(crate) struct Tally {
     prefix: Vec<u8>,
     keys: HashMap<Box<[u8]>, Usage, RandomState>,
     /// For each directory of Kubernetes objects, one of them. All have its kind and its namespace.
-    objects: HashMap<Box<[u8]>, Option<Box<Object>>, RandomState>,
+    objects: HashMap<Box<[u8]>, Option<Box<Sample>>, RandomState>,
 }
+
+/// An object, and its key.
+type Sample = (Vec<u8>, Object);
 
 impl Tally {
     pub(crate) fn read(database: &Path, prefix: &[u8]) -> Result<(Self, Revisions), KeysError> {
@@ -63,11 +71,16 @@ impl Tally {
             Self { prefix: prefix.to_vec(), keys: HashMap::default(), objects: HashMap::default() };
         let revisions = visit_changes(database, 0, |change| {
             let pair = Pair::decode(change)?;
-            if pair.key.starts_with(prefix) {
+            let is_selected = pair.key.starts_with(prefix);
+            if is_selected {
                 tally.add(pair, change.is_deletion);
+            }
+            if !change.is_deletion && (is_selected || shows_prefix(pair.key)) {
+                tally.sample(pair);
             }
             Ok(())
         });
+        tally.place();
         Ok((tally, revisions?.ok_or(KeysError::Busy)?))
     }
 
@@ -80,9 +93,33 @@ impl Tally {
         } else {
             (usage.keys, usage.live_bytes) = (1, bytes);
         }
-        if !is_deletion && !self.objects.contains_key(directory(key)) {
-            self.objects.insert(directory(key).into(), Object::read(key, value).map(Box::new));
+    }
+
+    fn sample(&mut self, Pair { key, value, .. }: Pair<'_>) {
+        // The layout follows from each `APIService`.
+        let is_next_service =
+            directory(key).ends_with(API_SERVICES.as_bytes()) && self.objects.contains_key(directory(key));
+        let slot = if is_next_service { key } else { directory(key) };
+        if !self.objects.contains_key(slot) {
+            // If its key doesn't end with its name, it says nothing about its neighbours.
+            let is_typical = |it: &Object| {
+                str::from_utf8(key).is_ok_and(|key| place::directory(key, &it.namespace, &it.name).is_some())
+            };
+            let object = Object::read(key, value).filter(is_typical);
+            self.objects.insert(slot.into(), object.map(|it| Box::new((key.to_vec(), it))));
         }
+    }
+
+    fn place(&mut self) {
+        let layout = Layout::learn(self.objects.values().flatten().map(|it| (it.0.as_slice(), &it.1)));
+        for sample in self.objects.values_mut().flatten() {
+            layout.place(&sample.0, &mut sample.1);
+        }
+    }
+
+    pub(crate) fn has_several_planes(&self) -> bool {
+        let mut planes = self.objects.values().flatten().filter_map(|it| it.1.plane.as_ref());
+        planes.next().is_some_and(|first| planes.any(|plane| plane != first))
     }
 
     pub(crate) fn add_write(&mut self, key: &[u8]) {
@@ -95,9 +132,11 @@ impl Tally {
     pub(crate) fn groups(&self, grouping: Grouping) -> Vec<(Group<'_>, Usage)> {
         let mut groups: HashMap<Group<'_>, Usage, RandomState> = HashMap::default();
         for (key, usage) in &self.keys {
-            let group = match self.objects.get(directory(key)) {
-                Some(Some(object)) if grouping.by_kind || grouping.by_namespace => Group {
+            let object = self.objects.get(directory(key)).and_then(|sample| Some(&sample.as_ref()?.1));
+            let group = match object.filter(|object| !object.kind.is_empty()) {
+                Some(object) if grouping.by_kind || grouping.by_namespace || grouping.by_plane => Group {
                     prefix: None,
+                    plane: object.plane.as_ref().filter(|_| grouping.by_plane),
                     kind: grouping.by_kind.then_some(&object.kind),
                     namespace: grouping.by_namespace.then_some(&object.namespace),
                 },

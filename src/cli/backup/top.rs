@@ -77,6 +77,7 @@ pub(in crate::cli) struct Args {
 enum By {
     Kind,
     Namespace,
+    ControlPlane,
     Prefix,
 }
 
@@ -105,7 +106,7 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
         if args.sort_by == Column::Writes && found.period.is_none() {
             return Err(usage("only a store with a WAL has writes: try --sort-by history"));
         }
-        let mut groups = found.tally.groups(args.grouping());
+        let mut groups = found.tally.groups(args.grouping(&found.tally));
         if groups.is_empty() && args.prefix.is_some() {
             return Err(failed("no key has that prefix: --by prefix lists the prefixes"));
         }
@@ -130,10 +131,12 @@ impl Column {
 }
 
 impl Args {
-    fn grouping(&self) -> Grouping {
+    fn grouping(&self, tally: &Tally) -> Grouping {
         let is_default = self.by.is_empty() && self.prefix.is_none() && self.depth.is_none();
         let [by_kind, by_namespace] = [By::Kind, By::Namespace].map(|by| is_default || self.by.contains(&by));
-        Grouping { by_kind, by_namespace, depth: self.depth.map_or(1, NonZero::get) }
+        // Namespaces of two control planes have nothing in common but their name.
+        let by_plane = self.by.contains(&By::ControlPlane) || (by_namespace && tally.has_several_planes());
+        Grouping { by_kind, by_namespace, by_plane, depth: self.depth.map_or(1, NonZero::get) }
     }
 
     async fn read(&self, scratch: &Scratch) -> Result<Found, Failure> {
@@ -213,6 +216,7 @@ impl Found {
                 &mut item,
                 &json!({
                     "prefix": group.prefix.map(printable), "prefixBase64": group.prefix.map(|it| BASE64_STANDARD.encode(it)),
+                    "controlPlane": group.plane.map(ToString::to_string),
                     "kind": group.kind, "namespace": group.namespace, "writes": self.period.map(|_| usage.writes),
                     "keys": usage.keys, "liveBytes": usage.live_bytes, "historyBytes": usage.history_bytes,
                 }),
@@ -240,12 +244,15 @@ impl Found {
                     .namespace
                     .map(|name| escaped(if name.is_empty() { "-" } else { name }))
                     .unwrap_or_default(),
+                group.plane.map(|plane| escaped(&plane.to_string())).unwrap_or_default(),
                 group.prefix.map(printable).unwrap_or_default(),
             ]
         });
-        print_table(["KEYS", "LIVE", "HISTORY", "WRITES", "KIND", "NAMESPACE", "PREFIX"], rows, |_| {
-            Ok(String::new())
-        })?;
+        print_table(
+            ["KEYS", "LIVE", "HISTORY", "WRITES", "KIND", "NAMESPACE", "CONTROL PLANE", "PREFIX"],
+            rows,
+            |_| Ok(String::new()),
+        )?;
         if !rest.is_empty() {
             print_line(&format!(
                 "{} more rows have {}: --limit 0 shows them.",

@@ -1,20 +1,21 @@
 //! Finds the objects whose return would do harm, whatever else is written.
 
-use super::needs::Cluster;
+use super::needs::{Cluster, scoped, storage};
 use super::{Later, Step};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
-use crate::keys::names::{CLAIMS, DEFINITIONS, NAMESPACES, NODES, SERVICES, VOLUMES};
+use crate::keys::names::{CLAIMS, DEFINITIONS, LOGICAL_CLUSTERS, NAMESPACES, NODES, SERVICES, VOLUMES};
 use crate::keys::object::Object;
+use crate::keys::place::ControlPlane;
 use crate::keys::state::{Keys, Version};
-use crate::text::{escaped, printable};
+use crate::text::{escaped, in_shell, printable};
 
 /// Controllers write to the specs of these, and the API server forbids taking that back.
 const NEVER_REVERTED: [&str; 7] = ["pods", "jobs", "csinodes", NODES, VOLUMES, CLAIMS, DEFINITIONS];
 
 const RESTART: &str = "restart kube-controller-manager, and add --controllers-restarted";
 
-/// The earlier moment is too late: a namespace or a CRD had already lost objects.
+/// The earlier moment is too late: a namespace, a CRD or a workspace had already lost objects.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the {what} {} was already being deleted at that moment: {}", printable(.name.as_bytes()), match .began {
     Some(revision) => format!("use --from revision:{}", revision - 1),
@@ -30,20 +31,22 @@ pub(crate) struct TooLate {
 impl TooLate {
     fn of(version: &Version) -> Option<Self> {
         let object = version.object.as_deref().filter(|object| object.is_terminating)?;
-        let what = match object.resource.as_str() {
-            NAMESPACES => "namespace",
-            DEFINITIONS => "CRD",
+        let (what, name) = match object.resource.as_str() {
+            NAMESPACES => ("namespace", &object.name),
+            DEFINITIONS => ("CRD", &object.name),
+            LOGICAL_CLUSTERS => ("workspace", object.plane.as_ref()?.workspace.as_ref()?),
             _ => return None,
         };
         let began =
             version.intact.as_ref().filter(|intact| !intact.0.is_terminating()).map(|intact| intact.1);
-        Some(Self { what, name: object.name.clone(), began })
+        Some(Self { what, name: name.clone(), began })
     }
 }
 
 /// Objects that were gone at the earlier moment wouldn't be in the plan, and nothing would show that.
 pub(super) fn check_moment(from: &Keys, filter: &Filter) -> Result<(), TooLate> {
     from.values()
+        .filter(|version| filter.takes_plane_of(version.object.as_deref()))
         .filter_map(TooLate::of)
         .find(|late| filter.namespaces.contains(&late.name))
         .map_or(Ok(()), Err)
@@ -53,6 +56,7 @@ impl Cluster<'_> {
     /// Returns why an object must not be written. The first rule that applies gives the reason.
     pub(super) fn harm(&self, step: &Step<'_>, object: &Object) -> Option<String> {
         let rules = [
+            Self::unknown_place,
             Self::lost_encryption_key,
             Self::late_moment,
             Self::unreadable_version,
@@ -66,14 +70,28 @@ impl Cluster<'_> {
         rules.iter().find_map(|rule| rule(self, step, object)).map(|why| escaped(&why))
     }
 
+    /// Every other rule looks at the objects of its control plane.
+    #[allow(clippy::unused_self, reason = "it is a row of the table")]
+    fn unknown_place(&self, _: &Step<'_>, object: &Object) -> Option<String> {
+        object.plane.is_none().then(|| {
+            "its key doesn't show to which control plane it belongs, so its namespace, owners and disks can't be checked: \
+             create it from its manifest"
+                .to_owned()
+        })
+    }
+
+    fn is_in_use(&self, object: &Object, format: &str) -> bool {
+        self.formats.get(&storage(object)).is_some_and(|formats| formats.contains(format))
+    }
+
     fn lost_encryption_key(&self, _: &Step<'_>, object: &Object) -> Option<String> {
-        let encryption = object.encryption.as_deref()?;
-        let name = encryption.rsplit(':').next().unwrap_or_default();
-        let is_known = self.options.encryption_keys.iter().any(|known| known == name)
-            || self.formats.get(&*object.resource).is_some_and(|formats| formats.contains(encryption));
+        let encryption = object.encryption.as_ref()?;
+        let is_known = self.options.encryption_keys.iter().any(|name| encryption.is_called(name))
+            || self.is_in_use(object, &encryption.key);
         (!is_known).then(|| format!(
             "no running object of its kind uses its encryption key, and without that key all lists of them fail: if the API \
-             server still has it, add --api-server-key {name}"
+             server still has it, add --api-server-key {}",
+            in_shell(encryption.name())
         ))
     }
 
@@ -82,6 +100,7 @@ impl Cluster<'_> {
         let late = keys
             .into_iter()
             .chain(object.definition())
+            .chain(object.plane.as_ref().and_then(ControlPlane::logical_cluster))
             .find_map(|key| TooLate::of(self.states.from.get(&key)?));
         late.map(|late| late.to_string())
     }
@@ -89,21 +108,23 @@ impl Cluster<'_> {
     /// One object that the API server can't decode fails every list of its kind.
     fn unreadable_version(&self, _: &Step<'_>, object: &Object) -> Option<String> {
         let version = Some(&object.version).filter(|version| !version.is_empty())?;
-        let is_gone = match object.definition() {
-            Some(key) => {
-                let definition = self.states.live.get(&key).or_else(|| self.states.from.get(&key))?;
-                matches!(definition.details(), Details::Definition { versions, .. } if !versions.contains(version))
-            }
-            None => {
-                (version.contains("alpha") || version.contains("beta"))
-                    && !self.formats.get(&*object.resource)?.contains(version.as_str())
-            }
-        };
-        is_gone.then(|| {
-            format!(
-                "it is stored as {version}, which the cluster no longer uses: create it from its manifest"
-            )
-        })
+        let definition = object
+            .definition()
+            .and_then(|key| self.states.live.get(&key).or_else(|| self.states.from.get(&key)));
+        if let Some(definition) = definition {
+            let is_gone = matches!(definition.details(), Details::Definition { versions, .. } if !versions.contains(version));
+            return is_gone.then(|| {
+                format!("it is stored as {version}, which its CRD no longer has: create it from its manifest")
+            });
+        }
+        let api = object.api_version();
+        let is_stable = !version.contains("alpha") && !version.contains("beta");
+        let is_known = is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
+        (!is_known).then(|| format!(
+            "no running object of its kind is stored as {api}, and if that version was removed, all lists of them fail: create it \
+             from its manifest, or if the API server still has that version, add --api-server-version {}",
+            in_shell(&api)
+        ))
     }
 
     fn unchecked_change(&self, step: &Step<'_>, object: &Object) -> Option<String> {
@@ -190,7 +211,9 @@ impl Cluster<'_> {
     /// one that it hasn't deleted yet, one that loses another owner, and an owner of a kind that it doesn't watch yet.
     fn remembered_deletion(&self, step: &Step<'_>, object: &Object) -> Option<String> {
         let uid = object.uid.as_deref().filter(|_| !self.options.controllers_restarted)?;
-        if let Some(dependent) = self.live_dependents.get(uid).filter(|_| step.change.was_deleted()) {
+        if let Some(dependent) =
+            self.live_dependents.get(&scoped(object, uid)).filter(|_| step.change.was_deleted())
+        {
             return Some(format!(
                 "the garbage collector is about to delete {}, which it owns: run this again afterwards, or {RESTART}",
                 printable(dependent)
@@ -201,8 +224,8 @@ impl Cluster<'_> {
                 [self.states.from, self.states.live].map(|keys| keys.get(key).map(|it| it.create_revision));
             then.is_some() && then != now
         };
-        let is_unwatched =
-            self.former_owners.contains(uid) && object.definition().is_some_and(|key| was_deleted(&key));
+        let is_unwatched = self.former_owners.contains(&scoped(object, uid))
+            && object.definition().is_some_and(|key| was_deleted(&key));
         let owner =
             object.owners.iter().find(|owner| self.owner_key(object, owner).is_some_and(was_deleted))?;
         (object.owners.len() > 1 || is_unwatched).then(|| format!(

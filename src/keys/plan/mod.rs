@@ -41,13 +41,17 @@ pub(crate) struct Options {
     pub(crate) controllers_restarted: bool,
     /// Names of encryption keys that the API server has, although no value shows that.
     pub(crate) encryption_keys: Vec<String>,
+    /// API versions that the API server can read, although no value shows that.
+    pub(crate) api_versions: Vec<String>,
 }
 
 impl Options {
     /// Whether a plan may need a value.
     pub(crate) fn may_write(&self, filter: &Filter, key: &[u8], version: &Version) -> bool {
         let resource = version.object.as_ref().map_or("", |object| &object.resource);
-        [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
+        // The resource of an opaque value isn't known yet.
+        version.object.as_ref().is_some_and(|object| object.uid.is_none())
+            || [ADDRESSES, DEFINITIONS, ENDPOINTS, VOLUMES].contains(&resource)
             || (filter.may_take(key, version) && (self.transient || skipped::short_lived(resource).is_none()))
     }
 }

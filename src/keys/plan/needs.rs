@@ -6,8 +6,11 @@ use std::ops::Range;
 use super::{Options, States, Steps, Verdict};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
-use crate::keys::names::{ADDRESSES, CLAIMS, ENDPOINTS, NAMESPACES, NODES, REPLICA_SETS, SERVICES, VOLUMES};
+use crate::keys::names::{
+    ADDRESSES, CLAIMS, ENDPOINTS, LOGICAL_CLUSTERS, NAMESPACES, NODES, REPLICA_SETS, SERVICES, VOLUMES,
+};
 use crate::keys::object::{Object, Owner};
+use crate::keys::place::ControlPlane;
 use crate::keys::state::{Keys, Version};
 use crate::text::printable;
 
@@ -43,7 +46,7 @@ pub(in crate::keys) struct Need {
 /// What a needed key is to an object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::keys) enum Role {
-    /// Its namespace, CRD, node or Service, or a PVC of a StatefulSet. Any of that name will do.
+    /// Its namespace, CRD, node, Service, workspace or `APIBinding`, or a PVC of a StatefulSet. Any of that name will do.
     Place,
     /// An owner, with its UID.
     Owner(String),
@@ -58,20 +61,34 @@ pub(in crate::keys) enum Role {
     Volume,
 }
 
-/// The objects of a Kubernetes cluster, with indices.
+/// A UID or a name, which means something only in its control plane. A copy of a cluster has the same UIDs.
+type Scoped<'k> = (Option<&'k ControlPlane>, &'k str);
+
+pub(super) const fn scoped<'k>(object: &'k Object, word: &'k str) -> Scoped<'k> {
+    (object.plane.as_ref(), word)
+}
+
+/// Returns the API server and the resource of an object. The workspaces of kcp share their encryption keys and API versions.
+pub(super) fn storage(object: &Object) -> (Option<&str>, &str) {
+    (object.plane.as_ref().map(|plane| &*plane.prefix), &object.resource)
+}
+
+/// The objects of all control planes, with indices.
 pub(super) struct Cluster<'k> {
     pub(super) states: States<'k>,
     pub(super) options: &'k Options,
     /// The key of each UID, at the earlier moment or now.
-    by_uid: HashMap<&'k str, &'k [u8]>,
+    by_uid: HashMap<Scoped<'k>, &'k [u8]>,
     /// The opaque objects of both moments, by name.
-    opaque: HashMap<&'k str, Vec<(&'k [u8], &'k Object)>>,
-    /// For each resource of the running cluster, the encryption keys and the API versions of its objects.
-    pub(super) formats: HashMap<&'k str, HashSet<&'k str>>,
+    opaque: HashMap<Scoped<'k>, Vec<(&'k [u8], &'k Object)>>,
+    /// The key of kcp's `APIBinding` for a resource, at the earlier moment or now.
+    bindings: HashMap<Scoped<'k>, &'k [u8]>,
+    /// For each [`storage`] of the running cluster, the encryption keys and the API versions of its objects.
+    pub(super) formats: HashMap<(Option<&'k str>, &'k str), HashSet<String>>,
     /// For the UID of an owner, one of its present dependents that no controller would replace.
-    pub(super) live_dependents: HashMap<&'k str, &'k [u8]>,
+    pub(super) live_dependents: HashMap<Scoped<'k>, &'k [u8]>,
     /// The UIDs that had dependents at the earlier moment.
-    pub(super) former_owners: HashSet<&'k str>,
+    pub(super) former_owners: HashSet<Scoped<'k>>,
 }
 
 fn objects(keys: &Keys) -> impl Iterator<Item = (&[u8], &Object)> {
@@ -108,35 +125,37 @@ impl<'k> Cluster<'k> {
             options,
             by_uid: HashMap::new(),
             opaque: HashMap::new(),
+            bindings: HashMap::new(),
             formats: HashMap::new(),
             live_dependents: HashMap::new(),
             former_owners: objects(states.from)
-                .flat_map(|(_, it)| &it.owners)
-                .map(|owner| &*owner.uid)
+                .flat_map(|(_, it)| it.owners.iter().map(|owner| scoped(it, &owner.uid)))
                 .collect(),
         };
         for (key, object) in objects(states.from).chain(objects(states.live)) {
             match &object.uid {
-                Some(uid) => _ = cluster.by_uid.insert(uid, key),
-                None => cluster.opaque.entry(&object.name).or_default().push((key, object)),
+                Some(uid) => _ = cluster.by_uid.insert(scoped(object, uid), key),
+                None => cluster.opaque.entry(scoped(object, &object.name)).or_default().push((key, object)),
+            }
+            if let Details::Binding { resources } = &object.details {
+                cluster.bindings.extend(resources.iter().map(|resource| (scoped(object, resource), key)));
             }
         }
         for (key, object) in objects(states.live) {
-            cluster
-                .formats
-                .entry(&object.resource)
-                .or_default()
-                .insert(object.encryption.as_ref().unwrap_or(&object.version));
+            let format = object.encryption.as_ref().map_or_else(|| object.api_version(), |it| it.key.clone());
+            cluster.formats.entry(storage(object)).or_default().insert(format);
             let is_derived =
                 matches!(object.details, Details::Pod { .. } | Details::Derived) || is_replaceable(object);
             if !object.is_terminating && !is_derived {
-                cluster.live_dependents.extend(object.owners.iter().map(|owner| (&*owner.uid, key)));
+                cluster
+                    .live_dependents
+                    .extend(object.owners.iter().map(|owner| (scoped(object, &owner.uid), key)));
             }
         }
         cluster
     }
 
-    /// Returns the running cluster's objects of a resource, of the same API server as `object`, by the start of `NAMESPACE/NAME`.
+    /// Returns the running cluster's objects of a resource, in the control plane of `object`, by the start of `NAMESPACE/NAME`.
     pub(super) fn live_objects(
         &self,
         object: &Object,
@@ -153,8 +172,14 @@ impl<'k> Cluster<'k> {
     pub(super) fn owner_key(&self, object: &Object, owner: &Owner) -> Option<&'k [u8]> {
         let is_it =
             |it: &Object| it.is_called(&owner.kind) && ["", &object.namespace].contains(&&*it.namespace);
-        let by_name = || self.opaque.get(&*owner.name)?.iter().find(|(_, it)| is_it(it)).map(|(key, _)| *key);
-        self.by_uid.get(&*owner.uid).copied().or_else(by_name)
+        let by_name = || {
+            self.opaque
+                .get(&scoped(object, &owner.name))?
+                .iter()
+                .find(|(_, it)| is_it(it))
+                .map(|(key, _)| *key)
+        };
+        self.by_uid.get(&scoped(object, &owner.uid)).copied().or_else(by_name)
     }
 
     /// Returns an owner in the running cluster.
@@ -175,6 +200,10 @@ impl<'k> Cluster<'k> {
         let exists = |key: &Vec<u8>| self.states.from.contains_key(key) || self.states.live.contains_key(key);
         let places = [object.key_of(NAMESPACES, &object.namespace)].into_iter().chain(object.definition());
         let places = places.chain((object.resource == ENDPOINTS).then(|| object.namesake(SERVICES)));
+        let workspace = object.plane.iter().filter(|_| object.resource != LOGICAL_CLUSTERS);
+        let places = places.chain(workspace.filter_map(ControlPlane::logical_cluster));
+        let places =
+            places.chain(self.bindings.get(&scoped(object, &object.resource)).map(|key| key.to_vec()));
         let mut needs: Vec<_> = places.filter(exists).map(|key| (key, Role::Place)).collect();
         for owner in &object.owners {
             let is_adopted = object.owners.len() == 1

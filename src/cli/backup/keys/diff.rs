@@ -50,8 +50,8 @@ pub(in crate::cli::backup) struct Args {
 pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     let opened = args.common.open(Some(&args.running)).await?;
     let (filter, values) = (args.common.filter(), &opened.values);
-    let read = args.read(&opened, &filter).await?;
-    let filter = read.resolve(&filter)?;
+    let mut read = args.read(&opened, &filter).await?;
+    let filter = read.resolve(&filter, None)?;
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
     if args.common.output != Output::Text {

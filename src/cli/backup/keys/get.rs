@@ -54,7 +54,7 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
         reads: &|key| filter.needs(key),
         keeps: &|key, version| needs_values && filter.may_take(key, version),
     };
-    let read = match source {
+    let mut read = match source {
         Source::File(file) => {
             if needs_values {
                 file.verify().map_err(failed)?;
@@ -66,7 +66,7 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
             Read::from_store((&args.common, store, scratch), (&moment, None), reader, false).await?
         }
     };
-    let filter = read.resolve(&filter)?;
+    let filter = read.resolve(&filter, None)?;
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     if let Some((_, version)) = found.first().filter(|_| args.raw) {

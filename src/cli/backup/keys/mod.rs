@@ -41,6 +41,9 @@ struct Common {
     /// Only these Kubernetes namespaces and their objects, separated by commas
     #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = WHICH)]
     in_namespace: Vec<String>,
+    /// Only the objects of these control planes, separated by commas: an API server's --etcd-prefix, PREFIX@WORKSPACE for kcp, or all
+    #[arg(long, value_name = "NAMES", value_delimiter = ',', help_heading = WHICH)]
+    control_plane: Vec<String>,
     /// Output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = OUTPUT)]
     output: Output,
@@ -84,7 +87,9 @@ impl Common {
     fn filter(&self) -> Filter {
         let words = |words: &[String]| words.iter().map(|word| word.trim().to_owned()).collect();
         let prefix = self.prefix.clone().unwrap_or_default().into_vec();
-        Filter { key: None, prefix, kinds: words(&self.kind), namespaces: words(&self.in_namespace) }
+        let takes_all = self.control_plane.iter().any(|word| word == "all");
+        let planes = if takes_all { Vec::new() } else { words(&self.control_plane) };
+        Filter { key: None, prefix, kinds: words(&self.kind), namespaces: words(&self.in_namespace), planes }
     }
 }
 

@@ -22,7 +22,8 @@ pub(super) fn version_json(version: &Version, values: Option<&Values>) -> Result
     let object = version.object.as_ref().map(|object| {
         json!({
             "kind": object.kind, "namespace": object.namespace, "name": object.name, "uid": object.uid,
-            "terminating": object.is_terminating, "encryptionKey": object.encryption,
+            "terminating": object.is_terminating, "encryptionKey": object.encryption.as_ref().map(|it| &it.key),
+            "controlPlane": object.plane.as_ref().map(ToString::to_string),
         })
     });
     let value = values.map(|values| values.get(version)).transpose().map_err(failed)?;

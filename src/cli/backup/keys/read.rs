@@ -1,5 +1,6 @@
 //! Reads the keys of one or two moments: from a store, from files, or from the running cluster.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::{fmt, io};
@@ -21,10 +22,12 @@ use crate::cli::progress::{end_progress, show_items, show_progress};
 use crate::cli::{Failure, usage};
 use crate::data_dir::snapshot::SnapshotFile;
 use crate::keys::filter::Filter;
+use crate::keys::layout::Layout;
 use crate::keys::live::Running;
+use crate::keys::place::ControlPlane;
 use crate::keys::state::{Keys, Reader, State};
 use crate::keys::trail::Trail;
-use crate::text::{escaped, quoted};
+use crate::text::{escaped, in_shell, quoted};
 
 /// The keys of a moment.
 pub(super) struct Seen {
@@ -160,9 +163,45 @@ impl Read {
             .collect()
     }
 
-    /// Returns a filter that knows the names of custom resources, and selects something.
-    pub(super) fn resolve(&self, filter: &Filter) -> Result<Filter, Failure> {
+    /// Places the objects, also those of the running cluster. Returns a filter that knows the names of custom resources, and selects something.
+    pub(super) fn resolve(&mut self, filter: &Filter, live: Option<&mut Keys>) -> Result<Filter, Failure> {
+        let later = self.later.as_mut().map(|it| &mut it.state.keys);
+        let states = [Some(&mut self.earlier.state.keys), Some(&mut self.trail.deleted), later, live];
+        Layout::apply(&mut states.into_iter().flatten().collect::<Vec<_>>(), filter.is_about_objects());
+        self.check_planes(filter)?;
         self.check_selection(filter).map(|()| filter.clone().resolve(&self.states()))
+    }
+
+    fn check_planes(&self, filter: &Filter) -> Result<(), Failure> {
+        filter.planes.iter().try_for_each(|word| {
+            let planes = Filter::default().find_planes(&self.states());
+            if planes.iter().any(|plane| plane.is_called(word)) {
+                return Ok(());
+            }
+            let remedy = if planes.is_empty() {
+                "leave it out".to_owned()
+            } else {
+                format!("choose {}", list(&planes))
+            };
+            Err(Failure::Failed(format!("no --control-plane {} at {}: {remedy}", quoted(word), self.earlier)))
+        })
+    }
+
+    /// Returns the filter for the only control plane in which it selects objects.
+    pub(super) fn confine(&self, mut filter: Filter) -> Result<Filter, Failure> {
+        let planes = filter.find_planes(&self.states());
+        if planes.len() > 1 {
+            return Err(Failure::Failed(format!(
+                "the selection fits {} control planes: add --control-plane with {}, or with all. Nothing was written",
+                planes.len(),
+                list(&planes)
+            )));
+        }
+        // Other keys stay selected.
+        if filter.is_about_objects() {
+            filter.planes = planes.iter().map(ToString::to_string).collect();
+        }
+        Ok(filter)
     }
 
     /// Fails if a filter, or one of its words, selects nothing. A misspelt one would look like a cluster without changes.
@@ -171,16 +210,16 @@ impl Read {
             let filter = filter.clone().resolve(&self.states());
             !self.states().into_iter().flatten().any(|(key, version)| filter.takes(key, version))
         };
+        let planes = Filter { planes: filter.planes.clone(), ..Filter::default() };
         let kinds = filter
             .kinds
             .iter()
-            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..Filter::default() }));
+            .map(|word| ("kind", word, Filter { kinds: vec![word.clone()], ..planes.clone() }));
         let namespaces = filter
             .namespaces
             .iter()
-            .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..Filter::default() }));
-        let has_filter =
-            !(filter.prefix.is_empty() && filter.kinds.is_empty() && filter.namespaces.is_empty());
+            .map(|word| ("namespace", word, Filter { namespaces: vec![word.clone()], ..planes.clone() }));
+        let has_filter = !filter.prefix.is_empty() || filter.is_about_objects();
         let (what, remedy) = match kinds.chain(namespaces).find(|(.., filter)| is_empty(filter)) {
             Some((what, word, _)) => (
                 format!("object of the {what} {}", quoted(word)),
@@ -199,4 +238,12 @@ impl Read {
             self.earlier
         )))
     }
+}
+
+/// Names control planes as `--control-plane` takes them.
+fn list(planes: &BTreeSet<&ControlPlane>) -> String {
+    const SHOWN_MAX: usize = 10;
+    let names: Vec<_> = planes.iter().take(SHOWN_MAX).map(|it| escaped(&in_shell(&it.to_string()))).collect();
+    let more = if planes.len() > SHOWN_MAX { " or another that top --by control-plane lists" } else { "" };
+    format!("{}{more}", names.join(" or "))
 }

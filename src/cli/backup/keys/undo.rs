@@ -70,6 +70,9 @@ pub(in crate::cli::backup) struct Args {
     /// Name of an encryption key that the Kubernetes API server still has, although no object uses it
     #[arg(long, value_name = "NAME", help_heading = WHAT)]
     api_server_key: Vec<String>,
+    /// An alpha or beta API version that the Kubernetes API server still has, although no object of a kind is stored in it
+    #[arg(long, value_name = "GROUP/VERSION", help_heading = WHAT)]
+    api_server_version: Vec<String>,
     /// States that kube-controller-manager has restarted since the deletion, or is stopped
     #[arg(long, help_heading = WHAT)]
     controllers_restarted: bool,
@@ -104,8 +107,9 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
         keeps: &|key, version| options.may_write(&filter, key, version),
     };
     let mut read = args.read_backup(&opened, from, &running, reader).await?;
-    let live = args.read_cluster(&mut read, &filter, &running, reader).await?;
-    let filter = read.resolve(&filter)?;
+    let mut live = args.read_cluster(&mut read, &filter, &running, reader).await?;
+    let filter = read.resolve(&filter, Some(&mut live))?;
+    let filter = if args.common.control_plane.is_empty() { read.confine(filter)? } else { filter };
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
     let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
@@ -155,6 +159,7 @@ impl Args {
             last_values,
             controllers_restarted,
             encryption_keys: self.api_server_key.clone(),
+            api_versions: self.api_server_version.clone(),
         }
     }
 

@@ -1,14 +1,19 @@
 use serde_json::{Value, json};
 
+use super::built_in::BUILT_IN;
 use super::filter::Filter;
+use super::layout::Layout;
 use super::object::Object;
 use super::plan::{Options, States, Verdict, choose_values, plan};
 use super::state::{Keys, Pair, State, Version};
 use super::trail::Trail;
 use crate::text::printable;
 
+mod layouts;
+
 fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
-    let (key, value) = (format!("/registry/{key}").into_bytes(), value.to_vec());
+    let key = if key.starts_with('/') { key.to_owned() } else { format!("/registry/{key}") };
+    let (key, value) = (key.into_bytes(), value.to_vec());
     let version = Version::of(Pair {
         key: &key,
         value: &value,
@@ -24,7 +29,14 @@ fn pair(key: &str, value: &[u8], revision: i64) -> (Vec<u8>, Version) {
 fn object(key: &str, more: Value) -> (Vec<u8>, Version) {
     let namespace =
         key.split('/').find(|segment| ["shop", "other"].contains(segment) && !key.starts_with("namespaces"));
-    let mut value = json!({"kind": "Thing", "metadata": {"name": key.rsplit('/').next(), "namespace": namespace.unwrap_or_default(), "uid": key}});
+    let (first, second) = key.split_once('/').unwrap();
+    let (group, kind) = match BUILT_IN.iter().find(|it| key.starts_with(&format!("{}/", it.resource))) {
+        Some(it) => (it.group, it.kind),
+        None if first.contains('.') => (first, second.split('/').next().unwrap()),
+        None => ("", "Thing"),
+    };
+    let api = format!("{group}/v1");
+    let mut value = json!({"apiVersion": api.trim_start_matches('/'), "kind": kind, "metadata": {"name": key.rsplit('/').next(), "namespace": namespace.unwrap_or_default(), "uid": key}});
     json_patch::merge(&mut value, &more);
     let revision = if more["metadata"]["uid"].is_string() { 9 } else { 2 };
     pair(key, value.to_string().as_bytes(), revision)
@@ -57,7 +69,8 @@ fn planned(
     filter: &Filter,
     options: &Options,
 ) -> Vec<String> {
-    let (from, live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
+    let (mut from, mut live): (Keys, Keys) = (from.iter().cloned().collect(), live.iter().cloned().collect());
+    Layout::apply(&mut [&mut from, &mut live], filter.is_about_objects());
     let trail = Trail::default();
     let plan = plan(States { from: &from, to: &live, live: &live, trail: &trail }, filter, options).unwrap();
     let lines = plan.steps.iter().map(|step| {
@@ -121,7 +134,8 @@ fn what_would_do_harm_or_not_last_is_refused() {
         owned("things/shop/c", "things/shop/b"),
     ];
     refuses(&family, &[object("things/shop/a", json!({"metadata": {"uid": "new"}}))], "has a new UID");
-    let definition = plain("apiextensions.k8s.io/customresourcedefinitions/widgets.a.example");
+    let key = "apiextensions.k8s.io/customresourcedefinitions/widgets.a.example";
+    let definition = object(key, json!({"spec": {"versions": [{"name": "v1"}]}}));
     refuses(&[definition, plain("a.example/widgets/shop/a")], &[], "widgets.a.example, which is missing");
     refuses(
         &[pair("services/specs/shop/web", b"k8s:enc:aesgcm:v1:a:", 2)],
@@ -289,27 +303,6 @@ fn moment_within_the_deletion_of_a_namespace_is_refused() {
         unfiltered.steps.iter().all(|step| step.verdict == Verdict::Refused(error.clone())),
         "{unfiltered:?}"
     );
-}
-
-#[test]
-fn kind_and_namespace_of_an_encrypted_value_come_from_its_key() {
-    for (key, word, namespace) in [
-        ("/registry/secrets/shop/a", "Secret", "shop"),
-        ("/kubernetes.io/configmaps/shop/a", "configmaps", "shop"),
-        ("/clusters/one/registry/a.example/widgets/shop/a", "widget", "shop"),
-        ("/registry/a.example/widgets/a", "Widgets", ""),
-        ("/registry/services/specs/shop/a", "services", "shop"),
-    ] {
-        let object = Object::read(key.as_bytes(), b"k8s:enc:kms:v2:vault:\xff").unwrap();
-        assert!(object.is_called(word) && !object.is_called("pod"), "{object:?}");
-        assert_eq!(
-            (&*object.namespace, &*object.name, object.encryption.as_deref()),
-            (namespace, "a", Some("kms:v2:vault"))
-        );
-    }
-    let custom = Object::read(b"/registry/a.example/nodes/a", b"k8s:enc:kms:v2:vault:").unwrap();
-    assert!(custom.is_called("nodes.a.example") && !custom.is_called("nodes") && !custom.is_called("Node"));
-    assert_eq!(Object::read(b"/orders/a/b", br#"{"kind": "x"}"#), None);
 }
 
 #[test]

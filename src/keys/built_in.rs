@@ -1,0 +1,95 @@
+//! Kubernetes' own resources: how their keys name them, and how kubectl does.
+
+use super::names::{
+    ADDRESSES, API_SERVICES, CLAIMS, DEFINITIONS, ENDPOINTS, NAMESPACES, NODES, SERVICES, VOLUMES,
+};
+
+/// A resource of kube-apiserver. One that no rule names, and whose keys have the plural of its kind, needs no row.
+#[derive(Debug)]
+pub(super) struct BuiltIn {
+    /// The part of a key that follows the prefix.
+    pub(super) resource: &'static str,
+    pub(super) group: &'static str,
+    pub(super) kind: &'static str,
+    pub(super) is_namespaced: bool,
+    /// Short names, categories and irregular names.
+    pub(super) names: &'static [&'static str],
+}
+
+type Text = &'static str;
+
+const fn namespaced(resource: Text, group: Text, kind: Text, names: &'static [Text]) -> BuiltIn {
+    BuiltIn { resource, group, kind, is_namespaced: true, names }
+}
+
+const fn global(resource: Text, group: Text, kind: Text, names: &'static [Text]) -> BuiltIn {
+    BuiltIn { resource, group, kind, is_namespaced: false, names }
+}
+
+const NETWORKING: &str = "networking.k8s.io";
+const RBAC: &str = "rbac.authorization.k8s.io";
+const STORAGE: &str = "storage.k8s.io";
+
+pub(super) const BUILT_IN: &[BuiltIn] = &[
+    namespaced("configmaps", "", "ConfigMap", &["cm"]),
+    namespaced("controllerrevisions", "apps", "ControllerRevision", &[]),
+    namespaced("controllers", "", "ReplicationController", &["replicationcontrollers", "rc", "all"]),
+    namespaced("cronjobs", "batch", "CronJob", &["cj", "all"]),
+    namespaced("daemonsets", "apps", "DaemonSet", &["ds", "all"]),
+    namespaced("deployments", "apps", "Deployment", &["deploy", "all"]),
+    namespaced("endpointslices", "discovery.k8s.io", "EndpointSlice", &[]),
+    namespaced("events", "", "Event", &["ev"]),
+    namespaced("horizontalpodautoscalers", "autoscaling", "HorizontalPodAutoscaler", &["hpa", "all"]),
+    namespaced("ingress", NETWORKING, "Ingress", &["ingresses", "ing"]),
+    namespaced("jobs", "batch", "Job", &["all"]),
+    namespaced("leases", "coordination.k8s.io", "Lease", &[]),
+    namespaced("limitranges", "", "LimitRange", &["limits"]),
+    namespaced("networkpolicies", NETWORKING, "NetworkPolicy", &["netpol"]),
+    namespaced("poddisruptionbudgets", "policy", "PodDisruptionBudget", &["pdb"]),
+    namespaced("pods", "", "Pod", &["po", "all"]),
+    namespaced("replicasets", "apps", "ReplicaSet", &["rs", "all"]),
+    namespaced("resourcequotas", "", "ResourceQuota", &["quota"]),
+    namespaced("rolebindings", RBAC, "RoleBinding", &[]),
+    namespaced("roles", RBAC, "Role", &[]),
+    namespaced("secrets", "", "Secret", &[]),
+    namespaced("serviceaccounts", "", "ServiceAccount", &["sa"]),
+    namespaced("statefulsets", "apps", "StatefulSet", &["sts", "all"]),
+    namespaced(CLAIMS, "", "PersistentVolumeClaim", &["pvc"]),
+    namespaced(ENDPOINTS, "", "Endpoints", &["ep"]),
+    namespaced(SERVICES, "", "Service", &["services", "svc", "all"]),
+    global("certificatesigningrequests", "certificates.k8s.io", "CertificateSigningRequest", &["csr"]),
+    global("clusterrolebindings", RBAC, "ClusterRoleBinding", &[]),
+    global("clusterroles", RBAC, "ClusterRole", &[]),
+    global("csinodes", STORAGE, "CSINode", &[]),
+    global("priorityclasses", "scheduling.k8s.io", "PriorityClass", &["pc"]),
+    global("storageclasses", STORAGE, "StorageClass", &["sc"]),
+    global("volumeattachments", STORAGE, "VolumeAttachment", &[]),
+    global("volumeattributesclasses", STORAGE, "VolumeAttributesClass", &["vac"]),
+    global(ADDRESSES, NETWORKING, "IPAddress", &["ip"]),
+    global(API_SERVICES, "apiregistration.k8s.io", "APIService", &[]),
+    global(DEFINITIONS, "apiextensions.k8s.io", "CustomResourceDefinition", &["crd", "crds"]),
+    global(NAMESPACES, "", "Namespace", &["ns"]),
+    global(NODES, "", "Node", &["nodes", "no"]),
+    global(VOLUMES, "", "PersistentVolume", &["pv"]),
+];
+
+impl BuiltIn {
+    pub(super) fn of_resource(resource: &str) -> Option<&'static Self> {
+        BUILT_IN.iter().find(|it| it.resource == resource)
+    }
+
+    /// Some kinds have come from the group `extensions`. A CRD's group always has a dot.
+    pub(super) fn of_kind(group: &str, kind: &str) -> Option<&'static Self> {
+        BUILT_IN.iter().find(|it| it.kind == kind && (it.group == group || !group.contains('.')))
+    }
+}
+
+/// Whether a word is the name of a kind's resource.
+pub(super) fn is_resource_of(word: &str, kind: &str) -> bool {
+    word.eq_ignore_ascii_case(kind) || is_plural(word, &kind.to_ascii_lowercase())
+}
+
+pub(super) fn is_plural(plural: &str, singular: &str) -> bool {
+    matches!(plural.strip_prefix(singular), Some("s" | "es"))
+        || plural.strip_suffix("ies").is_some_and(|stem| singular.strip_suffix('y') == Some(stem))
+}

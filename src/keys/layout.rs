@@ -1,0 +1,187 @@
+//! Learns from the objects of an etcd which API servers write to it, and gives each object its control plane.
+//!
+//! A readable value shows where its prefix ends. The prefixes then show how to read the keys of opaque values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::built_in::BuiltIn;
+use super::details::Details;
+use super::names::API_SERVICES;
+use super::object::Object;
+use super::place::{ControlPlane, Reading, directory, name_resource};
+use super::state::{Keys, Version};
+
+/// The prefixes of the API servers.
+#[derive(Debug, Default)]
+pub(crate) struct Layout {
+    kubernetes: BTreeSet<String>,
+    kcp: BTreeSet<String>,
+    /// Those of aggregated API servers, which have no built-in objects. Each has the prefix of its cluster, if that is certain.
+    aggregated: BTreeMap<String, Option<String>>,
+}
+
+/// Whether a key is worth reading only to learn the layout. Every control plane has a Namespace, and an `APIService` for each aggregated API server.
+pub(super) fn shows_prefix(key: &[u8]) -> bool {
+    key.split(|byte| *byte == b'/').any(|segment| segment == b"namespaces" || segment == b"apiservices")
+}
+
+impl Layout {
+    /// Places the objects of all states by one layout.
+    ///
+    /// Applications keep copies of objects in JSON, under keys that no API server would choose. They stay objects only `with_copies`.
+    pub(crate) fn apply(states: &mut [&mut Keys], with_copies: bool) {
+        let versions = states.iter().flat_map(|keys| keys.iter());
+        let layout =
+            Self::learn(versions.filter_map(|(key, it)| Some((key.as_slice(), it.object.as_deref()?))));
+        for (key, version) in states.iter_mut().flat_map(|keys| keys.iter_mut()) {
+            layout.place_version(key, version, with_copies);
+        }
+    }
+
+    pub(super) fn learn<'k>(objects: impl Iterator<Item = (&'k [u8], &'k Object)>) -> Self {
+        let mut layout = Self::default();
+        let mut groups: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+        let mut delegated: BTreeSet<(&str, &str)> = BTreeSet::new();
+        // One key of each directory.
+        let mut opaque: BTreeMap<&str, &str> = BTreeMap::new();
+        for (key, object) in objects {
+            match &object.plane {
+                None if object.uid.is_none() => {
+                    opaque.extend(
+                        str::from_utf8(key).ok().and_then(|key| Some((key.rsplit_once('/')?.0, key))),
+                    );
+                }
+                Some(plane) if BuiltIn::of_resource(&object.resource).is_some() => {
+                    layout.add(&plane.prefix, plane.workspace.is_some());
+                    if object.resource == API_SERVICES && object.details != Details::Derived {
+                        delegated
+                            .extend(object.name.split_once('.').map(|(_, group)| (&*plane.prefix, group)));
+                    }
+                }
+                Some(ControlPlane { prefix, workspace: None }) => {
+                    groups.entry(prefix).or_default().insert(&object.group);
+                }
+                _ => {}
+            }
+        }
+        layout.aggregated = groups.keys().map(|prefix| ((*prefix).to_owned(), None)).collect();
+        layout.learn_from_keys(opaque.into_values());
+        layout.find_clusters(&groups, &delegated);
+        layout
+    }
+
+    fn add(&mut self, prefix: &str, is_kcp: bool) {
+        let prefixes = if is_kcp { &mut self.kcp } else { &mut self.kubernetes };
+        if !prefixes.contains(prefix) {
+            prefixes.insert(prefix.to_owned());
+        }
+    }
+
+    /// Adds the prefixes that only opaque values have. The shortest come first: `PREFIX/example.com/jobs/` has custom resources, and no Jobs.
+    fn learn_from_keys<'k>(&mut self, keys: impl Iterator<Item = &'k str>) {
+        let guess = |key| Some((key, Reading::all(key, |_, _| true).find(|it| it.built_in.is_some())?));
+        let mut guesses: Vec<_> = keys.filter_map(guess).collect();
+        guesses.sort_by_key(|(_, guess)| guess.prefix.len());
+        for (key, guess) in guesses {
+            if self.read(key).is_none_or(|known| known.prefix == guess.prefix) {
+                self.add(guess.prefix, guess.workspace.is_some());
+            }
+        }
+    }
+
+    /// Finds the cluster of each aggregated API server: the only one, or the only one with an `APIService` for its groups.
+    fn find_clusters(&mut self, groups: &BTreeMap<&str, BTreeSet<&str>>, delegated: &BTreeSet<(&str, &str)>) {
+        self.aggregated.clear();
+        for (prefix, groups) in groups.iter().filter(|(prefix, _)| !self.kubernetes.contains(**prefix)) {
+            let clusters = self.kubernetes.iter().map(String::as_str).filter(|cluster| {
+                self.kubernetes.len() == 1 || groups.iter().any(|group| delegated.contains(&(cluster, group)))
+            });
+            let cluster = match clusters.collect::<Vec<_>>().as_slice() {
+                [only] => Some(*only),
+                // It has this etcd to itself.
+                [] if self.kubernetes.is_empty() && self.kcp.is_empty() => Some(*prefix),
+                _ => None,
+            };
+            self.aggregated.insert((*prefix).to_owned(), cluster.map(str::to_owned));
+        }
+        // OpenShift's prefixes are fixed, and it can encrypt all that the second one has.
+        for cluster in &self.kubernetes {
+            let second =
+                cluster.strip_suffix("/kubernetes.io").map(|parent| format!("{parent}/openshift.io"));
+            let second = second.filter(|prefix| !self.kubernetes.contains(prefix));
+            self.aggregated.extend(second.map(|prefix| (prefix, Some(cluster.clone()))));
+        }
+    }
+
+    /// Reads a key alone. One prefix can begin with another, so a built-in resource wins, and then the longer prefix.
+    fn read<'k>(&self, key: &'k str) -> Option<Reading<'k>> {
+        let is_known = |prefix: &str, is_kcp| {
+            if is_kcp {
+                self.kcp.contains(prefix)
+            } else {
+                self.kubernetes.contains(prefix) || self.aggregated.contains_key(prefix)
+            }
+        };
+        Reading::all(key, is_known).max_by_key(|it| (it.built_in.is_some(), it.prefix.len()))
+    }
+
+    fn place_version(&self, key: &[u8], version: &mut Version, with_copies: bool) {
+        let Some(object) = &mut version.object else { return };
+        self.place(key, object);
+        if !with_copies && self.is_copy(key, object) {
+            (version.object, version.intact) = (None, None);
+        }
+        if let Some(intact) = &mut version.intact {
+            self.place_version(key, &mut intact.0, with_copies);
+        }
+    }
+
+    fn is_copy(&self, key: &[u8], object: &Object) -> bool {
+        let is_below =
+            |prefix: &String| key.strip_prefix(prefix.as_bytes()).is_some_and(|it| it.starts_with(b"/"));
+        object.may_be_copy(key)
+            && !self.kubernetes.iter().chain(&self.kcp).chain(self.aggregated.keys()).any(is_below)
+    }
+
+    /// Completes what [`Object::read`] has found.
+    pub(super) fn place(&self, key: &[u8], object: &mut Object) {
+        let key = str::from_utf8(key).unwrap_or_default();
+        if object.uid.is_none() {
+            self.place_opaque(key, object);
+        } else if object.plane.is_none() {
+            self.place_irregular(key, object);
+        }
+        object.plane = object.plane.take().and_then(|plane| match self.aggregated.get(&plane.prefix) {
+            _ if plane.workspace.is_some() => self.kcp.contains(&plane.prefix).then_some(plane),
+            Some(cluster) => Some(ControlPlane::new(cluster.as_ref()?, None)),
+            None => Some(plane),
+        });
+    }
+
+    fn place_opaque(&self, key: &str, object: &mut Object) {
+        let Some(Reading { prefix, workspace, resource, built_in, namespace }) = self.read(key) else {
+            return;
+        };
+        let plural = resource.rsplit('/').next().unwrap_or_default();
+        built_in.map_or(plural, |it| it.kind).clone_into(&mut object.kind);
+        built_in.map_or("", |it| it.group).clone_into(&mut object.group);
+        namespace.clone_into(&mut object.namespace);
+        object.plane = Some(ControlPlane::new(prefix, workspace));
+        object.resource = resource;
+    }
+
+    /// An aggregated API server names its directories freely, such as `useridentities` for the kind Identity.
+    fn place_irregular(&self, key: &str, object: &mut Object) {
+        let is_foreign =
+            object.resource.is_empty() && directory(key, &object.namespace, &object.name).is_some();
+        let Some(reading) = self.read(key).filter(|it| is_foreign && self.aggregated.contains_key(it.prefix))
+        else {
+            return;
+        };
+        if reading.namespace == object.namespace {
+            let plural = reading.resource.rsplit('/').next().unwrap_or_default();
+            object.resource = name_resource(&object.group, plural, true);
+            object.plane = Some(ControlPlane::new(reading.prefix, None));
+        }
+    }
+}

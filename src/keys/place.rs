@@ -1,0 +1,169 @@
+//! The forms that the key of an object can have.
+//!
+//! | API server | key |
+//! |---|---|
+//! | kube-apiserver, and aggregated ones | `PREFIX/[GROUP/]RESOURCE/[NAMESPACE/]NAME` |
+//! | kcp | `PREFIX/GROUP/RESOURCE/[IDENTITY/]WORKSPACE/[NAMESPACE/]NAME` |
+//!
+//! A prefix has any number of segments, and each segment can be any word. So a key is read from its end with what its value says,
+//! or else from a prefix that is known.
+
+use std::fmt;
+
+use super::built_in::{BUILT_IN, BuiltIn, is_resource_of};
+use super::names::LOGICAL_CLUSTERS;
+
+/// kcp's name for the API group without a name.
+const CORE: &str = "core";
+/// What kcp writes in place of an `APIExport`'s identity, for the objects of a CRD.
+const UNBOUND: &str = "customresources";
+
+/// The objects that can refer to each other: those of one Kubernetes cluster, or of one workspace of kcp.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct ControlPlane {
+    /// The API server's `--etcd-prefix`, without a slash at its end.
+    pub(super) prefix: String,
+    /// The name of kcp's logical cluster.
+    pub(super) workspace: Option<String>,
+}
+
+impl fmt::Display for ControlPlane {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(if self.prefix.is_empty() { "/" } else { &self.prefix })?;
+        self.workspace.iter().try_for_each(|workspace| write!(formatter, "@{workspace}"))
+    }
+}
+
+impl ControlPlane {
+    pub(super) fn new(prefix: &str, workspace: Option<&str>) -> Self {
+        Self { prefix: prefix.to_owned(), workspace: workspace.map(str::to_owned) }
+    }
+
+    /// Whether a person means it by `PREFIX` or `PREFIX@WORKSPACE`. As for the API server, the outer slashes are optional.
+    pub(crate) fn is_called(&self, word: &str) -> bool {
+        let in_workspace = self.workspace.as_ref().and_then(|it| word.strip_suffix(it)?.strip_suffix('@'));
+        in_workspace.unwrap_or(word).trim_matches('/') == self.prefix.trim_matches('/')
+    }
+
+    /// Returns the key of a built-in object, by `NAME` or `NAMESPACE/NAME`.
+    pub(super) fn key_of(&self, resource: &str, name: &str) -> Vec<u8> {
+        let prefix = &self.prefix;
+        let key = match (&self.workspace, BuiltIn::of_resource(resource)) {
+            (None, _) => format!("{prefix}/{resource}/{name}"),
+            (Some(workspace), Some(it)) => {
+                let mut names = it.names.iter().copied().chain(resource.rsplit('/'));
+                let plural = names.find(|name| is_resource_of(name, it.kind)).unwrap_or(resource);
+                format!("{prefix}/{}/{plural}/{workspace}/{name}", in_kcp(it.group))
+            }
+            (Some(workspace), None) => format!("{prefix}/{resource}/{UNBOUND}/{workspace}/{name}"),
+        };
+        key.into_bytes()
+    }
+
+    /// Returns the key of the object without which kcp doesn't serve a workspace.
+    pub(super) fn logical_cluster(&self) -> Option<Vec<u8>> {
+        self.workspace.as_ref().map(|_| self.key_of(LOGICAL_CLUSTERS, "cluster"))
+    }
+}
+
+fn in_kcp(group: &str) -> &str {
+    if group.is_empty() { CORE } else { group }
+}
+
+fn is_identity(segment: &str) -> bool {
+    segment == UNBOUND || (segment.len() == 64 && segment.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
+/// Returns a path without its last segments, if it ends with these.
+fn without_end<'k>(path: &'k str, segments: &str) -> Option<&'k str> {
+    path.strip_suffix(segments)?.strip_suffix('/')
+}
+
+/// Returns a key without `[NAMESPACE/]NAME`, if it ends with that.
+pub(super) fn directory<'k>(key: &'k str, namespace: &str, name: &str) -> Option<&'k str> {
+    let rest = without_end(key, name)?;
+    if namespace.is_empty() { Some(rest) } else { without_end(rest, namespace) }
+}
+
+/// Names a resource as kube-apiserver's keys do: with its group, unless it is built in.
+pub(super) fn name_resource(group: &str, plural: &str, is_custom: bool) -> String {
+    let is_foreign = group.contains('.') && (is_custom || !group.ends_with(".k8s.io"));
+    if is_foreign { format!("{group}/{plural}") } else { plural.to_owned() }
+}
+
+/// Returns the control plane and the resource of a directory that holds objects of a kind.
+pub(super) fn locate(directory: &str, group: &str, kind: &str) -> Option<(ControlPlane, String)> {
+    let built_in = BuiltIn::of_kind(group, kind);
+    let (parent, last) = directory.rsplit_once('/')?;
+    let plain = match (built_in, without_end(parent, group).filter(|_| group.contains('.'))) {
+        (Some(it), _) => without_end(directory, it.resource).map(|prefix| (prefix, it.resource.to_owned())),
+        (None, Some(prefix)) => Some((prefix, name_resource(group, last, true))),
+        (None, None) => is_resource_of(last, kind).then(|| (parent, name_resource(group, last, false))),
+    };
+    if let Some((prefix, resource)) = plain {
+        return Some((ControlPlane::new(prefix, None), resource));
+    }
+    let custom = parent.rsplit_once('/').filter(|(_, segment)| is_identity(segment));
+    let (rest, plural) = custom.map_or(parent, |(rest, _)| rest).rsplit_once('/')?;
+    let resource = match built_in {
+        Some(it) => is_resource_of(plural, kind).then_some(it.resource)?.to_owned(),
+        None => name_resource(group, plural, custom.is_some()),
+    };
+    Some((ControlPlane::new(without_end(rest, in_kcp(group))?, Some(last)), resource))
+}
+
+/// What a key says by itself, once its prefix is known.
+#[derive(Debug)]
+pub(super) struct Reading<'k> {
+    pub(super) prefix: &'k str,
+    pub(super) workspace: Option<&'k str>,
+    pub(super) resource: String,
+    pub(super) built_in: Option<&'static BuiltIn>,
+    pub(super) namespace: &'k str,
+}
+
+impl<'k> Reading<'k> {
+    /// Returns each way to read a key, by the length of the prefix. `allows` gets a prefix, and whether it would be kcp's.
+    pub(super) fn all(key: &'k str, allows: impl Fn(&str, bool) -> bool) -> impl Iterator<Item = Self> {
+        let splits = key.match_indices('/').filter_map(|(at, _)| Some((key.get(..at)?, key.get(at + 1..)?)));
+        splits
+            .flat_map(|split| [(split, false), (split, true)])
+            .filter(move |((prefix, _), is_kcp)| allows(prefix, *is_kcp))
+            .filter_map(|((prefix, rest), is_kcp)| Self::of(prefix, rest, is_kcp))
+    }
+
+    fn of(prefix: &'k str, rest: &'k str, is_kcp: bool) -> Option<Self> {
+        let segments: Vec<&str> = rest.split('/').collect();
+        let (workspace, resource, rest) = match (is_kcp, segments.as_slice()) {
+            (true, [group, plural, identity, workspace, rest @ ..]) if is_identity(identity) => {
+                (Some(*workspace), name_in_kcp(group, plural, true), rest)
+            }
+            (true, [group, plural, workspace, rest @ ..]) => {
+                (Some(*workspace), name_in_kcp(group, plural, false), rest)
+            }
+            // OpenShift keeps its tokens below `oauth`.
+            (false, [first, second, rest @ ..])
+                if first.contains('.') || ["services", "oauth"].contains(first) =>
+            {
+                (None, format!("{first}/{second}"), rest)
+            }
+            (false, [resource, rest @ ..]) => (None, (*resource).to_owned(), rest),
+            _ => return None,
+        };
+        let namespace = match rest {
+            [_] => "",
+            [namespace, _] => namespace,
+            _ => return None,
+        };
+        let built_in = BuiltIn::of_resource(&resource);
+        let has_its_scope = built_in.is_none_or(|it| it.is_namespaced != namespace.is_empty());
+        // In kcp, a built-in resource follows its own group.
+        let has_its_group = !is_kcp || built_in.is_none_or(|it| segments.first() == Some(&in_kcp(it.group)));
+        (has_its_scope && has_its_group).then_some(Self { prefix, workspace, resource, built_in, namespace })
+    }
+}
+
+fn name_in_kcp(group: &str, plural: &str, is_custom: bool) -> String {
+    let built_in = BUILT_IN.iter().find(|it| in_kcp(it.group) == group && is_resource_of(plural, it.kind));
+    built_in.map_or_else(|| name_resource(group, plural, is_custom), |it| it.resource.to_owned())
+}
