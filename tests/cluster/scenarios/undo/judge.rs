@@ -11,7 +11,8 @@ use super::plane::Plane;
 use super::world::{RESOURCES, World};
 
 /// Controllers replace these at will.
-const DERIVED: [&str; 5] = ["pods", "replicasets", "controllerrevisions", "endpointslices", "endpoints"];
+pub(super) const DERIVED: [&str; 5] =
+    ["pods", "replicasets", "controllerrevisions", "endpointslices", "endpoints"];
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
@@ -155,11 +156,9 @@ impl Picture {
     }
 
     /// Checks a key that undo has reported as written. `known` has the objects from before the mistake.
-    pub(super) fn check_written(&self, plane: &Plane, key: &str, known: &Self) -> Option<String> {
-        let path = key.replace("services/specs", "services").replace("services/endpoints", "endpoints");
-        let (resource, ..) =
-            RESOURCES.iter().find(|(resource, ..)| path.contains(&format!("/{resource}/")))?;
-        let id = (*resource, key.rsplit('/').next()?.to_owned());
+    pub(super) fn check_written(&self, world: &World<'_>, key: &str, known: &Self) -> Option<String> {
+        let (plane, id) = (world.plane, world.identify(key)?);
+        let resource = &id.0;
         let Some(object) = self.objects.get(&id).filter(|it| it["metadata"]["deletionTimestamp"].is_null())
         else {
             return Some(format!("{key} was restored, and is gone"));

@@ -1,4 +1,5 @@
 //! Random mistakes are undone with random filters and moments. Each round has a new control plane, and several worlds with a mistake each.
+//! In a round with an even seed, a second API server keeps worlds of the same names in that etcd.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::command::{Revisions, Undo};
 use super::judge::{Node, Picture};
 use super::plane::{Plane, SOON, start_controllers};
 use super::world::World;
@@ -16,16 +18,25 @@ use crate::seed::seed;
 
 /// For how long a controller may lag before that counts as harm.
 const PATIENCE: Duration = Duration::from_secs(45);
-const KINDS: [&str; 8] = [
+/// Names of namespaces and objects. A reader of keys could take each for something else.
+const NAMES: [&str; 14] = [
+    "registry",
+    "namespaces",
+    "secrets",
+    "services",
+    "specs",
+    "core",
+    "apps",
+    "pods",
+    "minions",
+    "customresources",
+    "events",
     "persistentvolumes",
-    "pv,pvc",
-    "all",
-    "replicasets,secrets",
-    "configmaps",
-    "crd,wg",
-    "statefulsets.apps,pvc",
-    "jobs,cronjobs,services",
+    "shop",
+    "x1",
 ];
+const SEGMENTS: [&str; 8] =
+    ["registry", "kubernetes.io", "clusters", "tenant-7", "core", "apps", "secrets", "a"];
 
 #[derive(Debug, Default)]
 struct Findings {
@@ -40,64 +51,22 @@ impl Findings {
     }
 }
 
-/// Returns the source, the moment and the options of an undo. The revisions are those at the start, and before and after the mistakes.
-fn choose_undo(dice: &mut Dice, [start, before, after]: [usize; 3], mistake: &str) -> String {
-    let from = [before, before, start + dice.below(before - start), before + dice.below(after - before)]
-        [dice.below(4)];
-    let source = match dice.below(6) {
-        0 => "built.db".to_owned(),
-        1 => "before.db".to_owned(),
-        2 => format!("after.db --from revision:{from}"),
-        _ => format!("./store --from revision:{from}"),
-    };
-    let options =
-        [("--last-values", 2), ("--changed --to now", if mistake.contains("changes") { 1 } else { 3 })];
-    let options = options.map(|(option, odds)| if dice.one_in(odds) { option } else { "" });
-    format!("backup undo {source} {} --yes --output=json", options.join(" "))
-}
-
-fn choose_filter(dice: &mut Dice, world: &str, mistake: &str) -> String {
-    match dice.below(6) {
-        1..4 if mistake.contains("persistentvolume") => {
-            format!("--prefix /registry/persistentvolumes/{world}-")
-        }
-        1..5 if mistake.contains("definitions") => format!("--kind widgets.{world}.example"),
-        0 => format!("--in-namespace {world} --kind {}", dice.pick(&KINDS[1..]).unwrap()),
-        _ => format!("--in-namespace {world}"),
+/// Runs one undo for all worlds, or one for each. Returns each world's result, and whether it has asked for the control plane.
+fn run_all(plane: &Plane, undos: &[Undo], flags: &str) -> Vec<(Output, bool)> {
+    if undos.iter().all(|undo| undo.line == undos[0].line) {
+        return vec![undos[0].run(plane, flags); undos.len()];
     }
-}
-
-/// Runs an undo for each world, or one for all. Returns each world's command and result.
-fn undo(
-    worlds: &[World<'_>],
-    mistakes: &[String],
-    dice: &mut Dice,
-    revisions: [usize; 3],
-    flags: &str,
-) -> Vec<(String, Output)> {
-    let run = |line: String| {
-        (line.clone(), Output::of(&mut worlds[0].plane.warden(&format!("{line} {flags}")), ""))
-    };
-    if dice.one_in(6) {
-        let filter = dice.pick(&KINDS).filter(|_| dice.one_in(2)).map(|kinds| format!("--kind {kinds}"));
-        return vec![
-            run(format!("{} {}", choose_undo(dice, revisions, ""), filter.unwrap_or_default()));
-            worlds.len()
-        ];
-    }
-    let lines = worlds.iter().zip(mistakes).map(|(it, mistake)| {
-        format!(
-            "{} {} --save {}.jsonl",
-            choose_undo(dice, revisions, mistake),
-            choose_filter(dice, &it.name, mistake),
-            it.name
-        )
-    });
-    let lines: Vec<String> = lines.collect();
     std::thread::scope(|threads| {
-        let running: Vec<_> = lines.into_iter().map(|line| threads.spawn(|| run(line))).collect();
+        let running: Vec<_> = undos.iter().map(|undo| threads.spawn(|| undo.run(plane, flags))).collect();
         running.into_iter().map(|thread| thread.join().unwrap()).collect()
     })
+}
+
+/// Returns the keys of the objects in some worlds, each with the revision of its last write.
+fn keys_of(worlds: &[World<'_>]) -> BTreeMap<String, u64> {
+    let mut keys = worlds.first().map(|world| world.plane.keys(0)).unwrap_or_default();
+    keys.retain(|key, _| worlds.iter().any(|world| world.identify(key).is_some()));
+    keys
 }
 
 /// Counts the actions for a world, and returns the keys that were written. Every refusal must have a reason, and status 1.
@@ -113,7 +82,7 @@ fn read_result(world: &World<'_>, output: &Output, findings: &mut Findings) -> R
     let is_refused = |item: &Value| item["action"] == "refuse" || item["action"] == "conflict";
     assert_eq!(output.status.success(), !all.iter().any(is_refused), "{output:?}");
     let own: Vec<&Value> =
-        all.iter().filter(|item| item["key"].as_str().unwrap().contains(&world.name)).collect();
+        all.iter().filter(|item| world.identify(item["key"].as_str().unwrap()).is_some()).collect();
     for item in own.iter().filter(|item| is_refused(item)) {
         assert_ne!(item["reason"], "", "{item}");
         println!("  {}: {}", item["key"], item["reason"]);
@@ -160,7 +129,13 @@ fn start_working(plane: &Plane, minor: &str) -> Follow {
     controllers
 }
 
-fn play(minor: &str, worlds: &[World<'_>], node: &Node, dice: &mut Dice, findings: &mut Findings) {
+fn play(
+    minor: &str,
+    [worlds, neighbours]: [&[World<'_>]; 2],
+    node: &Node,
+    dice: &mut Dice,
+    findings: &mut Findings,
+) {
     let plane = worlds[0].plane;
     let pictures = || -> Vec<Picture> {
         plane.settle();
@@ -175,22 +150,32 @@ fn play(minor: &str, worlds: &[World<'_>], node: &Node, dice: &mut Dice, finding
     };
     let mut controllers = start_working(plane, minor);
     let start = plane.revision();
-    for world in worlds {
+    for world in worlds.iter().chain(neighbours) {
         world.build(dice);
     }
     plane.settle();
-    save("built.db");
+    let built = save("built.db");
     for world in worlds {
         world.live(dice);
     }
     eventually(SOON, "the Jobs have run", || worlds.iter().all(|world| node.count_runs(world) >= 2));
     let (known, intact) = (pictures(), save("before.db"));
     let mistakes: Vec<String> = worlds.iter().map(|world| world.err(dice)).collect();
+    neighbours.iter().for_each(World::tidy_up);
     // The deletion of a namespace pauses for longer than it takes to settle.
     pictures();
-    let revisions = [start, intact, save("after.db")];
+    let revisions = Revisions { start, built, before: intact, after: save("after.db") };
+    let undos: Vec<Undo> = if dice.one_in(6) {
+        vec![Undo::for_all(plane, dice, revisions); worlds.len()]
+    } else {
+        worlds
+            .iter()
+            .zip(&mistakes)
+            .map(|(world, mistake)| Undo::for_one(world, dice, revisions, mistake))
+            .collect()
+    };
     if dice.one_in(3) {
-        plane.etcdctl(&format!("compact {}", revisions[2]));
+        plane.etcdctl(&format!("compact {}", revisions.after));
     }
     let restarts = dice.one_in(4);
     if restarts {
@@ -199,28 +184,41 @@ fn play(minor: &str, worlds: &[World<'_>], node: &Node, dice: &mut Dice, finding
     }
     eventually(SOON, "the store has the mistakes", || {
         Output::of(
-            &mut plane.warden(&format!("backup export ./store none --dry-run --revision {}", revisions[2])),
+            &mut plane
+                .warden(&format!("backup export ./store none --dry-run --revision {}", revisions.after)),
             "",
         )
         .attempt()
     });
 
-    let before = pictures();
-    let results =
-        undo(worlds, &mistakes, dice, revisions, if restarts { "--controllers-restarted" } else { "" });
+    let (before, live, next_door) = (pictures(), keys_of(worlds), keys_of(neighbours));
+    let results = run_all(plane, &undos, if restarts { "--controllers-restarted" } else { "" });
+    let written_next_door =
+        keys_of(neighbours).into_iter().filter(|(key, it)| next_door.get(key) != Some(it));
+    findings
+        .harm
+        .extend(written_next_door.map(|(key, _)| format!("{key} was written in the other control plane")));
     plane.settle();
     let deadline = Instant::now() + PATIENCE;
     let mut outcomes = Vec::new();
     for (at, world) in worlds.iter().enumerate() {
-        println!("{}: {}; {}", world.name, mistakes[at], results[at].0);
-        let written = read_result(world, &results[at].1, findings);
+        println!("{}: {}; {}", world.name, mistakes[at], undos[at].line);
+        let (output, has_asked) = &results[at];
+        if *has_asked {
+            assert!(!neighbours.is_empty(), "it has asked for the only control plane");
+            findings.count("commands that asked for the control plane");
+        }
+        let written = read_result(world, output, findings);
         let harm = lasting(deadline, || {
             let now = Picture::take(world, node);
-            let lost = written.iter().flatten().filter_map(|key| now.check_written(plane, key, &known[at]));
+            let lost = written.iter().flatten().filter_map(|key| now.check_written(world, key, &known[at]));
             lost.chain(now.losses_since(&before[at])).chain(now.check_service()).collect()
         });
-        outcomes
-            .push(([harm, Vec::from_iter(written.err())].concat(), Picture::take(world, node).go_on(world)));
+        let left_out = undos[at].left_out(world, &live, output);
+        outcomes.push((
+            [harm, left_out, Vec::from_iter(written.err())].concat(),
+            Picture::take(world, node).go_on(world),
+        ));
     }
     plane.settle();
     let deadline = Instant::now() + PATIENCE;
@@ -234,21 +232,49 @@ fn play(minor: &str, worlds: &[World<'_>], node: &Node, dice: &mut Dice, finding
         let harm = [harm, later].concat();
         findings
             .harm
-            .extend((!harm.is_empty()).then(|| format!("{}; {}: {harm:?}", mistakes[at], results[at].0)));
+            .extend((!harm.is_empty()).then(|| format!("{}; {}: {harm:?}", mistakes[at], undos[at].line)));
     }
     drop(controllers);
 }
 
+fn choose_prefix(dice: &mut Dice) -> String {
+    (0..=dice.below(3)).flat_map(|_| ["/", dice.pick(&SEGMENTS).unwrap()]).collect()
+}
+
+/// Starts the control plane, and in a shared etcd another one. Its prefix lies beside the first, below it, or above it.
+fn start_planes(minor: &str, is_shared: bool, dice: &mut Dice) -> Vec<Plane> {
+    let prefix = choose_prefix(dice);
+    if !is_shared {
+        return Plane::start_all(minor, [&prefix], "").into();
+    }
+    let mut prefixes =
+        [format!("{prefix}/one"), if dice.one_in(2) { format!("{prefix}/two") } else { prefix }];
+    dice.shuffle(&mut prefixes);
+    Plane::start_all(minor, [&prefixes[0], &prefixes[1]], "").into()
+}
+
 fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
-    println!("{minor}, the round with ETCD_WARDEN_SEED={seed}");
-    let (plane, node) = (&Plane::start(minor), &Node::default());
+    // Each minor gets other mistakes.
+    let dice = &mut Dice(seed ^ (minor.bytes().map(u64::from).sum::<u64>() << 32));
+    let planes = start_planes(minor, seed.is_multiple_of(2), dice);
+    let prefixes: Vec<_> = planes.iter().map(|plane| &plane.prefix).collect();
+    println!("{minor}, the round with ETCD_WARDEN_SEED={seed}, at {prefixes:?}");
+    let (plane, node) = (&planes[0], &Node::default());
     fs::create_dir(plane.folder().join("store")).unwrap();
     let mut backup =
         plane.warden(&format!("backup run ./store --data-dir data --period 1s --endpoint {}", plane.url));
     let _backup = Follow::program(backup.stderr(Stdio::null()));
     plane.api.post("/api/v1/nodes", &json!({"metadata": {"name": "node"}})).ok();
-    let worlds: Vec<World<'_>> =
-        (0..count).map(|number| World { plane, name: format!("world{number}") }).collect();
+    let mut names = NAMES;
+    dice.shuffle(&mut names[1..]);
+    let names: Vec<_> = names[..count]
+        .iter()
+        .map(|name| (*name, if dice.one_in(2) { NAMES[0] } else { dice.pick(&NAMES).unwrap() }))
+        .collect();
+    let worlds = planes.iter().flat_map(|plane| {
+        names.iter().map(move |&(name, alias)| World { plane, name: name.to_owned(), alias })
+    });
+    let worlds: Vec<World<'_>> = worlds.collect();
     worlds.iter().for_each(World::define);
     eventually(SOON, "the backup has begun", || {
         Output::of(&mut plane.warden("backup export ./store none --dry-run"), "").attempt()
@@ -260,20 +286,15 @@ fn round(minor: &str, count: usize, seed: u64, findings: &mut Findings) {
                 node.work(plane);
             }
         });
-        // Each minor gets other mistakes.
-        play(
-            minor,
-            &worlds,
-            node,
-            &mut Dice(seed ^ (minor.bytes().map(u64::from).sum::<u64>() << 32)),
-            findings,
-        );
+        play(minor, worlds.split_at(count).into(), node, dice, findings);
     });
 }
 
 fn check(minor: &str) {
     let mut findings = Findings::default();
-    for seed in (seed()..).take(if is_long() { 10 } else { 1 }) {
+    // The first round has two API servers, unless the seed is given.
+    let first = if std::env::var_os("ETCD_WARDEN_SEED").is_some() { seed() } else { seed() & !1 };
+    for seed in (first..).take(if is_long() { 10 } else { 1 }) {
         round(minor, 10, seed, &mut findings);
         println!("{minor}: {findings:#?}");
     }

@@ -1,10 +1,13 @@
 //! A control plane on loopback: etcd, kube-apiserver and kube-controller-manager.
 
+use std::collections::BTreeMap;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
 use serde_json::Value;
 
 use crate::harness::api::Api;
@@ -36,36 +39,53 @@ pub(super) fn start_controllers(folder: &Path, minor: &str) -> Follow {
 pub(super) struct Plane {
     pub(super) api: Api,
     pub(super) url: String,
+    /// The API server's `--etcd-prefix`.
+    pub(super) prefix: String,
     tools: PathBuf,
-    _running: (ApiServer, Follow),
+    _running: (ApiServer, Option<Follow>),
     folder: tempfile::TempDir,
 }
 
 impl Plane {
     pub(super) fn start(minor: &str) -> Self {
+        let [plane] = Self::start_all(minor, ["/registry"], "");
+        plane
+    }
+
+    /// Starts an API server for each prefix, all with one etcd. That belongs to the first.
+    pub(super) fn start_all<const N: usize>(minor: &str, prefixes: [&str; N], more: &str) -> [Self; N] {
         // The controller manager deletes host paths only below /tmp.
-        let folder = tempfile::tempdir_in("/tmp").unwrap();
+        let folders = prefixes.map(|prefix| (prefix, tempfile::tempdir_in("/tmp").unwrap()));
         let host = format!("http://127.78.{}.{}", fastrand::u8(..), fastrand::u8(1..255));
-        let (url, tools) = (format!("{host}:2379"), part("etcd-3.6"));
+        let (url, tools) = (&format!("{host}:2379"), part("etcd-3.6"));
         let flags = format!(
             "--data-dir=data --unsafe-no-fsync --log-level=panic --listen-client-urls={url} --advertise-client-urls={url} \
              --listen-peer-urls={host}:2380"
         );
-        let etcd = Follow::program(
-            Command::new(tools.join("etcd")).env_clear().current_dir(&folder).args(flags.split(' ')),
-        );
-        let server = ApiServer::start_minor(
-            folder.path(),
-            &format!("--etcd-servers={url} --etcd-compaction-interval=0"),
-            minor,
-        );
-        Self {
-            api: Api::new(&folder.path().join("kubeconfig")),
-            url,
-            tools,
-            _running: (server, etcd),
-            folder,
-        }
+        let mut etcd = Some(Follow::program(
+            Command::new(tools.join("etcd")).env_clear().current_dir(&folders[0].1).args(flags.split(' ')),
+        ));
+        std::thread::scope(|threads| {
+            let starting = folders.map(|(prefix, folder)| {
+                let flags = format!(
+                    "--etcd-servers={url} --etcd-compaction-interval=0 --etcd-prefix={prefix} {more}"
+                );
+                threads.spawn(move || {
+                    (ApiServer::start_minor(folder.path(), flags.trim_end(), minor), prefix, folder)
+                })
+            });
+            starting.map(|thread| {
+                let (server, prefix, folder) = thread.join().unwrap();
+                Self {
+                    api: Api::new(&folder.path().join("kubeconfig")),
+                    url: url.clone(),
+                    prefix: prefix.to_owned(),
+                    tools: tools.clone(),
+                    _running: (server, etcd.take()),
+                    folder,
+                }
+            })
+        })
     }
 
     pub(super) fn folder(&self) -> &Path {
@@ -97,6 +117,15 @@ impl Plane {
 
     pub(super) fn read(&self, key: &str) -> Value {
         serde_json::from_str(&self.etcdctl(&format!("get {key} --write-out=json"))).unwrap()
+    }
+
+    /// Returns the keys with its prefix at a revision, or now for 0. Each has the revision of its last write.
+    pub(super) fn keys(&self, revision: usize) -> BTreeMap<String, u64> {
+        let answer = self.read(&format!("{}/ --prefix --keys-only --rev={revision}", self.prefix));
+        let key =
+            |it: &Value| String::from_utf8(BASE64_STANDARD.decode(it["key"].as_str().unwrap()).unwrap());
+        let pairs = answer["kvs"].as_array().unwrap().iter();
+        pairs.map(|it| (key(it).unwrap(), it["mod_revision"].as_u64().unwrap())).collect()
     }
 
     pub(super) fn revision(&self) -> usize {

@@ -36,7 +36,18 @@ pub(super) const RESOURCES: [(&str, &str, &str); 18] = [
 pub(super) struct World<'p> {
     pub(super) plane: &'p Plane,
     pub(super) name: String,
+    /// The real name of the objects in [`RENAMED`].
+    pub(super) alias: &'static str,
 }
+
+/// The objects that get a random name, by the name that this file has for them.
+const RENAMED: [(&str, &str); 5] = [
+    (CLAIMS, "lone"),
+    ("deployments", "web"),
+    ("widgets", "main"),
+    ("jobs", "migrate"),
+    ("configmaps", "later"),
+];
 
 fn template(app: &str, restart: &str) -> Value {
     json!({"metadata": {"labels": {"app": app}}, "spec": {
@@ -64,7 +75,27 @@ impl World<'_> {
     }
 
     fn path(&self, resource: &str, name: &str) -> String {
-        format!("{}/{name}", self.locate(resource).0)
+        format!("{}/{}", self.locate(resource).0, self.rename(resource, name))
+    }
+
+    fn rename<'n>(&self, resource: &str, name: &'n str) -> &'n str {
+        if RENAMED.contains(&(resource, name)) { self.alias } else { name }
+    }
+
+    /// Returns the resource and the name of the object at a key, if that is one of its own.
+    pub(super) fn identify(&self, key: &str) -> Option<(&'static str, String)> {
+        let (path, world) = (key.strip_prefix(&self.plane.prefix)?, &self.name);
+        let (directory, name) = path.rsplit_once('/')?;
+        let (resource, ..) = RESOURCES.iter().find(|(resource, ..)| match *resource {
+            "namespaces" => path == format!("/namespaces/{world}"),
+            DEFINITIONS => path == format!("/apiextensions.k8s.io/{DEFINITIONS}/{}", self.definition()),
+            VOLUMES => path.starts_with(&format!("/{VOLUMES}/{world}-")),
+            "services" => directory == format!("/services/specs/{world}"),
+            "endpoints" => directory == format!("/services/endpoints/{world}"),
+            "widgets" => directory == format!("/{world}.example/widgets/{world}"),
+            other => directory == format!("/{other}/{world}"),
+        })?;
+        Some((resource, name.to_owned()))
     }
 
     pub(super) fn list(&self, resource: &str) -> Vec<Value> {
@@ -80,7 +111,10 @@ impl World<'_> {
     fn create(&self, resource: &str, name: &str, mut object: Value) -> Value {
         let (path, types) = self.locate(resource);
         json_patch::merge(&mut object, &types);
-        json_patch::merge(&mut object, &json!({"metadata": {"name": name, "labels": {"world": self.name}}}));
+        json_patch::merge(
+            &mut object,
+            &json!({"metadata": {"name": self.rename(resource, name), "labels": {"world": self.name}}}),
+        );
         eventually(SOON, "it is created", || {
             let answer = self.plane.api.post(&path, &object);
             assert!(answer.code != 422 && answer.code != 400, "{}", answer.body);
@@ -205,6 +239,15 @@ impl World<'_> {
             "web",
             &json!({"spec": {"template": {"spec": {"containers": [{"name": "it", "image": image}]}}}}),
         );
+    }
+
+    /// Deletes objects on purpose, in a way that needs no controller.
+    pub(super) fn tidy_up(&self) {
+        for (resource, name) in
+            [("configmaps", "a"), ("deployments", "web"), ("widgets", "main"), ("secrets", "token")]
+        {
+            self.delete(resource, name, "Background");
+        }
     }
 
     /// Makes a mistake, and returns what it was.
