@@ -21,7 +21,7 @@ try {
     await page.locator('.requests .ranges').waitFor();
     await tabTo(page, page.getByRole('button', { name: 'Most deletions' }));
     await page.keyboard.press('Enter');
-    await page.getByRole('heading', { name: '1 range deletion' }).waitFor();
+    await page.getByRole('heading', { name: 'of a prefix or range' }).waitFor();
     await look(page, 'mistake');
     await tabTo(page, page.locator('.command', { hasText: 'backup undo' }).getByRole('button'));
     await page.keyboard.press('Enter');

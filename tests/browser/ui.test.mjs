@@ -93,6 +93,7 @@ test('an audit log and a store, without a cluster', async (t) => {
   await tabTo(page, page.getByRole('slider'));
   await page.keyboard.press('Home');
   assert.match(await page.locator('.command pre').first().textContent(), /^etcd-warden backup diff \S+ --from before:\d+ --cluster \w+$/);
+  await page.getByText('Nothing was uploaded for').waitFor();
   await look(page, 'store');
   await page.getByRole('link', { name: 'Rejected manifests' }).click();
   await page.getByText('300 requests, the newest 200 here').waitFor();
@@ -102,5 +103,31 @@ test('an audit log and a store, without a cluster', async (t) => {
   await look(page, 'rejected');
   program.kill();
   await page.getByRole('alert').getByText('etcd-warden ui doesn\'t answer').waitFor();
+  await close();
+});
+
+test('the chart has a scale, counts a deleted prefix, and shows only real gaps', async (t) => {
+  const { page, close } = await start(t, browser, folder, '--store', folder);
+  const end = Date.parse('2026-12-20T10:00:20Z');
+  const store = {
+    store: 's3://backups/main', start: end - 20_000, end, now: end + 15_000, periods: [[end - 20_000, end]], snapshots: [end - 20_000], warnings: [],
+    steps: { from: end - 20_000, length: 1000, count: 21 },
+    columns: [{ step: 3, writes: 16, deletions: 0, ranges: 0 }, { step: 9, writes: 4, deletions: 0, ranges: 1 }],
+  };
+  const show = async (changes) => {
+    await page.route('**/api/store/**', (route) => route.fulfill({ json: { ...store, ...changes } }));
+    await page.reload();
+    await page.locator('.requests .ranges').waitFor();
+  };
+  await show({});
+  assert.deepEqual(await page.locator('.scale span').allTextContents(), ['16 writes', '0', '1 deletion']);
+  assert.deepEqual([await page.locator('option:checked').textContent(), await page.locator('rect.gap').count()], ['everything', 0]);
+  await page.getByRole('button', { name: 'Most deletions' }).click();
+  await page.getByRole('heading', { name: '4 writes, 1 deletion of a prefix or range' }).waitFor();
+  await look(page, 'chart');
+  await show({ start: end - 7_200_000, periods: [[end - 7_200_000, end - 5_000_000], [end - 4_000_000, end]] });
+  assert.equal(await page.locator('option:checked').textContent(), '1 hour');
+  assert.equal(await page.getByRole('img', { name: 'Recoverable time', exact: true }).locator('.gap').count(), 1);
+  await look(page, 'gap');
   await close();
 });

@@ -7,36 +7,62 @@ const plot = (name, label, attributes = {}) =>
   h('svg', { class: `plot ${name}`, viewBox: '0 0 1000 100', preserveAspectRatio: 'none', role: 'img', 'aria-label': label, ...attributes });
 const axis = (from, until) => [from, until].map((when) => h('time', {}, time(when)));
 
+// An idle cluster uploads every five minutes. A backup that is older than three of those has stopped.
+const STOPPED = 15 * 60_000;
+const deletionsOf = (column) => column.deletions + column.ranges;
+const peak = (columns, of) => Math.max(0, ...columns.map(of));
+
+function duration(milliseconds) {
+  const [word, unit] = [['day', 86_400_000], ['hour', 3_600_000], ['minute', 60_000]].find(([, size]) => milliseconds >= 2 * size) ?? ['second', 1000];
+  return count(Math.max(Math.round(milliseconds / unit), 0), word);
+}
+
+// The time after a running backup's last upload isn't lost, so it is no gap.
+const horizon = ({ end, now }) => (now - end > STOPPED ? now : end);
+
 // Draws periods and snapshots between two times. What no period covers is a gap.
-function periods({ periods: all, snapshots }, from, until) {
+function periods(data, from, until) {
   const x = (when) => (1000 * (when - from)) / Math.max(until - from, 1);
+  const span = (name, start, end) => rect(name, x(start), 25, Math.max(x(end) - x(start), 1), 50);
+  const sorted = data.periods.toSorted(([one], [other]) => one - other);
+  let covered = data.start;
+  const gaps = [...sorted, [horizon(data), 0]].map(([start, end]) => {
+    const gap = start > covered && span('gap', covered, start);
+    covered = Math.max(covered, end);
+    return gap;
+  });
   return [
-    rect('gap', 0, 25, 1000, 50),
-    all.map(([start, end]) => rect('period', x(start), 25, Math.max(x(end) - x(start), 1), 50)),
-    snapshots.map((taken) => rect('snapshot', Math.min(x(taken), taken <= until ? 997 : Infinity), 0, 3, 100)),
+    gaps,
+    sorted.map(([start, end]) => span('period', start, end)),
+    data.snapshots.map((taken) => rect('snapshot', Math.min(x(taken), taken <= until ? 997 : Infinity), 0, 3, 100)),
   ];
 }
 
 // Writes go up and deletions go down, each on its own scale: a few deletions would vanish among many writes.
 function requests({ columns, steps }) {
   const width = 1000 / steps.count;
-  const height = (column, name, most) => column[name] && Math.max((most * column[name]) / Math.max(...columns.map((it) => it[name])), 2);
-  return columns.map((column) => {
-    const [x, writes, deletions] = [column.step * width, height(column, 'writes', 48), height(column, 'deletions', 48)];
-    return [
-      rect('writes', x, 50 - writes, 0.85 * width, writes),
-      column.ranges > 0 && rect('ranges', x, 51, 0.85 * width, 48),
-      rect('deletions', x, 51, (column.ranges ? 0.45 : 0.85) * width, deletions),
-    ];
-  });
+  const heights = (of) => {
+    const most = peak(columns, of);
+    return (column) => of(column) && Math.max((50 * of(column)) / most, 2);
+  };
+  const [up, down] = [heights((column) => column.writes), heights(deletionsOf)];
+  return columns.map((column) => [
+    column.ranges > 0 && rect('ranges', column.step * width, 0, 0.85 * width, 100),
+    rect('writes', column.step * width, 50 - up(column), 0.85 * width, up(column)),
+    rect('deletions', column.step * width, 50, 0.85 * width, down(column)),
+  ]);
+}
+
+function describe({ writes, deletions, ranges }) {
+  const which = deletions ? `, ${ranges.toLocaleString('en')} of them` : '';
+  return `${count(writes, 'write')}, ${count(deletions + ranges, 'deletion')}${ranges ? `${which} of a prefix or range` : ''}`;
 }
 
 function moment(data, step) {
   const { from, length } = data.steps;
   const start = from + step * length;
   const column = data.columns.find((it) => it.step === step);
-  const found = column && `${count(column.writes, 'write')}, ${count(column.deletions, 'deletion')}, ${count(column.ranges, 'range deletion')}`;
-  const text = `${time(start)} UTC, ${length / 1000} s: ${found ?? 'no requests'}`;
+  const text = `${time(start)} UTC, ${length / 1000} s: ${column ? describe(column) : 'no requests'}`;
   const isRecoverable = data.periods.some(([first, last]) => first < start + length && start <= last);
   // Until the next request, the state stays the same.
   const commands = isRecoverable && data.columns.find((it) => it.step >= step)?.commands;
@@ -51,25 +77,27 @@ function moment(data, step) {
 export function backups(poll, path) {
   // The chosen time, and the end of the chart in seconds. With 0, the chart follows the backup.
   let [data, chosen, until] = [null, null, 0];
+  // The length of the chart in seconds, or 0 for all of the backup.
+  let seconds = 3600;
   const [summary, wholeAxis, chartAxis, result] = [h('div', {}), h('div', { class: 'axis' }), h('div', { class: 'axis' }), h('div', {})];
-  const [scale, status] = [h('output', {}), h('h3', {})];
+  const [scale, progress, status] = [h('div', { class: 'scale' }), h('output', {}), h('h3', {})];
   const choose = (step) => { chosen = data.steps.from + step * data.steps.length; draw(); };
   const share = ({ clientX, currentTarget }) => {
     const { left, width } = currentTarget.getBoundingClientRect();
     return Math.min((clientX - left) / width, 0.9999);
   };
   const center = (when) => {
-    until = when !== null && length.value !== '0' ? Math.round(when / 1000 + length.value / 2) : 0;
+    until = when !== null && seconds ? Math.round(when / 1000 + seconds / 2) : 0;
     if (until * 1000 >= data.end) until = 0;
     ask();
   };
-  const whole = plot('periods', 'Recoverable time', { onclick: (event) => center(data.start + share(event) * (data.now - data.start)) });
+  const whole = plot('periods', 'Recoverable time', { onclick: (event) => center(data.start + share(event) * (horizon(data) - data.start)) });
   const chart = plot('requests', 'Writes and deletions over time', { onclick: (event) => choose(Math.floor(share(event) * data.steps.count)) });
   const below = plot('periods', 'Recoverable time of the chart');
   const slider = h('input', { type: 'range', min: 0, value: 0, 'aria-label': 'Moment', oninput: () => choose(slider.valueAsNumber) });
-  const length = h('select', { onchange: () => center(chosen) },
+  const length = h('select', { onchange: () => { seconds = Number(length.value); center(chosen); } },
     Object.entries(LENGTHS).sort(([one], [other]) => (+one || Infinity) - (+other || Infinity))
-      .map(([value, text]) => h('option', { value, ...(value === '3600' && { selected: '' }) }, text)));
+      .map(([value, text]) => h('option', { value }, text)));
   const button = (text, onclick) => h('button', { type: 'button', onclick }, text);
   const shift = (lengths) => () => center(data.steps.from + (lengths + 0.5) * data.steps.count * data.steps.length);
   const largest = button('Most deletions', () => {
@@ -79,27 +107,42 @@ export function backups(poll, path) {
     choose(deletes(step - 1) ? step - 1 : step);
   });
   const legend = (items) => h('div', { class: 'legend' }, Object.entries(items).map(([name, text]) => h('span', { class: name }, text)));
+  const [earlier, later] = [button('Earlier', shift(-1)), button('Later', shift(1))];
+  const row = (label, ...drawn) => [h('div', { class: 'label' }, label), h('div', {}, drawn)];
+  const overview = h('div', { class: 'chart' }, row('Overview', whole, wholeAxis));
   const content = h('div', { hidden: '' },
-    whole, wholeAxis, legend({ period: 'recoverable', gap: 'gap', snapshot: 'snapshot' }),
-    h('form', {}, h('label', {}, 'Show', length), button('Earlier', shift(-1)), button('Later', shift(1)), largest, scale),
-    chart, below, slider, chartAxis, legend({ writes: 'writes', deletions: 'deletions', ranges: 'deletions of a range' }), status, result);
+    overview,
+    h('form', {}, h('label', {}, 'Show', length), earlier, later, largest, progress),
+    h('div', { class: 'chart' }, scale, chart, row('Recoverable', below), row('Moment', slider, chartAxis)),
+    legend({ writes: 'writes', deletions: 'deletions', ranges: 'a prefix or range is deleted, with any number of keys', period: 'recoverable', gap: 'gap', snapshot: 'snapshot' }),
+    status, result);
 
   function draw() {
     content.hidden = Boolean(data.none);
     if (data.none) return fill(summary, h('p', {}, data.none));
     const { from, length: step, count: steps } = data.steps;
     const [end, at] = [from + step * steps, chosen === null ? -1 : Math.floor((chosen - from) / step)];
-    fill(summary, h('p', {}, `${data.store} reaches ${time(data.end)} UTC. `, data.verified ? `Last verified ${time(data.verified)}.` : 'It was never verified.'),
-      data.warnings.map((warning) => h('p', { class: 'insight' }, warning)));
-    fill(whole, periods(data, data.start, data.now), rect('chosen', (1000 * (from - data.start)) / (data.now - data.start), 0, (1000 * (end - from)) / (data.now - data.start), 100));
-    fill(wholeAxis, axis(data.start, data.now));
+    const [last, age] = [horizon(data), duration(data.now - data.end)];
+    fill(summary, h('p', {}, `${data.store} reaches ${time(data.end)} UTC, ${age} ago. `, data.verified ? `Last verified ${time(data.verified)}.` : 'It was never verified.'),
+      [last > data.end && `Nothing was uploaded for ${age}. If the cluster runs, its later writes can't be recovered.`, ...data.warnings]
+        .map((warning) => warning && h('p', { class: 'insight' }, warning)));
+    const isAll = (value) => !value || value * 1000 >= data.end - data.start;
+    for (const option of length.options) option.disabled = option.value !== '0' && isAll(Number(option.value));
+    length.value = isAll(seconds) ? 0 : seconds;
+    [earlier.disabled, later.disabled] = [from <= data.start, end > data.end];
+    overview.hidden = earlier.disabled && later.disabled && last === data.end;
+    const x = (when) => (1000 * (when - data.start)) / Math.max(last - data.start, 1);
+    fill(whole, periods(data, data.start, last), rect('chosen', x(from), 0, x(end) - x(from), 100));
+    fill(wholeAxis, axis(data.start, last));
     fill(chart, rect('chosen', (1000 * at) / steps, 0, 1000 / steps, 100), requests(data));
-    fill(below, periods(data, from, end));
+    // All requests of the last bar are in the backup.
+    const rounded = data.periods.map(([first, final]) => [first, final === data.end ? Math.max(final, end) : final]);
+    fill(below, periods({ ...data, periods: rounded }, from, end));
     fill(chartAxis, axis(from, end));
-    const peak = (name) => Math.max(0, ...data.columns.map((column) => column[name]));
-    fill(scale, data.uncounted ? `Still reading ${count(data.uncounted, 'part')} of the WAL`
-      : `At most ${count(peak('writes'), 'write')} and ${count(peak('deletions'), 'deletion')} in ${step / 1000} s`);
-    largest.disabled = peak('deletions') + peak('ranges') === 0;
+    const [writes, deletions] = [peak(data.columns, (column) => column.writes), peak(data.columns, deletionsOf)];
+    fill(scale, [count(writes, 'write'), '0', count(deletions, 'deletion')].map((text) => h('span', {}, text)));
+    fill(progress, data.uncounted ? `Still reading ${count(data.uncounted, 'part')} of the WAL` : `Each bar is ${count(step / 1000, 'second')}`);
+    largest.disabled = deletions === 0;
     const isChosen = at >= 0 && at < steps;
     const [text, commands] = isChosen ? moment(data, at) : ['Choose a moment, in the chart or with the slider', []];
     Object.assign(slider, { max: steps - 1, value: isChosen ? at : steps - 1, ariaValueText: text });
@@ -107,6 +150,6 @@ export function backups(poll, path) {
     return fill(result, commands);
   }
   const section = h('section', {}, summary, content);
-  const ask = poll(section, () => `${path}/${until}/${length.value}`, (answer) => { data = answer; draw(); return answer.uncounted ? 100 : undefined; }, 10_000);
+  const ask = poll(section, () => `${path}/${until}/${seconds}`, (answer) => { data = answer; draw(); return answer.uncounted ? 100 : undefined; }, 10_000);
   return section;
 }
