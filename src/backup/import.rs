@@ -15,7 +15,7 @@ use super::object::Full;
 use super::snapshot::{BLOCK, Metadata, SnapshotError, Taken, VERSION, copy, now_in_seconds};
 use super::store::{Store, StoreError};
 use crate::data_dir::database::{self, Position};
-use crate::data_dir::snapshot::{FileError, SnapshotFile};
+use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::member::{ClusterId, MemberId};
 
 /// Why a snapshot isn't imported.
@@ -40,8 +40,7 @@ pub(crate) async fn import(
     progress: &dyn Fn(u64, u64),
 ) -> Result<ClusterId, ImportError> {
     let checksum = file.checksum()?;
-    database::visit_changes(&file.database, 0, |_| Ok(()))
-        .map_err(|error| FileError::from(error.of_original(&file.original)))?;
+    file.visit(0, |_| Ok(())).map_err(FileError::from)?;
     let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
     let catalog = Catalog::read(store).await?;
     if catalog.find(id).is_some_and(|history| !history.timeline.fulls.is_empty()) {

@@ -60,7 +60,7 @@ pub mod replay;
 mod replica;
 pub mod report;
 pub mod request;
-mod restore;
+pub(crate) mod restore;
 pub mod retention;
 pub(crate) mod salvage;
 pub(crate) mod scratch;

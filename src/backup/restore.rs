@@ -17,7 +17,7 @@ const EPOCH: i64 = 1_767_225_600_000_000;
 ///
 /// A client that has seen a higher revision would miss changes. The store may know nothing of an earlier recovery, so the
 /// revision follows the clock: no cluster writes a million times a second.
-fn next_revision(highest: i64, now: Timestamp) -> i64 {
+pub(crate) fn next_revision(highest: i64, now: Timestamp) -> i64 {
     let clock = (now.as_microsecond() - EPOCH).max(BUMP.cast_signed());
     if highest < clock && clock > BUMP.cast_signed() { clock } else { highest.saturating_add(clock) }
 }

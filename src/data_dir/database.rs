@@ -11,20 +11,10 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
-/// Marks a page that points to the root.
-const MAGIC: u32 = 0xed0c_daed;
-/// Length of a page's header, and of an entry in its table.
-const HEADER: usize = 16;
-/// Length of the part of a root page that its checksum covers.
-const META: usize = 56;
-/// Flag of a page whose entries point to other pages.
-const BRANCH: u16 = 1;
-/// Flag of a page whose entries have values.
-const LEAF: u16 = 2;
-/// Maximum depth of a tree. One of this depth would hold more than any disk.
-const DEPTH: usize = 32;
-/// Maximum length of a page, in bytes. etcd accepts values of 1.5 MiB, unless it is configured otherwise.
-const PAGE_MAX: u64 = 1 << 30;
+use super::page::{self, BRANCH, Buffer, DEPTH, Entry, LEAF, PAGE_MAX, Root, Tree, bytes};
+
+/// How much is read before the length of a page is known, in bytes.
+const EXPECTED_MAX: u64 = 16 * 1024;
 
 /// How far a database goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +38,10 @@ impl DatabaseError {
     pub(crate) fn of_original(self, path: &Path) -> Self {
         Self { path: path.to_owned(), ..self }
     }
+
+    pub(super) fn unreadable(path: &Path, cause: io::Error) -> Self {
+        Self { path: path.to_owned(), fault: cause.into() }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +50,8 @@ enum Fault {
     Unreadable(#[from] io::Error),
     #[error("{0}")]
     Damaged(&'static str),
+    #[error("page {0} {1}")]
+    Page(u64, &'static str),
 }
 
 /// Returns how far the database in a file goes.
@@ -98,11 +94,6 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
-/// Returns the length that the file of a database has at least, in bytes.
-pub(super) fn least_length(path: &Path) -> Result<u64, DatabaseError> {
-    read(path, |database| Ok(database.root.pages.saturating_mul(database.root.page_size)))
-}
-
 /// A write or a deletion of a key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change<'a> {
@@ -110,6 +101,23 @@ pub(crate) struct Change<'a> {
     pub(crate) is_deletion: bool,
     /// An encoded `mvccpb.KeyValue`.
     pub(crate) pair: &'a [u8],
+    /// Where the value is, unless it has been checked.
+    pub(super) place: Option<Place<'a>>,
+}
+
+impl Change<'_> {
+    /// Whether its value looks damaged. It may have been written so.
+    pub(super) fn seems_overwritten(self) -> bool {
+        self.place.is_some_and(|Place { entry, page, page_size }| entry.seems_overwritten(page, page_size))
+    }
+}
+
+/// An entry, and its page.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Place<'a> {
+    entry: &'a Entry<'a>,
+    page: &'a [u8],
+    page_size: usize,
 }
 
 /// The revisions that can be read from a database.
@@ -129,7 +137,7 @@ pub(crate) fn visit_changes(
     /// Length of a revision as a key. A deletion has one more byte.
     const REVISION: usize = 17;
     let mut previous = [u8::MAX; REVISION];
-    let mut visit_entry = |entry: &Entry<'_>| {
+    let mut visit_entry = |place @ Place { entry, .. }: Place<'_>| {
         let is_in_order = |key: &[u8; REVISION]| *key < previous;
         previous = bytes(entry.key, 0)
             .filter(is_in_order)
@@ -138,7 +146,8 @@ pub(crate) fn visit_changes(
         let revision = revision.ok_or(Fault::Damaged("a revision is impossible"))?;
         // `etcdutl snapshot restore --bump-revision` adds an entry without a key.
         if revision > after && !entry.value.is_empty() {
-            visit(Change { revision, is_deletion: entry.key.len() > REVISION, pair: entry.value })?;
+            let is_deletion = entry.key.len() > REVISION;
+            visit(Change { revision, is_deletion, pair: entry.value, place: Some(place) })?;
         }
         Ok(revision > after)
     };
@@ -165,23 +174,11 @@ pub fn is_closed(data: &Path) -> bool {
     file.map_or(true, |file| flock(&file, FlockOperation::NonBlockingLockShared).is_ok())
 }
 
-/// Whether these are the first bytes of a database.
-pub(super) fn has_magic(start: &[u8]) -> bool {
-    u32_at(start, HEADER) == Some(MAGIC)
-}
-
 struct Database {
     file: File,
     /// Length of the file, in bytes.
     length: u64,
     root: Root,
-}
-
-/// Where a tree begins.
-enum Tree {
-    Page(u64),
-    /// A small bucket's only page is within its parent.
-    Inline(Vec<u8>),
 }
 
 /// A tree of a database.
@@ -192,16 +189,8 @@ struct Bucket<'a> {
 
 impl Database {
     fn open(file: File) -> Result<Self, Fault> {
-        let mut first = [0; HEADER + META + 8];
-        file.read_exact_at(&mut first, 0).map_err(|_| Fault::Damaged("it is too short"))?;
-        // Of the two pages, one may be half written. The page size is in both.
-        let sizes = [u32_at(&first, HEADER + 8).unwrap_or_default(), 4096, 16384, 65536];
-        let newest = sizes.iter().find_map(|size| {
-            let mut second = [0; HEADER + META + 8];
-            file.read_exact_at(&mut second, u64::from(*size)).ok()?;
-            [first, second].iter().filter_map(|page| root(page)).max_by_key(|root| root.transaction)
-        });
-        let root = newest.ok_or(Fault::Damaged("it has no root"))?;
+        // Of the two meta pages, one may be half written.
+        let root = *Root::read(&file).first().ok_or(Fault::Damaged("both meta pages are damaged"))?;
         Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
@@ -215,22 +204,30 @@ impl Database {
     }
 
     fn page(&self, number: u64) -> Result<Vec<u8>, Fault> {
-        let at = number.checked_mul(self.root.page_size).filter(|at| *at < self.length);
-        let at = at.ok_or(Fault::Damaged("a page is beyond its end"))?;
-        let mut page = vec![0; usize::try_from(self.root.page_size).unwrap_or_default()];
-        self.file.read_exact_at(&mut page, at)?;
-        if u64_at(&page, 0) != Some(number) || !matches!(u16_at(&page, 8), Some(BRANCH | LEAF)) {
-            return Err(Fault::Damaged("a page is overwritten"));
+        let mut page = Buffer::default();
+        self.read_page(number, &mut page).map(|()| page.to_vec())
+    }
+
+    /// Reads a page into a buffer that may have been used before.
+    fn read_page(&self, number: u64, page: &mut Buffer) -> Result<(), Fault> {
+        let size = self.root.page_size;
+        let at = number.checked_mul(size as u64).filter(|at| *at < self.length);
+        let at = at.ok_or(Fault::Page(number, "is beyond its end"))?;
+        // Neighbours mostly have the same length, so one read is enough.
+        let expected = (page.len() as u64).min(self.length - at).min(EXPECTED_MAX);
+        let read = usize::try_from(expected).unwrap_or_default().max(size);
+        page.resize(read);
+        self.file.read_exact_at(page, at)?;
+        if page::number(page) != Some(number) || !matches!(page::flags(page), BRANCH | LEAF) {
+            return Err(Fault::Page(number, "is overwritten"));
         }
-        // A page that is too small for its content continues in the next ones.
-        let length = (u64::from(u32_at(&page, 12).unwrap_or_default()) + 1) * self.root.page_size;
+        let length = page::length(page, size);
         if length > PAGE_MAX.min(self.length - at) {
-            return Err(Fault::Damaged("a page has an impossible length"));
+            return Err(Fault::Page(number, "has an impossible length"));
         }
-        let first = page.len();
-        page.resize(usize::try_from(length).unwrap_or_default(), 0);
-        self.file.read_exact_at(page.get_mut(first..).unwrap_or_default(), at + self.root.page_size)?;
-        Ok(page)
+        page.resize(usize::try_from(length).unwrap_or_default());
+        self.file.read_exact_at(page.get_mut(read..).unwrap_or_default(), at + read as u64)?;
+        Ok(())
     }
 
     /// Visits the entries in the leaves below a page, the last first, as long as `visit` returns `true`.
@@ -238,7 +235,7 @@ impl Database {
         &self,
         page: &[u8],
         depth: usize,
-        visit: &mut impl FnMut(&Entry<'_>) -> Result<bool, Fault>,
+        visit: &mut impl FnMut(Place<'_>) -> Result<bool, Fault>,
     ) -> Result<bool, Fault> {
         let below = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
@@ -246,10 +243,14 @@ impl Database {
         if entries.is_empty() && depth < DEPTH {
             return Err(Fault::Damaged("a page is empty"));
         }
+        let mut buffer = Buffer::default();
         for entry in entries.iter().rev() {
             let goes_on = match entry.child {
-                Some(child) => self.visit(&self.page(child)?, below, visit)?,
-                None => visit(entry)?,
+                Some(child) => {
+                    self.read_page(child, &mut buffer)?;
+                    self.visit(&buffer, below, visit)?
+                }
+                None => visit(Place { entry, page, page_size: self.root.page_size })?,
             };
             if !goes_on {
                 return Ok(false);
@@ -261,11 +262,7 @@ impl Database {
     fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
         let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
         let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
-        let tree = match u64_at(&value, 0) {
-            Some(0) => Tree::Inline(value.get(HEADER..).unwrap_or_default().to_vec()),
-            Some(page) => Tree::Page(page),
-            None => return Err(Fault::Damaged("a bucket is cut off")),
-        };
+        let tree = Tree::of(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
         Ok(Bucket { database: self, tree })
     }
 }
@@ -298,7 +295,7 @@ impl Bucket<'_> {
     fn leaf(&self, choose: impl Fn(&[Entry<'_>]) -> usize) -> Result<Vec<u8>, Fault> {
         let mut page = self.first_page()?;
         for _ in 0..DEPTH {
-            if u16_at(&page, 8).unwrap_or_default() & BRANCH == 0 {
+            if page::flags(&page) != BRANCH {
                 return Ok(page);
             }
             let children = entries(&page)?;
@@ -309,76 +306,14 @@ impl Bucket<'_> {
     }
 }
 
-struct Root {
-    /// Number of pages, with the free ones.
-    pages: u64,
-    page_size: u64,
-    page: u64,
-    transaction: u64,
-}
-
-/// Returns what one of the first two pages points to, or `None` if it is damaged.
-fn root(page: &[u8]) -> Option<Root> {
-    let meta = page.get(HEADER..)?;
-    let is_whole = u64_at(meta, META)? == fnv(meta.get(..META)?) && u32_at(meta, 0)? == MAGIC;
-    let page_size = u64::from(u32_at(meta, 8).filter(|size| (512..=1 << 24).contains(size))?);
-    is_whole.then_some(Root {
-        pages: u64_at(meta, 40)?,
-        page_size,
-        page: u64_at(meta, 16)?,
-        transaction: u64_at(meta, 48)?,
-    })
-}
-
-/// Returns the FNV-1a hash, which bbolt uses as a checksum.
-fn fnv(bytes: &[u8]) -> u64 {
-    let fold = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, fold)
-}
-
-/// An entry of a page. In a branch it has a child, and in a leaf a value.
-struct Entry<'a> {
-    key: &'a [u8],
-    value: &'a [u8],
-    child: Option<u64>,
-}
-
 fn entries(page: &[u8]) -> Result<Vec<Entry<'_>>, Fault> {
-    let is_branch = u16_at(page, 8).unwrap_or_default() & BRANCH != 0;
-    let count = usize::from(u16_at(page, 10).unwrap_or_default());
-    let entry = |number: usize| {
-        let at = HEADER + number * HEADER;
-        let word = |place| usize::try_from(u32_at(page, at + place)?).ok();
-        let slice = |from: usize, length: usize| page.get(from..from.checked_add(length)?);
-        if is_branch {
-            let key = slice(at + word(0)?, word(4)?)?;
-            return Some(Entry { key, value: &[], child: u64_at(page, at + 8) });
-        }
-        let (from, length) = (at + word(4)?, word(8)?);
-        Some(Entry { key: slice(from, length)?, value: slice(from + length, word(12)?)?, child: None })
-    };
-    (0..count).map(entry).collect::<Option<_>>().ok_or(Fault::Damaged("a page is cut off"))
-}
-
-fn bytes<const N: usize>(from: &[u8], at: usize) -> Option<[u8; N]> {
-    from.get(at..at.checked_add(N)?)?.try_into().ok()
-}
-
-fn u16_at(from: &[u8], at: usize) -> Option<u16> {
-    bytes(from, at).map(u16::from_le_bytes)
-}
-
-fn u32_at(from: &[u8], at: usize) -> Option<u32> {
-    bytes(from, at).map(u32::from_le_bytes)
-}
-
-fn u64_at(from: &[u8], at: usize) -> Option<u64> {
-    bytes(from, at).map(u64::from_le_bytes)
+    page::entries(page).ok_or_else(|| Fault::Page(page::number(page).unwrap_or_default(), "is cut off"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::data_dir::page::HEADER;
 
     const SIZE: usize = 4096;
 
@@ -408,14 +343,7 @@ mod tests {
     }
 
     fn meta(number: u64, root: u64, transaction: u64) -> Vec<u8> {
-        let mut meta = [MAGIC.to_le_bytes(), 2_u32.to_le_bytes()].concat();
-        meta.extend(u32::try_from(SIZE).unwrap().to_le_bytes());
-        meta.extend([0; 4]);
-        for word in [root, 0, 0, 9, transaction] {
-            meta.extend(word.to_le_bytes());
-        }
-        meta.extend(fnv(&meta).to_le_bytes());
-        [page(number, 4, &[]), meta].concat()
+        Root { pages: 9, page_size: SIZE, page: root, transaction }.encode(number)
     }
 
     fn bucket(root: u64, inline: &[u8]) -> Vec<u8> {

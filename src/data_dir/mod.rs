@@ -5,12 +5,20 @@
 //! | `wal` | which member a log belongs to, how far it goes, and its records |
 //! | `follower` | reads the entries of a log while etcd writes them |
 //! | `append` | appends entries to the log of a stopped member |
+//! | `page` | the format of a database's pages |
 //! | `database` | how far a database or a snapshot goes, and its keys |
-//! | `snapshot` | finds the database in a file or a directory that a person has |
+//! | `salvage` | reads what is left of a damaged database, and writes it to a new one |
+//! | `format` | tells what a file is, and unpacks it |
+//! | `search` | finds the databases in a directory |
+//! | `snapshot` | opens the file that a person has |
 
 pub mod append;
 pub mod database;
 pub mod follower;
+mod format;
+mod page;
+pub(crate) mod salvage;
+pub(crate) mod search;
 pub(crate) mod snapshot;
 pub mod wal;
 

@@ -1,58 +1,68 @@
-//! Finds the database in what a person has: a snapshot, compressed or not, a copied `db`, or a data directory. None is changed.
+//! Opens the database that a person has: a snapshot, compressed or not, or a copied `db`. None is changed.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
-use flate2::bufread::{MultiGzDecoder, ZlibDecoder};
 use rustix::fs::{FlockOperation, flock};
-use zip::ZipArchive;
 
-use super::database::{self, DatabaseError, Position};
+use super::database::{self, Change, DatabaseError, Position, Revisions};
+use super::format::{BUFFER, Format, Other, read_start, recognize, unpack};
+use super::page::Root;
+use super::salvage::{Loss, Salvage};
+use super::search::data_directory_of;
+use crate::text::in_shell;
 
-/// Where a directory may have its database. The last two are the volumes of an Etcd and of k3s.
-const PLACES: [&str; 5] =
-    ["member/snap/db", "snap/db", "db", "new.etcd/member/snap/db", "etcd/member/snap/db"];
 /// The length of a database is a multiple of this many bytes, by which etcd recognizes a checksum, too.
 const SECTOR: u64 = 512;
 const CHECKSUM: u64 = SHA256_OUTPUT_LEN as u64;
-const BUFFER: usize = 1 << 20;
-
-/// Other files that are taken for snapshots: the offset of their mark, the mark, and what to do.
-const FOREIGN: &[(usize, &[u8], &str)] = &[
-    (257, b"ustar", "is a tar archive: unpack it, and give the snapshot or the data directory in it"),
-    (0, b"\x28\xb5\x2f\xfd", "is compressed with zstd: run unzstd first"),
-    (0, b"\xfd7zXZ", "is compressed with xz: run unxz first"),
-    (0, b"BZh", "is compressed with bzip2: run bunzip2 first"),
-    (0, b"SQLite format", "is a database of SQLite, which k3s uses without etcd: read it with sqlite3"),
-    (0, b"age-encryption.org", "is encrypted with age: run age --decrypt first"),
-    (
-        0,
-        b"\xff\xfe",
-        "is UTF-16 text, as > writes it in PowerShell: copy the snapshot again, without redirection",
-    ),
-];
 
 /// Why a file can't be read as a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileError {
     #[error("{} {why}", .path.display())]
     Unusable { path: PathBuf, why: String },
+    /// A part of it may be readable.
+    #[error("{} {why}", .path.display())]
+    Damaged { path: PathBuf, why: String },
     #[error(transparent)]
     Database(#[from] DatabaseError),
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Format {
-    Plain,
-    Gzip,
-    Zlib,
-    Zip,
+/// What has the changes of keys.
+pub(crate) trait Changes {
+    /// Visits the changes after a revision, the newest first. Returns `None` if etcd has written meanwhile, so that the visits must be
+    /// discarded.
+    fn visit(
+        &self,
+        after: i64,
+        visit: impl FnMut(Change<'_>) -> io::Result<()>,
+    ) -> Result<Option<Revisions>, DatabaseError>;
+
+    /// Checks the value of a visited change, which is going to be used.
+    fn inspect(&self, _: Change<'_>) {}
+
+    /// Returns what a visit leaves out.
+    fn loss(&self) -> Arc<Loss> {
+        Arc::default()
+    }
 }
 
-/// A database of full length.
+impl Changes for Path {
+    fn visit(
+        &self,
+        after: i64,
+        visit: impl FnMut(Change<'_>) -> io::Result<()>,
+    ) -> Result<Option<Revisions>, DatabaseError> {
+        database::visit_changes(self, after, visit)
+    }
+}
+
+/// A database that no etcd uses.
 #[derive(Debug)]
 pub(crate) struct SnapshotFile {
     /// The file that the person has named.
@@ -63,11 +73,13 @@ pub(crate) struct SnapshotFile {
     pub(crate) size: u64,
     pub(crate) position: Position,
     has_checksum: bool,
-}
-
-/// Returns the file at a path, or the database of the data directory there.
-pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
-    [path.to_owned()].into_iter().chain(PLACES.map(|place| path.join(place))).find(|path| path.is_file())
+    /// What is wrong with its length, although that may have cost no key.
+    pub(crate) cut: Option<String>,
+    /// Whether a meta page is damaged. etcd then uses the other one, which may be older.
+    pub(crate) lacks_meta_page: bool,
+    pub(crate) salvage: Option<Salvage>,
+    /// The revisions of the inspected values that seem overwritten.
+    suspects: Mutex<BTreeSet<i64>>,
 }
 
 /// Whether a file begins as a snapshot does.
@@ -76,46 +88,77 @@ pub(crate) fn is_recognized(path: &Path) -> bool {
 }
 
 impl SnapshotFile {
-    /// Opens a file. A compressed one is unpacked in `scratch`, a private directory.
+    /// Opens a file that etcd would open. A compressed one is unpacked in `scratch`, a private directory.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, FileError> {
-        let unusable = |why: String| FileError::Unusable { path: path.to_owned(), why };
-        let unreadable = |error: io::Error| unusable(format!("can't be read: {error}"));
-        let mut database = path.to_owned();
-        let mut file = File::open(path).map_err(unreadable)?;
-        if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK) {
-            return Err(unusable("is in use by etcd: take a snapshot with etcdctl snapshot save".to_owned()));
+        let (mut file, _) = Self::prepare(path, scratch, false)?;
+        // The last pages may be free ones.
+        if let Some(cut) = &file.cut
+            && !Salvage::read(&file.database).is_ok_and(|salvage| salvage.loss.is_empty())
+        {
+            return Err(file.damaged(cut));
         }
-        let format =
-            recognize(&read_start(&file).map_err(unreadable)?).map_err(|why| unusable(why.to_owned()))?;
+        file.position = database::position(&file.database).map_err(|error| error.of_original(path))?;
+        Ok(file)
+    }
+
+    /// Opens what is left of a file. Its [`Changes::loss`] says what isn't.
+    pub(crate) fn salvage(path: &Path, scratch: &Path) -> Result<Self, FileError> {
+        let (mut file, is_garbled) = Self::prepare(path, scratch, true)?;
+        let mut salvage = Salvage::read(&file.database).map_err(|cause| unreadable(path, &cause))?;
+        // Damage that was found explains a wrong checksum.
+        if is_garbled || (salvage.loss.is_empty() && file.verify().is_err()) {
+            Arc::make_mut(&mut salvage.loss).is_unlocated = true;
+        }
+        (file.position, file.salvage) = (salvage.position(), Some(salvage));
+        Ok(file)
+    }
+
+    /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not just cut off.
+    fn prepare(path: &Path, scratch: &Path, takes_damage: bool) -> Result<(Self, bool), FileError> {
+        let unusable = |why: &str| FileError::Unusable { path: path.to_owned(), why: why.to_owned() };
+        let identify = |file: &File| match recognize(&read_start(file).map_err(|it| unreadable(path, &it))?) {
+            Err(Other::Zeros | Other::Unknown) if takes_damage => Ok(Format::Plain),
+            found => found.map_err(|other| describe_other(path, other)),
+        };
+        let (mut database, mut broken) = (path.to_owned(), None);
+        let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
+        if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK) {
+            return Err(unusable("is in use by etcd: take a snapshot with etcdctl snapshot save"));
+        }
+        let format = identify(&file)?;
         if format != Format::Plain {
             database = scratch.join(format!("unpacked-{:016x}.db", fastrand::u64(..)));
-            file = unpack(file, format, &database).map_err(|error| unusable(explain(&error, scratch)))?;
-            let inner = recognize(&read_start(&file).map_err(unreadable)?);
-            if inner != Ok(Format::Plain) {
-                return Err(unusable(
-                    inner.err().unwrap_or("is compressed twice: unpack it once").to_owned(),
-                ));
+            let mut plain =
+                File::create_new(&database).map_err(|error| describe_unpacking(path, &error, scratch))?;
+            if let Err(error) = unpack(file, format, &plain) {
+                let has_some = plain.stream_position().is_ok_and(|length| length > 0);
+                match describe_unpacking(path, &error, scratch) {
+                    FileError::Damaged { why, .. } if takes_damage && has_some => {
+                        broken = Some((error.kind(), why))
+                    }
+                    failure => return Err(failure),
+                }
+            }
+            file = File::open(&database).map_err(|cause| unreadable(path, &cause))?;
+            if identify(&file)? != Format::Plain {
+                return Err(unusable("is compressed twice: unpack it once"));
             }
         }
-        let length = file.metadata().map_err(unreadable)?.len();
-        match database::least_length(&database) {
-            Ok(least) if length < least => {
-                return Err(unusable(format!("is cut off: it has {length} of {least} bytes. Copy it again")));
-            }
-            _ if ![0, CHECKSUM].contains(&(length % SECTOR)) => {
-                return Err(unusable(format!(
-                    "has {length} bytes, which no snapshot has: it is cut off, or was copied as text. Copy it again"
-                )));
-            }
-            _ => {}
-        }
-        Ok(Self {
-            position: database::position(&database).map_err(|error| error.of_original(path))?,
+        let (length, roots) = (file.metadata().map_err(|it| unreadable(path, &it))?.len(), Root::read(&file));
+        let is_garbled = broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
+        let cut = describe_length(length, &roots);
+        let file = Self {
             original: path.to_owned(),
             database,
             size: length - length % SECTOR,
-            has_checksum: length % SECTOR == CHECKSUM,
-        })
+            position: Position { index: 0, revision: 0 },
+            has_checksum: cut.is_none() && length % SECTOR == CHECKSUM,
+            cut: cut.or_else(|| broken.map(|(_, why)| why)),
+            lacks_meta_page: roots.len() == 1,
+            salvage: None,
+            suspects: Mutex::default(),
+        };
+        Ok((file, is_garbled))
     }
 
     /// Whether it is in a data directory whose WAL has further entries.
@@ -124,13 +167,21 @@ impl SnapshotFile {
         data.and_then(|data| super::wal::end(data).ok()?).is_some_and(|end| end.last > self.position.index)
     }
 
-    /// Compares the database with its checksum, if it has one.
-    pub(crate) fn verify(&self) -> Result<(), FileError> {
-        if self.has_checksum { self.checksum().map(drop) } else { Ok(()) }
+    /// Whether an inspected value of a revision seems overwritten.
+    pub(crate) fn is_suspect(&self, revision: i64) -> bool {
+        self.suspects.lock().unwrap_or_else(PoisonError::into_inner).contains(&revision)
     }
 
-    /// Returns the SHA-256 of the database. Fails if the file states another one.
+    /// Compares the database with its checksum, if it has one. A salvage has done that already.
+    pub(crate) fn verify(&self) -> Result<(), FileError> {
+        if self.has_checksum && self.salvage.is_none() { self.checksum().map(drop) } else { Ok(()) }
+    }
+
+    /// Returns the SHA-256 of the database. Fails if the file states another one, or isn't complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
+        if let Some(cut) = &self.cut {
+            return Err(self.damaged(cut));
+        }
         let compare = || {
             let file = File::open(&self.database)?;
             let computed = hash((&file).take(self.size))?;
@@ -140,12 +191,41 @@ impl SnapshotFile {
             }
             io::Result::Ok((!self.has_checksum || computed.as_ref() == stated).then_some(computed))
         };
-        let why = match compare() {
-            Ok(Some(checksum)) => return Ok(checksum),
-            Ok(None) => "is damaged: its SHA-256 is wrong. Use another copy, or another snapshot".to_owned(),
-            Err(error) => format!("can't be read: {error}"),
-        };
-        Err(FileError::Unusable { path: self.original.clone(), why })
+        match compare() {
+            Ok(Some(checksum)) => Ok(checksum),
+            Ok(None) => Err(self.damaged("is damaged: its SHA-256 is wrong")),
+            Err(error) => Err(self.damaged(&format!("can't be read: {error}"))),
+        }
+    }
+
+    fn damaged(&self, why: &str) -> FileError {
+        FileError::Damaged { path: self.original.clone(), why: why.to_owned() }
+    }
+}
+
+impl Changes for SnapshotFile {
+    fn visit(
+        &self,
+        after: i64,
+        visit: impl FnMut(Change<'_>) -> io::Result<()>,
+    ) -> Result<Option<Revisions>, DatabaseError> {
+        if let Some(salvage) = &self.salvage {
+            let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
+            return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
+        }
+        database::visit_changes(&self.database, after, visit)
+            .map_err(|error| error.of_original(&self.original))
+    }
+
+    fn inspect(&self, change: Change<'_>) {
+        // With a checksum, the value is what etcd itself has served.
+        if !self.has_checksum && change.seems_overwritten() {
+            self.suspects.lock().unwrap_or_else(PoisonError::into_inner).insert(change.revision);
+        }
+    }
+
+    fn loss(&self) -> Arc<Loss> {
+        self.salvage.as_ref().map(|salvage| Arc::clone(&salvage.loss)).unwrap_or_default()
     }
 }
 
@@ -161,63 +241,51 @@ pub(crate) fn hash(reader: impl Read) -> io::Result<Digest> {
     Ok(context.finish())
 }
 
-fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
-    let mut start = Vec::new();
-    reader.take(SECTOR).read_to_end(&mut start).map(|_| start)
+fn unreadable(path: &Path, cause: &io::Error) -> FileError {
+    FileError::Unusable { path: path.to_owned(), why: format!("can't be read: {cause}") }
 }
 
-fn recognize(start: &[u8]) -> Result<Format, &'static str> {
-    let is_marked = |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
-    match start {
-        [] => Err("is empty: the snapshot was never written"),
-        _ if database::has_magic(start) => Ok(Format::Plain),
-        [0x1f, 0x8b, ..] => Ok(Format::Gzip),
-        [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(Format::Zlib),
-        [b'P', b'K', ..] => Ok(Format::Zip),
-        _ if let Some((.., why)) = FOREIGN.iter().find(|(at, mark, _)| is_marked(*at, mark)) => Err(why),
-        _ if start.is_ascii() && !start.contains(&0) => {
-            Err("contains text, and no snapshot: look at it, since it may be the error of a download")
-        }
-        _ => Err(
-            "is no snapshot of etcd, or an encrypted one: give what etcdctl snapshot save writes, a data directory, or a store",
-        ),
+fn describe_length(length: u64, roots: &[Root]) -> Option<String> {
+    match roots.first().map(|root| root.pages.saturating_mul(root.page_size as u64)) {
+        Some(least) if length < least => Some(format!("is cut off: it has {length} of {least} bytes")),
+        _ if [0, CHECKSUM].contains(&(length % SECTOR)) => None,
+        _ => Some(format!("has {length} bytes, which no snapshot has: it is cut off, or was copied as text")),
     }
 }
 
-/// Returns the unpacked file, from its start.
-fn unpack(mut file: File, format: Format, target: &Path) -> io::Result<File> {
-    file.rewind()?;
-    let mut packed = BufReader::with_capacity(BUFFER, file);
-    let mut plain = File::create_new(target)?;
-    let mut copy = |from: &mut dyn Read| io::copy(&mut BufReader::with_capacity(BUFFER, from), &mut plain);
-    match format {
-        Format::Plain => copy(&mut packed),
-        Format::Gzip => copy(&mut MultiGzDecoder::new(packed)),
-        Format::Zlib => copy(&mut ZlibDecoder::new(packed)),
-        Format::Zip => {
-            let mut archive = ZipArchive::new(packed)?;
-            let mut found = Vec::new();
-            for index in 0..archive.len() {
-                found.extend(database::has_magic(&read_start(archive.by_index(index)?)?).then_some(index));
-            }
-            let [index] = found[..] else {
-                let why = format!("it has {} snapshots", found.len());
-                return Err(io::Error::new(io::ErrorKind::Unsupported, why));
-            };
-            copy(&mut archive.by_index(index)?)
+fn describe_other(path: &Path, other: Other) -> FileError {
+    let why = match other {
+        Other::Foreign(why) => why.to_owned(),
+        Other::OfMember(what) => match data_directory_of(path) {
+            Some(data) => format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy())),
+            None => format!("{what}: give the member's data directory, or its file member/snap/db"),
+        },
+        Other::Zeros => {
+            return FileError::Damaged { path: path.to_owned(), why: "begins with zeros".to_owned() };
         }
-    }?;
-    plain.rewind().map(|()| plain)
+        Other::Unknown => {
+            "is no snapshot of etcd, or an encrypted one: give what etcdctl snapshot save writes, a data \
+                           directory, or a store. If its beginning is overwritten, try backup salvage"
+                .to_owned()
+        }
+    };
+    FileError::Unusable { path: path.to_owned(), why }
 }
 
-fn explain(error: &io::Error, scratch: &Path) -> String {
-    match error.kind() {
+fn describe_unpacking(path: &Path, error: &io::Error, scratch: &Path) -> FileError {
+    let why = match error.kind() {
         _ if error.raw_os_error().is_some() => {
             format!("can't be unpacked in {}: {error}. Give another --scratch-dir", scratch.display())
         }
         io::ErrorKind::Unsupported => {
             format!("can't be unpacked: {error}. Unpack it yourself, and give one snapshot")
         }
-        _ => format!("is cut off or damaged: {error}. Copy it again"),
-    }
+        _ => {
+            return FileError::Damaged {
+                path: path.to_owned(),
+                why: format!("is cut off or damaged: {error}"),
+            };
+        }
+    };
+    FileError::Unusable { path: path.to_owned(), why }
 }

@@ -154,6 +154,11 @@ impl Fault {
         self.says("request is too large") || self.says("message larger than max")
     }
 
+    /// Whether the database has reached its quota.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        self.says("database space exceeded")
+    }
+
     pub(crate) fn says(&self, words: &str) -> bool {
         self.message.contains(words)
     }

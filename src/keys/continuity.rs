@@ -32,19 +32,49 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
     if revision < earlier.revision {
         return Err(format!("the backup has revision {}, and the cluster only {revision}", earlier.revision));
     }
-    let mut is_proven = false;
+    let (mut proofs, mut differing) = (0, Vec::new());
     for (key, now) in later.iter().filter(|(_, now)| now.create_revision <= earlier.revision) {
         let is_untouched = now.mod_revision <= earlier.revision;
-        let agrees = |then: &Version| {
-            then.create_revision == now.create_revision
-                && (!is_untouched || (then.mod_revision == now.mod_revision && then.has_value_of(now)))
+        // The write that the file should have.
+        let written = if is_untouched {
+            now.mod_revision..=now.mod_revision
+        } else {
+            now.create_revision..=earlier.revision
         };
-        if !earlier.keys.get(key).is_some_and(agrees) {
-            return Err(describe_difference(key, earlier.revision));
+        if agrees(earlier, key, now) {
+            proofs += usize::from(is_untouched);
+        } else if !earlier.loss.touches(written) {
+            differing.push(key);
         }
-        is_proven |= is_untouched;
     }
-    Ok(is_proven)
+    // Wrong bytes hit a few keys, while another cluster differs in most.
+    let tolerated = if earlier.loss.is_unlocated { 1 + proofs / 10 } else { 0 };
+    match differing.first() {
+        Some(key) if differing.len() > tolerated => Err(describe_difference(key, earlier.revision)),
+        _ => Ok(proofs > 0),
+    }
+}
+
+/// Whether a moment has a key as it must, if the key existed then and has this version now.
+fn agrees(earlier: &State, key: &[u8], now: &Version) -> bool {
+    earlier.keys.get(key).is_some_and(|then| {
+        then.create_revision == now.create_revision
+            && (now.mod_revision > earlier.revision
+                || (then.mod_revision == now.mod_revision && then.has_value_of(now)))
+    })
+}
+
+/// Gives a moment of a damaged file the present version of each key that it has lost, so that the key counts as neither deleted nor
+/// created, and stays as it is. Returns those that have been written since the moment.
+pub(crate) fn complete(moment: &mut State, live: &Keys) -> Vec<Vec<u8>> {
+    let mut changed = Vec::new();
+    for (key, now) in live {
+        if !moment.loss.is_empty() && now.create_revision <= moment.revision && !agrees(moment, key, now) {
+            changed.extend((now.mod_revision > moment.revision).then(|| key.clone()));
+            moment.keys.insert(key.clone(), now.clone());
+        }
+    }
+    changed
 }
 
 fn describe_difference(key: &[u8], revision: i64) -> String {
@@ -84,11 +114,15 @@ impl Running {
         if is_proven {
             return Ok(());
         }
-        let at_moment = from.keys.iter().map(|(key, version)| (key, version, from.revision));
+        let at_moment = from.keys.iter().map(|(key, version)| {
+            (key, version, if from.may_be_outdated(version) { version.mod_revision } else { from.revision })
+        });
         let deleted = trail.deleted.iter().map(|(key, version)| (key, version, version.mod_revision));
         for (key, version, revision) in at_moment.take(SAMPLE).chain(deleted.take(SAMPLE)) {
-            if self.remembers(key, version, revision).await? {
-                return Ok(());
+            match self.remembers(key, version, revision).await {
+                Ok(true) => return Ok(()),
+                Err(Discontinuity::Other(_)) if from.loss.is_unlocated => {}
+                found => _ = found?,
             }
         }
         Err(Discontinuity::Unproven)
@@ -110,7 +144,7 @@ impl Running {
         let mut is_proven = check(&live.keys)?;
         if let Some(page) = self.endpoint.page_at(prefix, moment.revision).await? {
             let count = moment.keys.keys().filter(|key| key.starts_with(prefix)).count();
-            if usize::try_from(page.count) != Ok(count) {
+            if usize::try_from(page.count) != Ok(count) && moment.loss.is_empty() {
                 let why = format!(
                     "at revision {}, the cluster had {} keys where the backup has {count}",
                     moment.revision, page.count

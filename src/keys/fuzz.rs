@@ -28,16 +28,16 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
         reads: &|_| true,
         keeps: &|_, _| false,
     };
-    Tally::read(&file.database, b"")?.0.groups(Grouping {
+    Tally::read(&file, b"")?.0.groups(Grouping {
         by_kind: true,
         by_namespace: true,
         by_plane: true,
         depth: 1,
     });
-    let mut keys = reader.state(&file.database, None)?.keys;
+    let mut keys = reader.state(&file, None)?.keys;
     Layout::apply(&mut [&mut keys], true);
     let mut trail = Trail::begin(&State::default());
-    trail.read_on(reader, &file.database, None)?;
+    trail.read_on(reader, &file, None)?;
     let none = Keys::new();
     plan(
         States { from: &keys, to: &none, live: &none, trail: &trail },

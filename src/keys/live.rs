@@ -47,7 +47,7 @@ impl Running {
             }
             match page.pairs.last().filter(|_| page.more) {
                 Some(last) => next = [&last.key[..], &[0]].concat(),
-                None => return Ok(State { keys, revision: page.header.revision }),
+                None => return Ok(State { keys, revision: page.header.revision, ..State::default() }),
             }
         }
     }
@@ -78,6 +78,7 @@ impl Running {
                     if pair.mod_revision > until {
                         return Ok(());
                     }
+                    trail.forget_if_outdated(&pair.key, pair.mod_revision);
                     if let Some(previous) = previous.filter(|it| !trail.end.keys.contains_key(&it.key)) {
                         trail.put(pair.key.clone(), reader.version((&previous).into())?);
                     }

@@ -13,6 +13,7 @@
 //! | `trail` | what became of them afterwards | but for the files |
 //! | `layout` | learns the prefixes of the API servers, and places each object | yes |
 //! | `filter` | selects keys, and compares two moments | yes |
+//! | `deletions` | finds the deletions in the history of a file | but for the file |
 //! | `plan` | decides what an undo writes, and in which order | yes |
 //! | `continuity` | checks that a cluster continues the history of a backup | |
 //! | `live` | reads the running cluster | |
@@ -21,6 +22,7 @@
 
 mod built_in;
 pub(crate) mod continuity;
+pub(crate) mod deletions;
 mod details;
 mod edit;
 mod encoding;

@@ -6,9 +6,9 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::sync::LazyLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, LazyLock};
 
 use prost::encoding::decode_varint;
 
@@ -16,7 +16,9 @@ use super::details::Details;
 use super::edit::intent;
 use super::encoding::take_field;
 use super::object::Object;
-use crate::data_dir::database::{self, Change, DatabaseError, Revisions};
+use crate::data_dir::database::{Change, DatabaseError, Revisions};
+use crate::data_dir::salvage::Loss;
+use crate::data_dir::snapshot::Changes;
 use crate::etcd_client::Fault;
 use crate::etcd_client::kv::KeyValue;
 
@@ -31,6 +33,14 @@ pub(crate) type Keys = BTreeMap<Vec<u8>, Version>;
 pub(crate) struct State {
     pub(crate) keys: Keys,
     pub(crate) revision: i64,
+    /// What its file has lost.
+    pub(crate) loss: Arc<Loss>,
+}
+
+impl State {
+    pub(crate) fn may_be_outdated(&self, version: &Version) -> bool {
+        self.loss.may_be_outdated(version.mod_revision, self.revision)
+    }
 }
 
 /// One version of a key.
@@ -206,9 +216,13 @@ impl Reader<'_> {
     }
 
     /// Reads the keys in a database, at a revision or at its last one.
-    pub(crate) fn state(self, path: &Path, revision: Option<i64>) -> Result<State, KeysError> {
+    pub(crate) fn state(
+        self,
+        database: &(impl Changes + ?Sized),
+        revision: Option<i64>,
+    ) -> Result<State, KeysError> {
         let (found, has) =
-            self.collect(path, 0, |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
+            self.collect(database, 0, |found: &mut BTreeMap<Vec<u8>, Option<Version>>, change, pair| {
                 if revision.is_some_and(|wanted| change.revision > wanted) {
                     return Ok(());
                 }
@@ -231,13 +245,13 @@ impl Reader<'_> {
             return Err(KeysError::Revision { wanted, has });
         }
         let keys = found.into_iter().filter_map(|(key, version)| Some((key, version?))).collect();
-        Ok(State { keys, revision: wanted })
+        Ok(State { keys, revision: wanted, loss: database.loss() })
     }
 
     /// Collects the changes after a revision, the newest first.
     pub(super) fn collect<T: Default>(
         self,
-        path: &Path,
+        database: &(impl Changes + ?Sized),
         after: i64,
         add: impl Fn(&mut T, Change<'_>, Pair<'_>) -> Result<(), KeysError>,
     ) -> Result<(T, Revisions), KeysError> {
@@ -247,9 +261,10 @@ impl Reader<'_> {
         for _ in 0..ATTEMPTS {
             self.values.length.store(start, Relaxed);
             let (mut found, mut added) = (T::default(), Ok(()));
-            let visited = database::visit_changes(path, after, |change| {
+            let visited = database.visit(after, |change| {
                 let pair = Pair::decode(change)?;
                 if added.is_ok() && (self.reads)(pair.key) {
+                    database.inspect(change);
                     added = add(&mut found, change, pair);
                 }
                 Ok(())

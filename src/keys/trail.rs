@@ -1,11 +1,13 @@
 //! Follows the keys from a moment on, to find the last value of each that is deleted.
 
 use std::collections::{HashMap, HashSet};
-use std::path::Path;
+use std::sync::Arc;
 
 use super::names::{NAMESPACES, REPLICA_SETS};
 use super::state::{Keys, KeysError, Reader, State, Version};
 use crate::data_dir::database;
+use crate::data_dir::salvage::Loss;
+use crate::data_dir::snapshot::Changes;
 
 /// What became of the keys of a moment.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +22,10 @@ pub(crate) struct Trail {
     originals: HashMap<Vec<u8>, (Option<String>, i64)>,
     /// Whether some revisions couldn't be read.
     pub(crate) has_gap: bool,
+    /// What the file of the moment has lost.
+    pub(super) loss: Arc<Loss>,
+    /// The revision of the moment.
+    pub(super) start: i64,
 }
 
 impl Trail {
@@ -28,18 +34,19 @@ impl Trail {
             |version: &Version| Some((version.object.as_ref()?.uid.clone(), version.create_revision));
         let originals =
             from.keys.iter().filter_map(|(key, version)| Some((key.clone(), identity(version)?))).collect();
-        Self { end: from.clone(), originals, ..Self::default() }
+        let (loss, has_gap) = (Arc::clone(&from.loss), !from.loss.gaps.is_empty());
+        Self { end: from.clone(), originals, has_gap, loss, start: from.revision, ..Self::default() }
     }
 
     /// Goes on with the changes that a later database has, up to a revision or to its end.
     pub(crate) fn read_on(
         &mut self,
         reader: Reader<'_>,
-        path: &Path,
+        database: &(impl Changes + ?Sized),
         until: Option<i64>,
     ) -> Result<(), KeysError> {
         let read = |after| {
-            reader.collect(path, after, |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
+            reader.collect(database, after, |changes: &mut Vec<_>, change: database::Change<'_>, pair| {
                 if until.is_none_or(|until| change.revision <= until) {
                     let version = (!change.is_deletion).then(|| reader.version(pair)).transpose()?;
                     changes.push((pair.key.to_vec(), change.revision, version));
@@ -57,7 +64,10 @@ impl Trail {
                 Some(version) => self.put(key, version),
                 // The version before it may be gone.
                 None if revision <= has.compacted => _ = self.end.keys.remove(&key),
-                None => self.delete(key),
+                None => {
+                    self.forget_if_outdated(&key, revision);
+                    self.delete(key);
+                }
             }
         }
         self.end.revision = until.unwrap_or(has.last);
@@ -67,8 +77,15 @@ impl Trail {
     /// Goes on at a revision, without the changes up to it.
     pub(crate) fn skip_to(&mut self, revision: i64) {
         if revision > self.end.revision {
-            self.end = State { keys: Keys::new(), revision };
+            self.end = State { revision, ..State::default() };
             self.has_gap = true;
+        }
+    }
+
+    /// Forgets the version of a key, if a lost write may have replaced it before a revision.
+    pub(super) fn forget_if_outdated(&mut self, key: &[u8], revision: i64) {
+        if self.end.keys.get(key).is_some_and(|it| self.loss.may_be_outdated(it.mod_revision, revision)) {
+            self.end.keys.remove(key);
         }
     }
 

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 use std::ops::AddAssign;
-use std::path::Path;
 
 use foldhash::fast::RandomState;
 
@@ -12,7 +11,8 @@ use super::names::API_SERVICES;
 use super::object::Object;
 use super::place::{self, ControlPlane};
 use super::state::{KeysError, Pair};
-use crate::data_dir::database::{Revisions, visit_changes};
+use crate::data_dir::database::Revisions;
+use crate::data_dir::snapshot::Changes;
 
 /// What some keys take. Bytes are those of keys and values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,10 +66,13 @@ pub(crate) struct Tally {
 type Sample = (Vec<u8>, Object);
 
 impl Tally {
-    pub(crate) fn read(database: &Path, prefix: &[u8]) -> Result<(Self, Revisions), KeysError> {
+    pub(crate) fn read(
+        database: &(impl Changes + ?Sized),
+        prefix: &[u8],
+    ) -> Result<(Self, Revisions), KeysError> {
         let mut tally =
             Self { prefix: prefix.to_vec(), keys: HashMap::default(), objects: HashMap::default() };
-        let revisions = visit_changes(database, 0, |change| {
+        let revisions = database.visit(0, |change| {
             let pair = Pair::decode(change)?;
             let is_selected = pair.key.starts_with(prefix);
             if is_selected {

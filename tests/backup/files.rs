@@ -65,13 +65,13 @@ fn read_at(client: &mut Client, revision: i64) -> Option<Versions> {
     )
 }
 
-fn gzip(content: &[u8]) -> Vec<u8> {
+pub fn gzip(content: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
     encoder.write_all(content).unwrap();
     encoder.finish().unwrap()
 }
 
-fn zip(files: &[&[u8]]) -> Vec<u8> {
+pub fn zip(files: &[&[u8]]) -> Vec<u8> {
     // As Go writes it: the sizes follow the content.
     let mut archive = ZipWriter::new_stream(Vec::new());
     for (number, content) in files.iter().enumerate() {
@@ -181,7 +181,6 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
         (&[][..], "is empty"),
         (&whole[..100], "cut off"),
         (&whole[..3 * 4096], "is cut off: it has 12288 of"),
-        (&whole[..whole.len() - 1], "cut off"),
         (&gzip(&whole)[..200], "cut off"),
         (&zip(&[&whole])[..200], "cut off"),
         (&zip(&[&whole, &whole]), "it has 2 snapshots"),
@@ -194,6 +193,11 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
         assert_fails(&alone(directory, "backup get bad.db colour --raw"), cause);
         assert_fails(&alone(directory, "backup import bad.db ./"), cause);
     }
+    // etcd would open it, but its checksum is of no use.
+    fs::write(directory.join("bad.db"), &whole[..whole.len() - 1]).unwrap();
+    assert_eq!(get(directory, "bad.db"), expected);
+    assert!(String::from_utf8_lossy(&alone(directory, "top bad.db").stderr).contains("cut off"));
+    assert_fails(&alone(directory, "backup import bad.db ./"), "cut off");
     assert_fails(&alone(directory, "backup get missing.db"), "can't read missing.db");
     assert!(
         fs::read_dir(directory).unwrap().all(|it| !it

@@ -10,6 +10,8 @@ mod client;
 #[cfg(test)]
 mod cluster;
 #[cfg(test)]
+mod damage;
+#[cfg(test)]
 #[path = "../cluster/harness/dice.rs"]
 mod dice;
 #[cfg(test)]
@@ -53,6 +55,8 @@ mod providers;
 mod relay;
 #[cfg(test)]
 mod released;
+#[cfg(test)]
+mod rescue;
 #[cfg(test)]
 mod s3;
 #[cfg(test)]

@@ -2,9 +2,11 @@
 
 use std::path::PathBuf;
 
+use super::damage::{SalvageArgs, unusable};
 use super::source::open_file;
 use super::{STORE, StoreArgs, StoreName, failed};
 use crate::backup;
+use crate::backup::import::ImportError;
 use crate::backup::scratch::Scratch;
 use crate::cli::output::print_as_is;
 use crate::cli::progress::{end_progress, show_bytes};
@@ -37,13 +39,16 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
         ));
     }
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;
-    let file = open_file(&args.file, &scratch)?;
+    let file = open_file(&args.file, &scratch, SalvageArgs::default())?;
     let store = args.store.open().await?;
     let id =
         backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
             .await;
     end_progress();
-    let id = id.map_err(failed)?;
+    let id = id.map_err(|error| match error {
+        ImportError::File(error) => unusable(&file.original, &error),
+        other => failed(other),
+    })?;
     let (command, words) = match &args.store.store {
         StoreName::Of(name) => {
             let namespace = args.store.cluster.namespace().map(|it| vec!["-n".to_owned(), it.to_owned()]);

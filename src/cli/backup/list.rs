@@ -37,7 +37,7 @@ pub(super) struct Args {
 pub(super) async fn list(args: Args) -> Result<(), Failure> {
     let mut findings = Findings::default();
     let result = async {
-        let catalog = Catalog::read(&args.store.open().await?).await.map_err(failed)?;
+        let catalog = Catalog::read(&args.store.open_existing().await?).await.map_err(failed)?;
         findings = describe_all(&catalog);
         let planned = plan(&catalog, LATEST, false).or_else(|refusal| match refusal {
             // The backup of the present cluster works.

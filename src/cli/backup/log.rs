@@ -53,7 +53,7 @@ pub(super) struct Args {
 }
 
 pub(super) async fn log(args: Args) -> Result<(), Failure> {
-    let store = args.store.open().await?;
+    let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
     let within = SignedDuration::try_from(args.within).unwrap_or(SignedDuration::MAX);
     let from = args.around.saturating_sub(within).unwrap_or(Timestamp::MIN);

@@ -1,5 +1,6 @@
 //! `backup`: backs an etcd up to an object store, and recovers it. It needs no Kubernetes.
 
+mod damage;
 mod import;
 mod keys;
 mod list;
@@ -10,6 +11,7 @@ mod now;
 mod process;
 mod recover;
 mod run;
+mod salvage;
 mod save;
 mod source;
 pub(super) mod top;
@@ -32,7 +34,8 @@ use super::{Failure, failed, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
 use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
-use crate::data_dir::snapshot::{is_recognized, locate};
+use crate::data_dir::search::locate;
+use crate::data_dir::snapshot::is_recognized;
 use crate::etcd::is_rfc1123_label;
 use crate::moment::TimelineId;
 use crate::telemetry::warn;
@@ -70,6 +73,8 @@ enum Command {
     Save(save::Args),
     /// Put a snapshot file into a store, so that an Etcd can be restored from it
     Import(import::Args),
+    /// Write what is left of a damaged snapshot or database to a new snapshot file
+    Salvage(salvage::Args),
     /// List what can be restored
     List(list::Args),
     /// Show the requests around a time, to find the one before which to restore
@@ -97,6 +102,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
         Command::Now(args) => run_until_done(now::now(args)),
         Command::Save(args) => run_until_done(until_signal(save::save(args))),
         Command::Import(args) => run_until_done(until_signal(import::import(args))),
+        Command::Salvage(args) => run_until_done(until_signal(salvage::salvage(args))),
         Command::List(args) => run_until_done(list::list(args)),
         Command::Log(args) => run_until_done(log::log(args)),
         Command::Get(args) => run_until_done(until_signal(keys::get::get(args))),
@@ -137,7 +143,9 @@ impl FromStr for StoreName {
     type Err = NoLocation;
 
     fn from_str(text: &str) -> Result<Self, NoLocation> {
-        if text.contains('/') || text.starts_with('.') || text.is_empty() {
+        if text == "-" {
+            source::STDIN.parse().map(Self::At)
+        } else if text.contains('/') || text.starts_with('.') || text.is_empty() {
             text.parse().map(Self::At)
         } else {
             Ok(Self::Of(text.to_owned()))
@@ -175,6 +183,28 @@ impl StoreArgs {
             StoreName::Of(name) => locate(name.as_ref()).filter(|_| {
                 !self.may_be_etcd() || (self.cluster.namespace().is_none() && is_recognized(name.as_ref()))
             }),
+        }
+    }
+
+    /// Returns the snapshots and databases in the argument, if that is a directory and no store.
+    fn files(&self) -> Vec<PathBuf> {
+        match &self.store {
+            StoreName::At(Location { provider: Provider::Directory, container, .. }) => {
+                source::search_files(container.as_ref())
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// Opens a store to read its backups.
+    async fn open_existing(&self) -> Result<Store, Failure> {
+        match self.files().as_slice() {
+            files @ [_, ..] if self.file().is_none() => Err(Failure::Failed(format!(
+                "that directory is no store, but has {}: backup get and undo read such a file, and backup import puts it \
+                 into a store",
+                source::list_files(files)
+            ))),
+            _ => self.open().await,
         }
     }
 

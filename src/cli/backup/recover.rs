@@ -165,13 +165,15 @@ pub(super) async fn export(args: ExportArgs) -> Result<(), Failure> {
     append_checksum(database).map_err(|error| unwritten(file, &error))?;
     must_be_new(file)?;
     fs::rename(database, file).map_err(|error| unwritten(file, &error))?;
-    let text = format!(
-        "{}The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
+    print_as_is((description + &describe_bump(file, bump)).as_bytes())
+}
+
+pub(super) fn describe_bump(file: &Path, bump: u64) -> String {
+    format!(
+        "The snapshot is {}. If it replaces the cluster, give etcdutl snapshot restore these flags on every member:\n  \
          --bump-revision={bump} --mark-compacted\n",
-        description,
         file.display()
-    );
-    print_as_is(text.as_bytes())
+    )
 }
 
 pub(super) fn must_be_new(file: &Path) -> Result<(), Failure> {
@@ -270,7 +272,7 @@ struct Made {
 impl SourceArgs {
     /// Recovers the moment in a scratch directory within `place`. Returns `None` after a dry run.
     async fn recover(&self, place: &Path) -> Result<Option<Made>, Failure> {
-        let store = self.store.open().await?;
+        let store = self.store.open_existing().await?;
         let prepared =
             Prepared::read(&store, self.moment.moment()?, self.etcd_druid).await.map_err(failed)?;
         if self.dry_run {

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 use futures_util::future::join_all;
 
 use super::recover::{must_be_new, unwritten};
-use super::source::open_file;
 use super::{failed, warn};
 use crate::backup::scratch::{Scratch, parent};
 use crate::cli::output::print_as_is;
@@ -49,7 +48,7 @@ pub(super) async fn save(Args { name, file, member, cluster }: Args) -> Result<(
     let named = cluster.connect(&name).await?;
     let (snapshot, member) =
         fetch((&cluster, &named, &named.etcd().await?), member.as_deref(), &scratch).await?;
-    snapshot.verify().map_err(failed)?;
+    snapshot.checksum().map_err(failed)?;
     must_be_new(&file)?;
     let moved = fs::rename(&snapshot.database, &file).and_then(|()| File::open(parent(&file))?.sync_all());
     moved.map_err(|error| unwritten(&file, &error))?;
@@ -103,7 +102,7 @@ pub(super) async fn fetch(
     let downloaded = download(&tunnel.endpoint, &path, status.db_size.unsigned_abs()).await;
     end_progress();
     downloaded?;
-    Ok((open_file(&path, scratch)?, name))
+    Ok((SnapshotFile::open(&path, &scratch.path).map_err(failed)?, name))
 }
 
 async fn download(endpoint: &Endpoint, path: &Path, size: u64) -> Result<(), Failure> {

@@ -4,17 +4,24 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
+use super::damage::{SalvageArgs, announce, unusable};
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::error::RecoveryError;
 use crate::backup::moment::Moment;
+use crate::backup::object::OWN;
 use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::backup::timeline::Target;
-use crate::cli::Failure;
-use crate::data_dir::snapshot::{SnapshotFile, locate};
-use crate::keys::state::KeysError;
+use crate::cli::{Failure, usage};
+use crate::data_dir::search::{locate, search};
+use crate::data_dir::snapshot::SnapshotFile;
+use crate::text::{escaped, in_shell};
+
+/// The file that `-` stands for.
+pub(super) const STDIN: &str = "/dev/stdin";
+pub(super) const ONLY_FILES: &str = "--salvage is for a snapshot file or a data directory: leave it out";
 
 /// The flags.
 #[derive(Debug, clap::Args)]
@@ -39,7 +46,13 @@ pub(super) fn describe_source(argument: clap::Arg) -> clap::Arg {
 /// What has the keys.
 pub(super) enum Source {
     Store(Store),
-    File(SnapshotFile),
+    File(Box<SnapshotFile>),
+}
+
+impl Source {
+    pub(super) fn file(&self) -> Option<&SnapshotFile> {
+        if let Self::File(file) = self { Some(file) } else { None }
+    }
 }
 
 impl KeysSource {
@@ -54,7 +67,8 @@ impl KeysSource {
         (self.store.file().is_none() && !is_file_name).then_some(name)
     }
 
-    pub(super) async fn open(&self, scratch: &Scratch) -> Result<Source, Failure> {
+    pub(super) async fn open(&self, scratch: &Scratch, damage: SalvageArgs) -> Result<Source, Failure> {
+        let open = |path: &Path| open_file(path, scratch, damage).map(|file| Source::File(file.into()));
         match &self.store.store {
             _ if let Some(file) = self.store.file() => {
                 if self.store.may_be_etcd() {
@@ -63,7 +77,7 @@ impl KeysSource {
                         file.display()
                     ));
                 }
-                open_file(&file, scratch).map(Source::File)
+                open(&file)
             }
             StoreName::Of(path)
             | StoreName::At(Location { provider: Provider::Directory, container: path, .. })
@@ -71,21 +85,49 @@ impl KeysSource {
             {
                 Err(Failure::Failed(describe_missing(path.as_ref())))
             }
+            _ if let files @ [_, ..] = self.store.files().as_slice() => open(choose(files)?),
+            _ if damage.salvage => Err(usage(ONLY_FILES)),
             _ => self.store.open().await.map(Source::Store),
         }
     }
 }
 
-pub(super) fn open_file(path: &Path, scratch: &Scratch) -> Result<SnapshotFile, Failure> {
-    let file = locate(path).ok_or_else(|| Failure::Failed(describe_missing(path)))?;
-    let opened = SnapshotFile::open(&file, &scratch.path).map_err(failed)?;
-    if opened.is_behind_wal() {
-        warn(&format!(
-            "the WAL goes further than {}, so the last writes can be missing: to get them, start etcd on a copy, and save its snapshot",
-            file.display()
-        ));
-    }
-    Ok(opened)
+pub(super) fn open_file(
+    path: &Path,
+    scratch: &Scratch,
+    damage: SalvageArgs,
+) -> Result<SnapshotFile, Failure> {
+    let path = if path == "-" { Path::new(STDIN) } else { path };
+    let file = match locate(path) {
+        Some(file) => file,
+        None if let files @ [_, ..] = search_files(path).as_slice() => choose(files)?.to_owned(),
+        None => return Err(Failure::Failed(describe_missing(path))),
+    };
+    let open = if damage.salvage { SnapshotFile::salvage } else { SnapshotFile::open };
+    let opened = open(&file, &scratch.path).map_err(|error| unusable(&file, &error))?;
+    announce(&opened).map(|()| opened)
+}
+
+/// Returns the snapshots and databases in a directory, unless it has a store.
+pub(super) fn search_files(directory: &Path) -> Vec<PathBuf> {
+    search(directory, &[OWN, "v2"])
+}
+
+fn choose(files: &[PathBuf]) -> Result<&Path, Failure> {
+    let [file] = files else {
+        return Err(Failure::Failed(format!("that directory has {}: give one of them", list_files(files))));
+    };
+    crate::telemetry::write(format!("Reading {}.\n", list_files(files)).as_bytes());
+    Ok(file)
+}
+
+/// Names files for a shell. Those with a date in their name end with the newest.
+pub(super) fn list_files(files: &[PathBuf]) -> String {
+    const LISTED_MAX: usize = 10;
+    let (first, last) = files.split_at(files.len().saturating_sub(LISTED_MAX));
+    let names: Vec<_> = last.iter().map(|file| escaped(&in_shell(&file.to_string_lossy()))).collect();
+    let more = if first.is_empty() { String::new() } else { format!(" and {} more", first.len()) };
+    names.join(", ") + &more
 }
 
 fn describe_missing(path: &Path) -> String {
@@ -96,14 +138,6 @@ fn describe_missing(path: &Path) -> String {
         ),
         Ok(_) => format!("{} is no regular file: save the snapshot to one first", path.display()),
         Err(error) => format!("can't read {}: {error}", path.display()),
-    }
-}
-
-/// Returns the failure to read a file's keys, with the name that the person knows.
-pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> Failure {
-    |error| match error {
-        KeysError::Database(error) => failed(error.of_original(&file.original)),
-        other => failed(other),
     }
 }
 

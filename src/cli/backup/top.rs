@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::ffi::OsString;
 use std::num::NonZero;
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -12,8 +11,9 @@ use base64::prelude::BASE64_STANDARD;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::damage::{SalvageArgs, add_to_json, conclude, failed_in};
 use super::keys::print::{print_line, print_table};
-use super::source::{KeysSource, Source, describe_source, failed_in, prepare};
+use super::source::{KeysSource, ONLY_FILES, Source, describe_source, prepare};
 use super::until_signal;
 use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
@@ -27,6 +27,7 @@ use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
 use crate::controller::render::backup_store;
 use crate::data_dir::database::Revisions;
+use crate::data_dir::snapshot::{Changes, SnapshotFile};
 use crate::keys::state::KeysError;
 use crate::keys::usage::{Group, Grouping, Tally, Usage};
 use crate::text::{escaped, printable, size};
@@ -71,6 +72,8 @@ pub(in crate::cli) struct Args {
     /// Output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text", help_heading = ROWS)]
     output: Output,
+    #[command(flatten)]
+    damage: SalvageArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -98,6 +101,8 @@ struct Found {
     size: Option<u64>,
     /// The time in which writes were counted.
     period: Option<Period>,
+    /// The file, if the person has named one.
+    file: Option<Box<SnapshotFile>>,
 }
 
 pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
@@ -111,10 +116,12 @@ pub(in crate::cli) fn run(args: Args) -> Result<(), Failure> {
             return Err(failed("no key has that prefix: --by prefix lists the prefixes"));
         }
         groups.sort_by_key(|(_, usage)| Reverse(args.sort_by.of(usage)));
-        match args.output.document(&found.to_json(&groups))? {
-            Some(document) => print_line(document.trim_end()),
-            None => found.print(&groups, &args),
+        let loss = found.file.as_ref().map(|file| file.loss()).unwrap_or_default();
+        match args.output.document(&add_to_json(found.to_json(&groups), &loss))? {
+            Some(document) => print_line(document.trim_end())?,
+            None => found.print(&groups, &args)?,
         }
+        conclude(found.file.as_deref())
     }))
 }
 
@@ -143,10 +150,13 @@ impl Args {
         let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let access = &self.source.store.cluster;
         if let Some(name) = self.source.etcd() {
+            if self.damage.salvage {
+                return Err(usage(ONLY_FILES));
+            }
             let named = access.connect(name).await?;
             let etcd = named.etcd().await?;
             let (file, _) = save::fetch((access, &named, &etcd), None, scratch).await?;
-            let mut found = self.tally(&file.database, Some(file.size)).map_err(failed)?;
+            let mut found = self.tally(&file, Some(file.size)).map_err(failed)?;
             if backup_store(&etcd).is_ok() {
                 let count = async {
                     let Some(store) = named.store(&etcd).await? else { return Ok(()) };
@@ -159,9 +169,10 @@ impl Args {
         if access.namespace().is_some() {
             return Err(usage("--namespace is that of an Etcd: to see namespaces, write --by namespace"));
         }
-        let store = match self.source.open(scratch).await? {
+        let store = match self.source.open(scratch, self.damage).await? {
             Source::File(file) => {
-                return self.tally(&file.database, Some(file.size)).map_err(failed_in(&file));
+                let found = self.tally(&*file, Some(file.size)).map_err(failed_in(&file))?;
+                return Ok(Found { file: Some(file), ..found });
             }
             Source::Store(store) => store,
         };
@@ -169,15 +180,15 @@ impl Args {
         let outcome =
             prepared.recover(&store, &self.source.tools.find().await?, &scratch.path, &show_progress).await;
         end_progress();
-        let mut found = self.tally(&outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
+        let mut found = self.tally(&*outcome.map_err(failed)?.recovered.database, None).map_err(failed)?;
         self.count_writes(&mut found, &store, &prepared).await?;
         Ok(found)
     }
 
-    fn tally(&self, database: &Path, size: Option<u64>) -> Result<Found, KeysError> {
+    fn tally(&self, database: &(impl Changes + ?Sized), size: Option<u64>) -> Result<Found, KeysError> {
         let (tally, revisions) =
             Tally::read(database, self.prefix.as_deref().unwrap_or_default().as_bytes())?;
-        Ok(Found { tally, revisions, size, period: None })
+        Ok(Found { tally, revisions, size, period: None, file: None })
     }
 
     async fn count_writes(

@@ -66,7 +66,7 @@ pub(super) async fn verify(args: Args) -> Result<(), Failure> {
 
 impl Args {
     async fn verify(&self, findings: &mut Findings) -> Result<(), Failure> {
-        let (tools, store) = (self.tools.find().await?, self.store.open().await?);
+        let (tools, store) = (self.tools.find().await?, self.store.open_existing().await?);
         let scratch = Scratch::create(&self.scratch_dir).map_err(failed)?;
         let mut catalog = Catalog::read(&store).await.map_err(failed)?;
         let mut result = self.verify_catalog((&store, &tools, &scratch.path), &catalog, findings).await;

@@ -5,6 +5,7 @@
 //! | `values` | which version of a deleted key returns |
 //! | `skipped` | which keys are left to expire, or to Kubernetes |
 //! | `harm` | which objects would do harm by themselves |
+//! | `unreadable` | which writes would rely on what a damaged file has lost |
 //! | `needs` | which other objects an object can't be without |
 //! | `order` | the order of the writes |
 
@@ -12,6 +13,7 @@ mod harm;
 mod needs;
 mod order;
 mod skipped;
+mod unreadable;
 mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +79,8 @@ pub(crate) struct Step<'k> {
     pub(crate) verdict: Verdict,
     pub(crate) later: Later,
     was_replaced: bool,
+    /// Whether a damaged file may have lost a later write or a deletion of the key.
+    may_be_outdated: bool,
     pub(super) needs: Vec<Need>,
 }
 
@@ -105,7 +109,7 @@ pub(crate) struct States<'k> {
 
 /// Plans the way back from `to` to `from`.
 pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -> Result<Plan<'k>, TooLate> {
-    let States { from, to, live, trail: Trail { deleted, replaced, .. } } = states;
+    let States { from, to, live, trail: Trail { deleted, replaced, loss, start, .. } } = states;
     harm::check_moment(from, filter)?;
     let (mut changes, kept): (Vec<_>, Vec<_>) = filter.compare(from, to).into_iter().partition(|change| {
         change.was_deleted()
@@ -130,15 +134,17 @@ pub(crate) fn plan<'k>(states: States<'k>, filter: &Filter, options: &Options) -
             verdict: Verdict::Write,
             later: Later::of(&change, deleted),
             was_replaced: replaced.contains(change.key),
+            may_be_outdated: change.before.is_some_and(|it| loss.may_be_outdated(it.mod_revision, *start)),
             needs: Vec::new(),
         };
         step.verdict = match cluster.left_out(&change) {
             Some(why) => Verdict::LeftOut(why),
             None => step.judge_key(live.get(change.key), options),
         };
-        if let Some(object) = step.object().filter(|_| step.verdict == Verdict::Write) {
-            step.needs = cluster.needs(object);
-            step.verdict = cluster.harm(&step, object).map_or(Verdict::Write, Verdict::Refused);
+        if step.verdict == Verdict::Write {
+            step.needs = step.object().map(|object| cluster.needs(object)).unwrap_or_default();
+            let why = cluster.unreadable(&step).or_else(|| cluster.harm(&step, step.object()?));
+            step.verdict = why.map_or(Verdict::Write, Verdict::Refused);
         }
         steps.insert(change.key, step);
     }
@@ -215,6 +221,10 @@ impl<'k> Step<'k> {
             (
                 self.later == Later::Hidden,
                 "returns without its later writes, which are encrypted and may have begun its deletion",
+            ),
+            (
+                self.may_be_outdated && self.later == Later::Unknown,
+                "may be outdated, or may have been deleted on purpose: the file has lost later changes",
             ),
             (self.skips_missed_runs(), "skips the runs that were due until now"),
             (

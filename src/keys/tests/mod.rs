@@ -225,7 +225,7 @@ fn reverted_object_keeps_its_status_and_exact_numbers() {
 #[test]
 fn last_value_is_no_successor_and_no_hidden_deletion() {
     let keys = Keys::from([plain(CLAIM), pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:intact", 2)]);
-    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2 });
+    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2, ..State::default() });
     trail.delete(plain(CLAIM).0);
     let mut marked = pair("namespaces/shop", b"k8s:enc:aesgcm:v1:a:terminating", 2);
     marked.1.mod_revision = 8;
@@ -244,7 +244,7 @@ fn last_value_of_a_replica_set_is_from_before_the_deletion_of_its_namespace() {
     let scaled = |key, replicas: u8| object(key, json!({"spec": {"replicas": replicas}}));
     let all = |replicas| KEYS.map(|key| scaled(key, replicas));
     let mut keys = Keys::from(all(2));
-    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2 });
+    let mut trail = Trail::begin(&State { keys: keys.clone(), revision: 2, ..State::default() });
     for (key, version) in [&all(4)[..], &[terminating("namespaces/shop")], &all(7), &all(8)].concat() {
         trail.put(key, version);
     }

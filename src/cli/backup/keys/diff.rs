@@ -10,12 +10,12 @@ use super::read::{Read, Seen};
 use super::{Common, OUTPUT, Opened, RunningArgs};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
+use crate::cli::backup::damage::{SalvageArgs, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
-use crate::data_dir::snapshot::SnapshotFile;
 use crate::keys::continuity;
 use crate::keys::filter::Filter;
 use crate::keys::state::{Reader, Version};
@@ -48,12 +48,14 @@ pub(in crate::cli::backup) struct Args {
 }
 
 pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
-    let opened = args.common.open(Some(&args.running)).await?;
+    let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
     let (filter, values) = (args.common.filter(), &opened.values);
     let mut read = args.read(&opened, &filter).await?;
     let filter = read.resolve(&filter, None)?;
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
+    let written = changes.iter().filter_map(|it| Some((it.key, it.before?.mod_revision)));
+    describe_suspect(opened.source.file(), written).inspect(|suspect| warn(suspect));
     if args.common.output != Output::Text {
         let side = |version: Option<&Version>| {
             version.map(|version| version_json(version, args.values.then_some(values))).transpose()
@@ -119,8 +121,9 @@ impl Args {
                 return Ok(read);
             }
         };
-        let other = self.other.as_ref().map(|path| open_file(path, scratch)).transpose()?;
-        [file].into_iter().chain(&other).try_for_each(SnapshotFile::verify).map_err(failed)?;
+        let other =
+            self.other.as_ref().map(|path| open_file(path, scratch, SalvageArgs::default())).transpose()?;
+        [&**file].into_iter().chain(&other).try_for_each(verify)?;
         let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),

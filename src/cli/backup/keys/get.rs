@@ -10,12 +10,13 @@ use super::print::{count_keys, keyed, kind, print_document, print_line, print_ta
 use super::read::Read;
 use super::{Common, OUTPUT, Opened};
 use crate::cli::Failure;
+use crate::cli::backup::damage::{SalvageArgs, add_to_json, conclude, describe_suspect, verify};
 use crate::cli::backup::source::{Source, describe_source, prepare};
-use crate::cli::backup::{MomentArgs, failed};
+use crate::cli::backup::{MomentArgs, failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::print_as_is;
 use crate::keys::filter::Filter;
-use crate::keys::state::Reader;
+use crate::keys::state::{Reader, Values, Version};
 use crate::text::{printable, size};
 
 /// The flags of `backup get`.
@@ -43,11 +44,14 @@ pub(in crate::cli::backup) struct Args {
     /// Prints only the value of KEY, byte for byte
     #[arg(long, requires = "key", conflicts_with_all = ["values", "output"], help_heading = OUTPUT)]
     raw: bool,
+    #[command(flatten)]
+    damage: SalvageArgs,
 }
 
 pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
-    let filter = Filter { key: args.key.map(OsString::into_vec), ..args.common.filter() };
-    let Opened { source, values, scratch } = &args.common.open(None).await?;
+    let filter = Filter { key: args.key.clone().map(OsString::into_vec), ..args.common.filter() };
+    let opened = args.common.open(None, args.damage).await?;
+    let (Opened { source, values, scratch }, target) = (&opened, args.moment.moment()?.target);
     let needs_values = args.values || args.raw;
     let reader = Reader {
         values,
@@ -57,32 +61,51 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let mut read = match source {
         Source::File(file) => {
             if needs_values {
-                file.verify().map_err(failed)?;
+                verify(file)?;
             }
-            Read::from_file(file, (args.moment.moment()?.target, None), reader, false)?
+            Read::from_file(file, (target, None), reader, false)?
         }
         Source::Store(store) => {
             let moment = prepare(store, args.moment.moment()?).await?;
             Read::from_store((&args.common, store, scratch), (&moment, None), reader, false).await?
         }
     };
-    let filter = read.resolve(&filter, None)?;
+    let filter =
+        read.resolve(&filter, None).map_err(|it| opened.or_earlier(it, target, &filter, "--revision "))?;
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
-    if let Some((_, version)) = found.first().filter(|_| args.raw) {
+    let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
+    describe_suspect(source.file(), written).inspect(|suspect| warn(suspect));
+    print(&args, &found, &read, values)?;
+    conclude(source.file())
+}
+
+fn print(args: &Args, found: &[(&Vec<u8>, &Version)], read: &Read, values: &Values) -> Result<(), Failure> {
+    let state = &read.earlier.state;
+    if let Some((key, version)) = found.first().filter(|_| args.raw) {
+        if state.may_be_outdated(version) {
+            warn(&format!("{} may be outdated", printable(key)));
+        }
         let value = values.get(version).map_err(failed)?;
         return if stdout().is_terminal() { print_line(&printable(&value)) } else { print_as_is(&value) };
     }
     if args.common.output != Output::Text {
-        let items = found
-            .iter()
-            .map(|(key, version)| Ok(keyed(key, version_json(version, args.values.then_some(values))?)));
-        return print_document(args.common.output, &json!({"at": read.earlier.to_json()}), items);
+        let items = found.iter().map(|(key, version)| {
+            let mut item = keyed(key, version_json(version, args.values.then_some(values))?);
+            if !state.loss.is_empty() {
+                json_patch::merge(&mut item, &json!({"mayBeOutdated": state.may_be_outdated(version)}));
+            }
+            Ok(item)
+        });
+        let head = add_to_json(json!({"at": read.earlier.to_json()}), &state.loss);
+        return print_document(args.common.output, &head, items);
     }
     let rows = found.iter().map(|(key, version)| {
-        [version.mod_revision.to_string(), size(version.size as u64), kind(Some(version)), printable(key)]
+        let note = if state.may_be_outdated(version) { "may be outdated" } else { "" };
+        let size = size(version.size as u64);
+        [version.mod_revision.to_string(), size, kind(Some(version)), note.to_owned(), printable(key)]
     });
-    print_table(["REVISION", "SIZE", "KIND", "KEY"], rows, |at| {
+    print_table(["REVISION", "SIZE", "KIND", "NOTE", "KEY"], rows, |at| {
         match found.get(at).filter(|_| args.values) {
             Some((_, version)) => Ok(format!("  {}\n", printable(&values.get(version).map_err(failed)?))),
             None => Ok(String::new()),

@@ -2,6 +2,7 @@
 
 pub(super) mod diff;
 pub(super) mod get;
+mod history;
 mod plan;
 pub(super) mod print;
 mod read;
@@ -10,6 +11,7 @@ pub(super) mod undo;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 
+use super::damage::SalvageArgs;
 use super::failed;
 use super::source::{KeysSource, Source};
 use crate::backup::scratch::Scratch;
@@ -70,7 +72,7 @@ impl Opened {
 }
 
 impl Common {
-    async fn open(&self, running: Option<&RunningArgs>) -> Result<Opened, Failure> {
+    async fn open(&self, running: Option<&RunningArgs>, damage: SalvageArgs) -> Result<Opened, Failure> {
         let names_etcd =
             self.source.etcd().is_some() || running.is_some_and(|running| running.etcd.is_some());
         if let Some(namespace) = self.source.store.cluster.namespace().filter(|_| !names_etcd) {
@@ -81,7 +83,7 @@ impl Common {
         }
         let scratch = self.source.scratch()?;
         let values = Values::create(&scratch.path.join("values")).map_err(failed)?;
-        Ok(Opened { source: self.source.open(&scratch).await?, values, scratch })
+        Ok(Opened { source: self.source.open(&scratch, damage).await?, values, scratch })
     }
 
     fn filter(&self) -> Filter {
@@ -104,8 +106,13 @@ struct RunningArgs {
 }
 
 impl RunningArgs {
+    /// Returns the name of the Etcd, if the running cluster is one.
+    fn name<'a>(&'a self, source: &'a KeysSource) -> Option<&'a str> {
+        self.etcd.as_deref().or_else(|| source.etcd().filter(|_| !self.access.names_endpoints()))
+    }
+
     async fn connect(&self, source: &KeysSource) -> Result<(Running, Option<Tunnel>), Failure> {
-        let name = self.etcd.as_deref().or_else(|| source.etcd().filter(|_| !self.access.names_endpoints()));
+        let name = self.name(source);
         let (endpoints, tunnel) = if let Some(name) = name {
             let cluster = &source.store.cluster;
             let named = cluster.connect(name).await?;

@@ -5,6 +5,7 @@ use serde_json::json;
 use super::print::{count_keys, keyed, kind, print_document, print_line, print_table};
 use super::read::{Read, Seen};
 use crate::cli::Failure;
+use crate::cli::backup::damage::add_to_json;
 use crate::cli::format::Output;
 use crate::keys::plan::{Later, Plan, Step, Verdict};
 use crate::member::ClusterId;
@@ -71,9 +72,6 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
             "--output json lists skipped keys. --transient writes those that expire or are created again.",
         )?;
     }
-    if plan.steps.is_empty() {
-        print_line("If keys are missing, choose an earlier moment or snapshot.")?;
-    }
     if plan.kept > 0 {
         print_line(&format!(
             "Changed or created, and left as they are: {}. See --changed and --created.",
@@ -130,5 +128,5 @@ pub(super) fn print_plan_json(
             }),
         ))
     });
-    print_document(output, &head, items)
+    print_document(output, &add_to_json(head, &read.earlier.state.loss), items)
 }

@@ -15,8 +15,8 @@ use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::Store;
 use crate::backup::timeline::{Period, Target};
+use crate::cli::backup::damage::failed_in;
 use crate::cli::backup::recover::describe_time;
-use crate::cli::backup::source::failed_in;
 use crate::cli::backup::{failed, warn};
 use crate::cli::progress::{end_progress, show_items, show_progress};
 use crate::cli::{Failure, usage};
@@ -52,7 +52,7 @@ impl Seen {
                 return Err(usage(why));
             }
         };
-        let state = reader.state(&file.database, revision).map_err(failed_in(file))?;
+        let state = reader.state(file, revision).map_err(failed_in(file))?;
         Ok(Self { state, origin: Origin::Named(escaped(&file.original.to_string_lossy())) })
     }
 
@@ -151,7 +151,7 @@ impl Read {
         let mut trail = Trail::default();
         if follows {
             trail = Trail::begin(&earlier.state);
-            trail.read_on(reader, &file.database, until).map_err(failed_in(file))?;
+            trail.read_on(reader, file, until).map_err(failed_in(file))?;
         }
         Ok(Self { earlier, later, trail })
     }
@@ -233,8 +233,9 @@ impl Read {
             }
             None => return Ok(()),
         };
+        let part = if self.earlier.state.loss.is_empty() { "" } else { " in what could be read" };
         Err(Failure::Failed(format!(
-            "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
+            "no {what}{part} at {}: check the spelling, or choose an earlier moment. {remedy}",
             self.earlier
         )))
     }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 
 use super::plan::{print_plan, print_plan_json, print_result};
-use super::print::count_keys;
+use super::print::{count_keys, print_line};
 use super::read::{Read, Seen};
 use super::{Common, Opened, RunningArgs};
 use crate::backup::error::RecoveryError;
@@ -16,23 +16,25 @@ use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
-use crate::cli::backup::failed;
+use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, prepare, unprepared};
+use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::output::confirm;
 use crate::cli::progress::{end_progress, show_items};
 use crate::cli::{Failure, usage};
-use crate::keys::continuity::Discontinuity;
-use crate::keys::filter::Filter;
+use crate::keys::continuity::{Discontinuity, complete};
 use crate::keys::live::Running;
-use crate::keys::plan::{Options, States, Verdict, choose_values, plan};
-use crate::keys::state::{Keys, KeysError, Reader};
+use crate::keys::plan::{Options, Plan, States, Verdict, choose_values, plan};
+use crate::keys::state::{KeysError, Reader, State};
 use crate::keys::undo::Undo;
-use crate::text::escaped;
+use crate::text::{escaped, in_shell, printable};
 
 const WHAT: &str = "What to undo (default: deletions)";
 const WRITING: &str = "Writing";
+/// What precedes an earlier revision of a file.
+const FROM: &str = "--from revision:";
 
 /// The flags of `backup undo`.
 #[derive(Debug, clap::Args)]
@@ -89,6 +91,8 @@ pub(in crate::cli::backup) struct Args {
     #[arg(long, value_name = "FILE", help_heading = WRITING)]
     save: Option<PathBuf>,
     #[command(flatten)]
+    damage: SalvageArgs,
+    #[command(flatten)]
     running: RunningArgs,
 }
 
@@ -97,7 +101,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     if is_json && !args.yes && !args.dry_run {
         return Err(usage("--output json and yaml can't ask: add --dry-run or --yes"));
     }
-    let opened = args.common.open(Some(&args.running)).await?;
+    let opened = args.common.open(Some(&args.running), args.damage).await?;
     let from = opened.earlier(args.interval.earlier())?;
     let (running, _tunnel) = args.running.connect(&args.common.source).await?;
     let (filter, options) = (args.common.filter(), args.options());
@@ -107,16 +111,27 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
         keeps: &|key, version| options.may_write(&filter, key, version),
     };
     let mut read = args.read_backup(&opened, from, &running, reader).await?;
-    let mut live = args.read_cluster(&mut read, &filter, &running, reader).await?;
-    let filter = read.resolve(&filter, Some(&mut live))?;
+    let State { keys: mut live, revision, .. } =
+        args.read_cluster(&mut read, &opened, &running, reader).await?;
+    let filter =
+        read.resolve(&filter, Some(&mut live)).map_err(|it| opened.or_earlier(it, from, &filter, FROM))?;
     let filter = if args.common.control_plane.is_empty() { read.confine(filter)? } else { filter };
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
     let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
     let mut plan = plan(states, &filter, &options).map_err(failed)?;
     let planned: Vec<Verdict> = plan.steps.iter().map(|step| step.verdict.clone()).collect();
+    check_values(&plan, &opened)?;
     if !is_json {
         print_plan(&plan, &read, running.cluster)?;
+    }
+    if plan.steps.is_empty() {
+        match opened.describe_deletions(from, &filter, FROM) {
+            Some(deletions) if is_json => warn(&deletions),
+            Some(deletions) => print_line(&format!("{deletions}."))?,
+            None if is_json => {}
+            None => print_line("If keys are missing, choose an earlier moment or snapshot.")?,
+        }
     }
 
     let mut stopped = Ok(());
@@ -137,11 +152,9 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     if is_json {
         print_plan_json(args.common.output, &plan, &planned, &read)?;
     }
-    stopped.map_err(|error| {
-        Failure::Failed(escaped(&format!("{error}; run the same command again to go on")))
-    })?;
+    stopped.map_err(|error| args.describe_stop(&error, revision))?;
     match plan.steps.iter().filter(|step| step.has_failed()).count() {
-        0 => Ok(()),
+        0 => conclude(opened.source.file()),
         count => Err(Failure::Failed(format!(
             "{} can't be undone. backup get --raw prints an earlier value",
             count_keys(count)
@@ -149,7 +162,39 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     }
 }
 
+/// Fails if a value that would be written seems overwritten. One such object can fail every list of its kind.
+fn check_values(plan: &Plan<'_>, opened: &Opened) -> Result<(), Failure> {
+    let written = plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
+    describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
+        Err(Failure::Failed(format!("{suspect}, and backup get --raw prints them. Nothing was written")))
+    })
+}
+
 impl Args {
+    /// Says how to go on after a failed write. The cluster has reached `revision`.
+    fn describe_stop(&self, error: &KeysError, revision: i64) -> Failure {
+        if !matches!(error, KeysError::Etcd(fault) if fault.is_out_of_space()) {
+            return Failure::Failed(escaped(&format!("{error}; run the same command again to go on")));
+        }
+        let remedy = match self.running.name(&self.common.source) {
+            Some(name) => {
+                let namespace =
+                    self.common.source.store.cluster.namespace().map(|it| format!(" -n {}", in_shell(it)));
+                let etcd = in_shell(name) + &namespace.unwrap_or_default();
+                format!(
+                    "etcd-warden backup save {etcd} full.db, etcd-warden compact {etcd} and etcd-warden defragment {etcd}"
+                )
+            }
+            None => format!(
+                "etcdctl snapshot save full.db, etcdctl compact {revision}, etcdctl defrag --cluster and etcdctl alarm disarm"
+            ),
+        };
+        Failure::Failed(escaped(&format!(
+            "{error}. First make room: run {remedy}. If that frees too little, raise the quota. Then run the same command \
+             again. The compaction removes the last values of deleted keys, which full.db keeps"
+        )))
+    }
+
     fn options(&self) -> Options {
         let Self { changed, created, transient, last_values, controllers_restarted, .. } = *self;
         Options {
@@ -177,7 +222,7 @@ impl Args {
                 return Err(usage("--to is the snapshot itself: leave it out, or write --to now"));
             }
             Source::File(file) => {
-                file.verify().map_err(failed)?;
+                verify(file)?;
                 return Read::from_file(file, (from, to), reader, true);
             }
         };
@@ -209,15 +254,31 @@ impl Args {
     async fn read_cluster(
         &self,
         read: &mut Read,
-        filter: &Filter,
+        opened: &Opened,
         running: &Running,
         reader: Reader<'_>,
-    ) -> Result<Keys, Failure> {
+    ) -> Result<State, Failure> {
+        let filter = self.common.filter();
         let prefix = filter.scope(&read.earlier.state.keys);
         let live = Seen::in_cluster(running, prefix, Reader { keeps: &|_, _| false, ..reader }).await?.state;
         let moments = (&read.earlier.state, read.later.as_ref().map(|later| &later.state));
         match running.check_history(moments, &mut read.trail, (&live, prefix)).await {
             Err(Discontinuity::Unproven) if self.unchecked => {}
+            Err(error @ Discontinuity::Unproven) if read.earlier.state.keys.is_empty() => {
+                return Err(opened.or_earlier(
+                    failed(error),
+                    opened.earlier(self.interval.earlier())?,
+                    &filter,
+                    FROM,
+                ));
+            }
+            Err(error @ Discontinuity::Other(_)) => {
+                let keys = read.earlier.state.keys.iter().map(|(key, it)| (key.as_slice(), it.mod_revision));
+                let suspect = describe_suspect(opened.source.file(), keys);
+                return Err(failed(
+                    suspect.map_or_else(|| error.to_string(), |it| format!("{error}. Also, {it}")),
+                ));
+            }
             checked => checked.map_err(failed)?,
         }
         if read.later.is_none() {
@@ -226,7 +287,18 @@ impl Args {
                 followed => followed.map_err(failed)?,
             }
         }
-        Ok(live.keys)
+        let unreadable = complete(&mut read.earlier.state, &live.keys);
+        if let Some(later) = &mut read.later {
+            complete(&mut later.state, &live.keys);
+        }
+        if let Some(key) = unreadable.first().filter(|_| self.changed) {
+            let count = count_keys(unreadable.len());
+            warn(&format!(
+                "the earlier values of {count} are lost, such as {}: they stay as they are",
+                printable(key)
+            ));
+        }
+        Ok(live)
     }
 
     fn create_saved(&self) -> Result<File, Failure> {

@@ -1,0 +1,37 @@
+//! Names the earlier revision at which a file still has the keys that a person looks for.
+
+use super::Opened;
+use super::print::count_keys;
+use crate::backup::timeline::Target;
+use crate::cli::Failure;
+use crate::keys::deletions::Deletions;
+use crate::keys::filter::Filter;
+use crate::keys::state::Reader;
+
+impl Opened {
+    /// Says when selected keys were deleted, if the source is a file that is read at its end. `flag` precedes the revision.
+    pub(super) fn describe_deletions(&self, moment: Target, filter: &Filter, flag: &str) -> Option<String> {
+        let file = self.source.file().filter(|_| moment == Target::Latest)?;
+        let reader = Reader { values: &self.values, reads: &|key| filter.needs(key), keeps: &|_, _| false };
+        let Deletions { keys, first, last } = Deletions::find(reader, file, filter).ok()??;
+        let when =
+            if first == last { format!("revision {first}") } else { format!("revisions {first} to {last}") };
+        let verb = if keys == 1 { "was" } else { "were" };
+        Some(format!(
+            "{} {verb} deleted at {when}, before the file was saved: add {flag}{}",
+            count_keys(keys),
+            first - 1
+        ))
+    }
+
+    /// Replaces the failure to find any key, if an earlier revision has some.
+    pub(super) fn or_earlier(
+        &self,
+        failure: Failure,
+        moment: Target,
+        filter: &Filter,
+        flag: &str,
+    ) -> Failure {
+        self.describe_deletions(moment, filter, flag).map_or(failure, Failure::Failed)
+    }
+}

@@ -1,0 +1,255 @@
+//! The pages of a file of bbolt's. Only the two meta pages have a checksum.
+
+use std::fs::File;
+use std::ops::{Deref, DerefMut, Range};
+use std::os::unix::fs::FileExt as _;
+
+/// Marks a meta page, which points to the root.
+const MAGIC: u32 = 0xed0c_daed;
+/// Length of a page's header, and of an entry in its table.
+pub(super) const HEADER: usize = 16;
+/// Length of the part of a meta page that its checksum covers.
+const META: usize = 56;
+/// Flag of a page whose entries point to other pages.
+pub(super) const BRANCH: u16 = 1;
+/// Flag of a page whose entries have values.
+pub(super) const LEAF: u16 = 2;
+const META_PAGE: u16 = 4;
+const FREE_LIST: u16 = 16;
+/// Maximum depth of a tree. One of this depth would hold more than any disk.
+pub(super) const DEPTH: usize = 32;
+/// Maximum length of a page, in bytes. etcd accepts values of 1.5 MiB, unless it is configured otherwise.
+pub(super) const PAGE_MAX: u64 = 1 << 30;
+/// The page sizes of the machines that run etcd, the usual one first.
+pub(super) const PAGE_SIZES: [usize; 5] = [4096, 8192, 16384, 32768, 65536];
+/// How much of a file is searched for a page, in bytes, if it doesn't begin with one.
+pub(super) const SEARCHED: u64 = 1 << 20;
+/// What a disk writes at once, in bytes.
+const SECTOR: usize = 512;
+
+/// Memory for a page. It is aligned, since some processors copy to other addresses at a third of the speed.
+#[derive(Default)]
+pub(super) struct Buffer {
+    bytes: Vec<u8>,
+    used: Range<usize>,
+}
+
+impl Buffer {
+    /// Keeps the content. Added bytes have any value.
+    pub(super) fn resize(&mut self, length: usize) {
+        const ALIGNMENT: usize = 64;
+        if self.bytes.len() < self.used.start + length {
+            let mut bytes: Vec<u8> = Vec::with_capacity(length + ALIGNMENT);
+            let start = bytes.as_ptr().align_offset(ALIGNMENT).min(ALIGNMENT);
+            bytes.resize(start, 0);
+            bytes.extend_from_slice(self);
+            bytes.resize(start + length, 0);
+            (self.bytes, self.used.start) = (bytes, start);
+        }
+        self.used.end = self.used.start + length;
+    }
+}
+
+impl Deref for Buffer {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        self.bytes.get(self.used.clone()).unwrap_or_default()
+    }
+}
+
+impl DerefMut for Buffer {
+    fn deref_mut(&mut self) -> &mut [u8] {
+        self.bytes.get_mut(self.used.clone()).unwrap_or_default()
+    }
+}
+
+/// What a meta page says.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Root {
+    /// Number of pages, with the free ones.
+    pub(super) pages: u64,
+    pub(super) page_size: usize,
+    pub(super) page: u64,
+    pub(super) transaction: u64,
+}
+
+impl Root {
+    /// Returns what the intact meta pages say, the newer one first.
+    pub(super) fn read(file: &File) -> Vec<Self> {
+        let at = |offset: usize| {
+            let mut page = [0; HEADER + META + 8];
+            file.read_exact_at(&mut page, offset as u64).ok()?;
+            Self::decode(&page).filter(|root| offset == 0 || offset == root.page_size)
+        };
+        let first = at(0);
+        let second = first.map_or_else(|| PAGE_SIZES.into_iter().find_map(at), |first| at(first.page_size));
+        let mut roots: Vec<Self> = first.into_iter().chain(second).collect();
+        roots.sort_by_key(|root| std::cmp::Reverse(root.transaction));
+        roots
+    }
+
+    pub(super) fn decode(page: &[u8]) -> Option<Self> {
+        let meta = page.get(HEADER..)?;
+        let is_whole = u64_at(meta, META)? == fnv(meta.get(..META)?) && has_magic(page);
+        let page_size = length_at(meta, 8).filter(|size| (SECTOR..=1 << 24).contains(size))?;
+        is_whole.then_some(Self {
+            pages: u64_at(meta, 40)?,
+            page_size,
+            page: u64_at(meta, 16)?,
+            transaction: u64_at(meta, 48)?,
+        })
+    }
+
+    /// Returns the beginning of a meta page. Like etcd, it stores no list of free pages.
+    pub(super) fn encode(self, number: u64) -> Vec<u8> {
+        const VERSION: u32 = 2;
+        let size = u32::try_from(self.page_size).unwrap_or_default();
+        let mut meta = [MAGIC, VERSION, size, 0].map(u32::to_le_bytes).concat();
+        meta.extend([self.page, 0, u64::MAX, self.pages, self.transaction].map(u64::to_le_bytes).concat());
+        meta.extend(fnv(&meta).to_le_bytes());
+        [header(number, META_PAGE, 0, 0), meta].concat()
+    }
+}
+
+/// Returns the FNV-1a hash, which bbolt uses as a checksum.
+fn fnv(bytes: &[u8]) -> u64 {
+    let fold = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x100_0000_01b3);
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, fold)
+}
+
+pub(super) fn header(number: u64, flags: u16, count: u16, overflow: u32) -> Vec<u8> {
+    [&number.to_le_bytes()[..], &flags.to_le_bytes(), &count.to_le_bytes(), &overflow.to_le_bytes()].concat()
+}
+
+/// Whether these are the first bytes of a meta page.
+pub(super) fn has_magic(page: &[u8]) -> bool {
+    bytes(page, HEADER) == Some(MAGIC.to_le_bytes())
+}
+
+/// Returns the number that a page states as its own.
+pub(super) fn number(page: &[u8]) -> Option<u64> {
+    u64_at(page, 0)
+}
+
+pub(super) fn flags(page: &[u8]) -> u16 {
+    bytes(page, 8).map_or(0, u16::from_le_bytes)
+}
+
+pub(super) fn count(page: &[u8]) -> usize {
+    bytes(page, 10).map_or(0, u16::from_le_bytes).into()
+}
+
+/// Returns the length of a page in bytes. One that is too small for its content continues in the next ones.
+pub(super) fn length(page: &[u8], page_size: usize) -> u64 {
+    (u64::from(bytes(page, 12).map_or(0, u32::from_le_bytes)) + 1) * page_size as u64
+}
+
+/// Whether these are the first bytes of a page, and not the middle of a value.
+pub(super) fn is_start(page: &[u8]) -> bool {
+    let follows_table = |place| length_at(page, HEADER + place) == Some(count(page) * HEADER);
+    number(page).is_some_and(|number| number < 1 << 32)
+        && match flags(page) {
+            BRANCH => count(page) > 0 && follows_table(0),
+            LEAF => follows_table(4),
+            META_PAGE => has_magic(page),
+            FREE_LIST => number(page) > Some(1) && bytes(page, 12) == Some([0; 4]),
+            _ => false,
+        }
+}
+
+/// Returns the page size of a file, if its beginning has a page that is in its place.
+pub(super) fn guess_size(start: &[u8]) -> Option<usize> {
+    PAGE_SIZES.into_iter().find(|size| {
+        (0..).zip(start.chunks(*size)).any(|(at, page)| at > 0 && number(page) == Some(at) && is_start(page))
+    })
+}
+
+/// An entry of a page. In a branch it has a child, and in a leaf a value.
+#[derive(Debug)]
+pub(super) struct Entry<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
+    pub(super) child: Option<u64>,
+    pub(super) is_bucket: bool,
+    /// Where the page has key and value.
+    pub(super) place: Range<usize>,
+}
+
+/// Returns an entry by its number, unless it lies outside of the page.
+pub(super) fn entry(page: &[u8], number: usize) -> Option<Entry<'_>> {
+    let at = HEADER + number * HEADER;
+    let word = |place| length_at(page, at + place);
+    let (offset, key, value, child) = if flags(page) == BRANCH {
+        (word(0)?, word(4)?, 0, Some(u64_at(page, at + 8)?))
+    } else {
+        (word(4)?, word(8)?, word(12)?, None)
+    };
+    let start = at.checked_add(offset)?;
+    let place = start..start.checked_add(key)?.checked_add(value)?;
+    let (key, value) = page.get(place.clone())?.split_at(key);
+    Some(Entry { key, value, child, is_bucket: child.is_none() && word(0)? != 0, place })
+}
+
+pub(super) fn entries(page: &[u8]) -> Option<Vec<Entry<'_>>> {
+    let mut entries = Vec::with_capacity(count(page));
+    for number in 0..count(page) {
+        entries.push(entry(page, number)?);
+    }
+    Some(entries)
+}
+
+impl Entry<'_> {
+    /// Whether its value looks as if a disk had lost a part of it: another page begins in it, or zeros begin with a sector.
+    pub(super) fn seems_overwritten(&self, page: &[u8], page_size: usize) -> bool {
+        /// So many zeros before a sector are taken for the value's own.
+        const BEFORE: usize = 8;
+        /// So few zeros at the end of a value are taken for its own, unless they are alone in a page.
+        const FEW: usize = 16;
+        /// How Kubernetes ends each object in protobuf.
+        const ENVELOPE: &[u8] = b"\x1a\0\x22\0";
+        let (start, end) = (self.place.end - self.value.len(), self.place.end);
+        let has_zeros = |from: usize, to: usize| page.get(from..to.min(page.len())).is_some_and(is_zero);
+        (start.next_multiple_of(SECTOR).max(SECTOR)..end).step_by(SECTOR).any(|at| {
+            if has_zeros(at, at + SECTOR) {
+                let is_own = end - at < FEW && (at % page_size != 0 || self.value.ends_with(ENVELOPE));
+                return !is_own && !has_zeros(at - BEFORE, at);
+            }
+            at % page_size == 0 && page.get(at..).is_some_and(is_start)
+        })
+    }
+}
+
+pub(super) fn is_zero(bytes: &[u8]) -> bool {
+    let (words, rest) = bytes.as_chunks::<16>();
+    words.iter().all(|word| *word == [0; 16]) && rest.iter().all(|byte| *byte == 0)
+}
+
+/// Where the tree of a bucket begins.
+pub(super) enum Tree {
+    Page(u64),
+    /// A small bucket's only page is within its parent.
+    Inline(Vec<u8>),
+}
+
+impl Tree {
+    /// Reads the value of a bucket's entry.
+    pub(super) fn of(value: &[u8]) -> Option<Self> {
+        Some(match u64_at(value, 0)? {
+            0 => Self::Inline(value.get(HEADER..)?.to_vec()),
+            page => Self::Page(page),
+        })
+    }
+}
+
+pub(super) fn bytes<const N: usize>(from: &[u8], at: usize) -> Option<[u8; N]> {
+    from.get(at..at.checked_add(N)?)?.try_into().ok()
+}
+
+fn length_at(from: &[u8], at: usize) -> Option<usize> {
+    usize::try_from(bytes(from, at).map(u32::from_le_bytes)?).ok()
+}
+
+fn u64_at(from: &[u8], at: usize) -> Option<u64> {
+    bytes(from, at).map(u64::from_le_bytes)
+}

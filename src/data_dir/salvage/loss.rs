@@ -1,0 +1,48 @@
+//! What is missing in a damaged database, and which keys that can affect.
+
+use std::ops::RangeInclusive;
+
+/// What couldn't be read. The default is that of an intact database.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Loss {
+    /// The pages that are damaged, or beyond the end of the file.
+    pub(crate) pages: Vec<u64>,
+    /// The revisions whose changes can be missing, in their order. If the end is lost, the last range ends with `i64::MAX`.
+    pub(crate) gaps: Vec<RangeInclusive<i64>>,
+    /// Number of changes that were found in pages that no tree leads to.
+    pub(crate) found: usize,
+    /// The other buckets that are incomplete or outdated, such as `lease`.
+    pub(crate) buckets: Vec<&'static str>,
+    /// Whether only a checksum shows the damage, so that it can be in any value.
+    pub(crate) is_unlocated: bool,
+    /// The revision of the last finished compaction. Up to it, no key has two versions.
+    pub(super) compacted: i64,
+    /// The last revision that was read.
+    pub(super) last: i64,
+}
+
+impl Loss {
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.pages.is_empty() && self.gaps.is_empty() && self.buckets.is_empty() && !self.is_unlocated
+    }
+
+    /// Whether the database went further than its last readable revision, or may have.
+    pub(crate) fn lacks_end(&self) -> bool {
+        self.touches(i64::MAX..=i64::MAX)
+    }
+
+    /// Whether a change of these revisions can be missing.
+    pub(crate) fn touches(&self, revisions: RangeInclusive<i64>) -> bool {
+        let gap = self.gaps.get(self.gaps.partition_point(|gap| gap.end() < revisions.start()));
+        gap.is_some_and(|gap| gap.start() <= revisions.end()) && !revisions.is_empty()
+    }
+
+    /// Whether a key may have had another value at a revision, or none, although its last readable write is `written`.
+    pub(crate) fn may_be_outdated(&self, written: i64, revision: i64) -> bool {
+        let until = if revision < self.last { revision } else { i64::MAX };
+        // What was found in a gap may be a leftover of a compaction.
+        written <= self.last
+            && (self.touches(written..=written)
+                || self.touches(written.max(self.compacted).saturating_add(1)..=until))
+    }
+}

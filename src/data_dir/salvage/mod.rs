@@ -1,0 +1,190 @@
+//! Reads what is left of a damaged database, and writes it to a new one. It keeps where the changes are, and none of their values.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `pages` | reads a page as far as it can be trusted |
+//! | `leaf` | checks the changes in a leaf |
+//! | `tree` | follows a root, and notes the gaps |
+//! | `detached` | searches all other pages for the changes in those gaps |
+//! | `loss` | what is missing, and which keys that can affect |
+//! | `write` | writes a new database |
+
+mod detached;
+mod leaf;
+mod loss;
+mod pages;
+mod tree;
+mod write;
+
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::ops::{Range, RangeInclusive};
+use std::path::Path;
+use std::sync::Arc;
+
+use self::leaf::Revision;
+pub(crate) use self::loss::Loss;
+use self::pages::{Pages, Run};
+use self::tree::{BUCKETS, Buckets, Survey};
+pub(crate) use self::write::{LEASE_SECONDS, Repairs};
+use super::database::{Change, Position, Revisions};
+use super::page::{self, Buffer, Entry, PAGE_SIZES, Root, SEARCHED};
+
+/// The readable part of a database.
+#[derive(Debug)]
+pub(crate) struct Salvage {
+    pages: Pages,
+    /// In their order.
+    runs: Vec<Run>,
+    buckets: Buckets,
+    pub(super) revisions: Revisions,
+    pub(crate) loss: Arc<Loss>,
+}
+
+impl Salvage {
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
+        let file = File::open(path)?;
+        let roots = Root::read(&file);
+        let size = roots.first().map_or_else(|| guess_page_size(&file), |root| root.page_size);
+        let pages = Pages { length: file.metadata()?.len(), size, file };
+        let mut survey = survey(&pages, &roots);
+        let mut loss = Loss {
+            buckets: survey.buckets.incomplete.clone(),
+            compacted: survey.buckets.number("finishedCompactRev").unwrap_or_default(),
+            ..Loss::default()
+        };
+        if !survey.gaps.is_empty() {
+            let found = detached::search(&pages, &survey);
+            loss.found = found.runs.iter().map(|run| run.entries.len()).sum();
+            survey.runs.extend(found.runs);
+            survey.runs.sort_by_key(|run| run.first);
+            if let Some(copy) = found.buckets.filter(|_| loss.buckets.len() == BUCKETS.len()) {
+                survey.buckets = copy;
+            }
+            // Only after the last compaction do revisions without a hole show that nothing is missing, and nothing is left over. If
+            // the end is lost, each key is in doubt anyway.
+            let lacks_end = survey.gaps.last().is_some_and(|gap| gap.end == Revision::MAX);
+            if lacks_end || !loss.buckets.contains(&"meta") {
+                let after = Revision::begin(survey.buckets.compacted().unwrap_or_default() + 1);
+                survey.gaps.retain(|gap| gap.start < after);
+                survey.gaps.iter_mut().for_each(|gap| gap.end = gap.end.min(after));
+                survey.gaps.extend(found.holes);
+            }
+        }
+        let Survey { runs, gaps, buckets, mut lost, .. } = survey;
+        let compacted = buckets.compacted().unwrap_or_default();
+        let revisions = Revisions { compacted, last: compacted.max(1) };
+        let mut salvage = Self { pages, runs, buckets, revisions, loss: Arc::default() };
+        let mut last = revisions.last;
+        salvage.visit_runs(salvage.runs.last(), |_, revision| {
+            last = last.max(revision.main);
+            Ok(())
+        })?;
+        lost.sort_unstable();
+        lost.dedup();
+        salvage.revisions.last = last;
+        salvage.loss = Arc::new(Loss { pages: lost, gaps: join(gaps), last, ..loss });
+        Ok(salvage)
+    }
+
+    /// Whether no change was found.
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    pub(super) fn position(&self) -> Position {
+        let index = self.buckets.number("consistent_index").unwrap_or_default().unsigned_abs();
+        Position { index, revision: self.revisions.last }
+    }
+
+    /// Visits the changes after a revision, the newest first.
+    pub(crate) fn visit_changes(
+        &self,
+        after: i64,
+        mut visit: impl FnMut(Change<'_>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut page = Buffer::default();
+        for run in self.runs.iter().rev() {
+            self.pages.read_again(run.leaf, &mut page)?;
+            for number in run.entries.clone().rev() {
+                let (entry, Revision { main: revision, .. }) = entry_again(&page, number)?;
+                if revision <= after {
+                    return Ok(());
+                }
+                if !entry.value.is_empty() {
+                    let is_deletion = leaf::is_deletion(&entry);
+                    visit(Change { revision, is_deletion, pair: entry.value, place: None })?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the entries of some runs, the oldest first.
+    fn visit_runs<'r>(
+        &self,
+        runs: impl IntoIterator<Item = &'r Run>,
+        mut visit: impl FnMut(&Entry<'_>, Revision) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut page = Buffer::default();
+        for run in runs {
+            self.pages.read_again(run.leaf, &mut page)?;
+            for number in run.entries.clone() {
+                let (entry, revision) = entry_again(&page, number)?;
+                visit(&entry, revision)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn entry_again(page: &[u8], number: usize) -> io::Result<(Entry<'_>, Revision)> {
+    let found = page::entry(page, number).and_then(|entry| Revision::parse(entry.key).map(|it| (entry, it)));
+    found.ok_or_else(|| io::Error::other("it has changed while it was read"))
+}
+
+fn guess_page_size(file: &File) -> usize {
+    let mut start = Vec::new();
+    // What a failing disk has returned is enough for a guess.
+    let _ = file.take(SEARCHED).read_to_end(&mut start);
+    page::guess_size(&start).unwrap_or(PAGE_SIZES[0])
+}
+
+/// Follows the newer root. If that leads nowhere, it follows the older one, which lacks only the last transaction.
+fn survey(pages: &Pages, roots: &[Root]) -> Survey {
+    let mut survey = Survey::of(pages, roots.first().map(|root| root.page));
+    let mut is_newest = roots.len() == 2;
+    if let [newer, older] = roots
+        && survey.is_rootless()
+        && older.page != newer.page
+        && let mut earlier = Survey::of(pages, Some(older.page))
+        && !earlier.is_rootless()
+    {
+        earlier.lost.append(&mut survey.lost);
+        (survey, is_newest) = (earlier, false);
+    }
+    if !is_newest && survey.gaps.last().is_none_or(|gap| gap.end != Revision::MAX) {
+        let last = survey.last.max(survey.buckets.compacted().unwrap_or_default()).max(1);
+        survey.gaps.push(Revision::begin(last + 1)..Revision::MAX);
+    }
+    if roots.len() < 2 {
+        let is_intact =
+            |number: &u64| pages.read(*number).is_some_and(|(_, page)| Root::decode(&page).is_some());
+        survey.lost.extend([0, 1].into_iter().filter(|number| !is_intact(number)));
+    }
+    survey
+}
+
+/// Returns the revisions that the gaps touch, with neighbours joined.
+fn join(mut gaps: Vec<Range<Revision>>) -> Vec<RangeInclusive<i64>> {
+    gaps.sort_by_key(|gap| gap.start);
+    let mut joined: Vec<RangeInclusive<i64>> = Vec::new();
+    for Range { start, end } in gaps {
+        let last = (end.main - i64::from(end.sub == 0)).max(start.main);
+        match joined.last_mut() {
+            Some(gap) if start.main - 1 <= *gap.end() => *gap = *gap.start()..=last.max(*gap.end()),
+            _ => joined.push(start.main..=last),
+        }
+    }
+    joined
+}

@@ -1,0 +1,73 @@
+//! Reads the pages of a file that may be damaged anywhere.
+
+use std::fs::File;
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+
+use super::leaf::Revision;
+use crate::data_dir::page::{self, Buffer, PAGE_MAX};
+
+#[derive(Debug)]
+pub(super) struct Pages {
+    pub(super) file: File,
+    /// Length of the file, in bytes.
+    pub(super) length: u64,
+    /// Size of a page, in bytes.
+    pub(super) size: usize,
+}
+
+/// Intact changes that follow each other in one leaf.
+#[derive(Clone, Debug)]
+pub(super) struct Run {
+    pub(super) leaf: Extent,
+    pub(super) entries: Range<usize>,
+    pub(super) first: Revision,
+}
+
+/// Where the file has a page, in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Extent {
+    pub(super) at: u64,
+    pub(super) length: usize,
+}
+
+impl Pages {
+    pub(super) const fn count(&self) -> u64 {
+        self.length.div_ceil(self.size as u64)
+    }
+
+    /// Reads the page at a position, as far as it can be trusted. Returns `None` if no page begins there, or the disk fails.
+    pub(super) fn read(&self, position: u64) -> Option<(Extent, Buffer)> {
+        let at = position.checked_mul(self.size as u64)?;
+        let left = usize::try_from(self.length.checked_sub(at)?.min(PAGE_MAX)).ok()?;
+        let mut page = Buffer::default();
+        page.resize(self.size.min(left));
+        self.file.read_exact_at(&mut page, at).ok().filter(|()| page::is_start(&page))?;
+        // What follows a misplaced page isn't its continuation.
+        let stated = if page::number(&page) == Some(position) { page::length(&page, self.size) } else { 0 };
+        let length = usize::try_from(stated).map_or(left, |stated| stated.min(left));
+        while let read = page.len()
+            && read < length
+        {
+            // In steps, since the stated length may be damaged.
+            page.resize(length.min(read.saturating_mul(8)));
+            let rest = page.get_mut(read..)?;
+            let own = match self.file.read_exact_at(rest, at + read as u64) {
+                // bbolt reuses the parts of a free page one by one.
+                Ok(()) => rest.chunks(self.size).position(page::is_start),
+                Err(_) => Some(0),
+            };
+            if let Some(own) = own {
+                page.resize(read + own * self.size);
+                break;
+            }
+        }
+        Some((Extent { at, length: page.len() }, page))
+    }
+
+    pub(super) fn read_again(&self, extent: Extent, page: &mut Buffer) -> io::Result<()> {
+        page.resize(extent.length);
+        self.file.read_exact_at(page, extent.at)
+    }
+}

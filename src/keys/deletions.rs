@@ -1,0 +1,61 @@
+//! Finds the deletions that a database still has in its history, for a person whose snapshot is from after the mistake.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::filter::Filter;
+use super::layout::Layout;
+use super::state::{Keys, KeysError, Reader, Version};
+use crate::data_dir::snapshot::Changes;
+
+/// Deletions of selected keys. The revision before `first` has the keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Deletions {
+    pub(crate) keys: usize,
+    pub(crate) first: i64,
+    pub(crate) last: i64,
+}
+
+/// For each key, the revision of its deletion if that is its last change, and its last version.
+type Found = HashMap<Vec<u8>, (Option<i64>, Option<Version>)>;
+
+impl Deletions {
+    /// If one revision has deleted most of the keys, it returns only that one.
+    pub(crate) fn find(
+        reader: Reader<'_>,
+        database: &impl Changes,
+        filter: &Filter,
+    ) -> Result<Option<Self>, KeysError> {
+        let (found, has) = reader.collect(database, 0, |found: &mut Found, change, pair| {
+            let deletion = change.is_deletion.then_some(change.revision);
+            let (_, last) = found.entry(pair.key.to_vec()).or_insert((deletion, None));
+            if last.is_none() && !change.is_deletion {
+                *last = Some(Version::of(pair));
+            }
+            Ok(())
+        })?;
+        let (mut keys, mut deleted) = (Keys::new(), Vec::new());
+        for (key, (deletion, last)) in found {
+            deleted.extend(deletion.filter(|it| *it > has.compacted).map(|revision| (key.clone(), revision)));
+            keys.extend(last.map(|last| (key, last)));
+        }
+        Layout::apply(&mut [&mut keys], filter.is_about_objects());
+        let filter = filter.clone().resolve(&[&keys]);
+        let mut counts: BTreeMap<i64, usize> = BTreeMap::new();
+        for (key, revision) in deleted {
+            if keys.get(&key).is_some_and(|last| filter.takes(&key, last)) {
+                *counts.entry(revision).or_default() += 1;
+            }
+        }
+        Ok(Self::of(&counts))
+    }
+
+    fn of(counts: &BTreeMap<i64, usize>) -> Option<Self> {
+        let all: usize = counts.values().sum();
+        match counts.iter().find(|(_, keys)| **keys * 2 > all) {
+            Some((&revision, &keys)) => Some(Self { keys, first: revision, last: revision }),
+            None => {
+                Some(Self { keys: all, first: *counts.keys().next()?, last: *counts.keys().next_back()? })
+            }
+        }
+    }
+}

@@ -1,0 +1,52 @@
+//! Finds the writes that would rely on what a damaged file has lost. A key that such a file lacks may well have existed.
+
+use super::Step;
+use super::needs::Cluster;
+use crate::keys::details::Details;
+use crate::keys::names::{CLAIMS, NAMESPACES};
+use crate::keys::object::Object;
+use crate::text::{escaped, printable};
+
+impl Cluster<'_> {
+    /// Returns why a step must not be written. Its needs are known.
+    pub(super) fn unreadable(&self, step: &Step<'_>) -> Option<String> {
+        let loss = Some(&self.states.trail.loss).filter(|loss| !loss.is_empty())?;
+        if step.change.before.is_none() {
+            let why = "may have been in the lost end of the file: if it is new, delete it with etcdctl";
+            return loss.lacks_end().then(|| why.to_owned());
+        }
+        if step.may_be_outdated && !step.change.was_deleted() {
+            return Some(
+                "its present value may be the one that the file has lost: compare it with backup get"
+                    .to_owned(),
+            );
+        }
+        let object = step.object()?;
+        let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none());
+        let what = match owner {
+            Some(owner) => escaped(&format!("its owner, the {} {}", owner.kind, owner.name)),
+            None => printable(&self.find_missing(step, object)?),
+        };
+        Some(format!("needs {what}, which the readable part of the file lacks: apply their manifests"))
+    }
+
+    /// Returns a needed key that neither the file nor the cluster has.
+    fn find_missing(&self, step: &Step<'_>, object: &Object) -> Option<Vec<u8>> {
+        let is_missing =
+            |key: &Vec<u8>| !self.states.from.contains_key(key) && !self.states.live.contains_key(key);
+        let namespace = (!object.namespace.is_empty()).then(|| object.key_of(NAMESPACES, &object.namespace));
+        // A kind of an aggregated API server has no CRD.
+        let definition =
+            object.definition().filter(|_| self.live_objects(object, &object.resource, "").next().is_none());
+        let needs = step.needs.iter().map(|need| need.key.clone());
+        needs.chain(namespace).chain(definition).find(is_missing).or_else(|| {
+            let Details::Set { templates, ordinals, .. } = &object.details else { return None };
+            let claim = |template, ordinal| {
+                object.key_of(CLAIMS, &format!("{}/{template}-{}-{ordinal}", object.namespace, object.name))
+            };
+            let mut claims =
+                templates.iter().flat_map(|it| ordinals.clone().map(move |ordinal| claim(it, ordinal)));
+            claims.find(is_missing).filter(|_| step.change.was_deleted())
+        })
+    }
+}
