@@ -23,7 +23,7 @@ browser    | extras   | Linux root go npm     | cluster             | ui, audit 
 install    | release  | git curl              |                     | cargo install from the package and from Git
 semver     | release  | git                   |                     | that the library's API breaks no user of the last release
 macos      | extras   | rustup                |                     | that program and tests compile for macOS
-fuzz       | extras   | nightly               |                     | a minute of fuzzing"
+fuzz       | extras   | nightly               |                     | a minute of fuzzing each for reviews and databases"
 
 tiers_named() { # tiers_named TIER|GROUP|all
   awk -F ' *[|] *' -v name="$1" 'name == "all" || name == $1 || name == $2 { print $1 }' <<<"$tier_table"
