@@ -5,6 +5,8 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
@@ -104,9 +106,16 @@ impl SnapshotFile {
     /// Opens what is left of a file. Its [`Changes::loss`] says what isn't.
     pub(crate) fn salvage(path: &Path, scratch: &Path) -> Result<Self, FileError> {
         let (mut file, is_garbled) = Self::prepare(path, scratch, true)?;
-        let mut salvage = Salvage::read(&file.database).map_err(|cause| unreadable(path, &cause))?;
-        // Damage that was found explains a wrong checksum.
-        if is_garbled || (salvage.loss.is_empty() && file.verify().is_err()) {
+        // Damage that was found explains a wrong checksum, which takes longer to compute.
+        let is_explained = AtomicBool::new(false);
+        let (salvage, is_wrong) = std::thread::scope(|scope| {
+            let checking = scope.spawn(|| file.has_checksum && file.checksum_unless(&is_explained).is_err());
+            let salvage = Salvage::read(&file.database);
+            is_explained.store(!salvage.as_ref().is_ok_and(|salvage| salvage.loss.is_empty()), Relaxed);
+            (salvage, checking.join().unwrap_or(true))
+        });
+        let mut salvage = salvage.map_err(|cause| unreadable(path, &cause))?;
+        if is_garbled || (is_wrong && salvage.loss.is_empty()) {
             Arc::make_mut(&mut salvage.loss).is_unlocated = true;
         }
         (file.position, file.salvage) = (salvage.position(), Some(salvage));
@@ -179,12 +188,16 @@ impl SnapshotFile {
 
     /// Returns the SHA-256 of the database. Fails if the file states another one, or isn't complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
+        self.checksum_unless(&AtomicBool::new(false))
+    }
+
+    fn checksum_unless(&self, is_cancelled: &AtomicBool) -> Result<Digest, FileError> {
         if let Some(cut) = &self.cut {
             return Err(self.damaged(cut));
         }
         let compare = || {
             let file = File::open(&self.database)?;
-            let computed = hash((&file).take(self.size))?;
+            let computed = hash(Cancellable { file: &file, is_cancelled }.take(self.size))?;
             let mut stated = [0; SHA256_OUTPUT_LEN];
             if self.has_checksum {
                 file.read_exact_at(&mut stated, self.size)?;
@@ -226,6 +239,18 @@ impl Changes for SnapshotFile {
 
     fn loss(&self) -> Arc<Loss> {
         self.salvage.as_ref().map(|salvage| Arc::clone(&salvage.loss)).unwrap_or_default()
+    }
+}
+
+/// A file that ends early once it is cancelled.
+struct Cancellable<'a> {
+    file: &'a File,
+    is_cancelled: &'a AtomicBool,
+}
+
+impl Read for Cancellable<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        if self.is_cancelled.load(Relaxed) { Ok(0) } else { self.file.read(buffer) }
     }
 }
 

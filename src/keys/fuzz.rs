@@ -22,6 +22,9 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let scratch = tempfile::tempdir()?;
     let path = scratch.path().join("snapshot");
     fs::write(&path, content)?;
+    if let Ok(file) = SnapshotFile::salvage(&path, scratch.path()) {
+        Tally::read(&file, b"").expect("a salvage has checked all that it visits");
+    }
     let file = SnapshotFile::open(&path, scratch.path())?;
     let reader = Reader {
         values: &Values::create(&path.with_extension("values"))?,
@@ -44,7 +47,7 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
         &Filter::default(),
         &Options::default(),
     )?;
-    Ok((keys, file.verify().is_ok()))
+    Ok((keys, file.checksum().is_ok()))
 }
 
 fn damage(content: &mut Vec<u8>, random: &mut Rng) {

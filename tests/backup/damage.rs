@@ -132,7 +132,9 @@ pub fn zero_leaves(file: &mut [u8], mark: &[u8]) {
     let leaves: Vec<_> =
         pages(file, 2).into_iter().filter(|it| find(&file[it.clone()], mark).is_some()).collect();
     assert!(!leaves.is_empty());
-    leaves.into_iter().for_each(|leaf| file[leaf].fill(0));
+    for leaf in leaves {
+        file[leaf].fill(0);
+    }
 }
 
 /// Does one kind of damage, and describes it.
@@ -257,7 +259,9 @@ fn damage_invents_nothing_and_is_announced() {
 pub fn fill(client: &mut Client, count: usize) -> Pairs {
     let pairs: Pairs =
         (0..count).map(|it| (format!("/k/{it:03}").into(), format!("{it:x<300}").into())).collect();
-    pairs.iter().for_each(|(key, value)| _ = put(client, key, value));
+    for (key, value) in &pairs {
+        put(client, key, value);
+    }
     pairs
 }
 

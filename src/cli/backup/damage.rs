@@ -5,12 +5,12 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::warn;
+use super::{failed, warn};
 use crate::cli::Failure;
-use crate::data_dir::salvage::Loss;
+use crate::data_dir::salvage::{Loss, Salvage};
 use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
 use crate::keys::state::KeysError;
-use crate::text::{counted, escaped, in_shell};
+use crate::text::{counted, escaped, in_shell, printable};
 
 /// Number of pages or gaps that a message lists. JSON has all.
 const LISTED_MAX: usize = 8;
@@ -39,7 +39,7 @@ pub(super) fn unusable(path: &Path, error: &FileError) -> Failure {
 pub(super) fn failed_in(file: &SnapshotFile) -> impl Fn(KeysError) -> Failure {
     |error| match error {
         KeysError::Database(error) if file.salvage.is_none() => unusable(&file.original, &error.into()),
-        other => super::failed(other),
+        other => failed(other),
     }
 }
 
@@ -55,7 +55,7 @@ pub(super) fn announce(file: &SnapshotFile) -> Result<(), Failure> {
             if loss.is_empty() { ". That has cost no key, but no checksum shows other damage" } else { "" };
         warn(&format!("{name} {cut}{cost}"));
     }
-    if !loss.is_empty() && file.salvage.as_ref().is_some_and(|salvage| salvage.is_empty()) {
+    if !loss.is_empty() && file.salvage.as_ref().is_some_and(Salvage::is_empty) {
         return Err(Failure::Failed(format!(
             "{name} has no key that can be read{}. Use the data directory of another member, or a backup",
             describe_pages(&loss).map(|pages| format!(": {pages}")).unwrap_or_default()
@@ -87,7 +87,7 @@ pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
     }
 }
 
-/// Says of the first of these keys whose value seems overwritten, each with the revision of its write, that it does.
+/// Describes the first of these keys whose value seems overwritten. Each comes with the revision of its write.
 pub(super) fn describe_suspect<'k>(
     file: Option<&SnapshotFile>,
     mut keys: impl Iterator<Item = (&'k [u8], i64)>,
@@ -97,7 +97,7 @@ pub(super) fn describe_suspect<'k>(
     Some(format!(
         "the value of {} in {} has a block of zeros or of another page, as a damaged disk leaves it: --salvage leaves such \
          values out",
-        crate::text::printable(key),
+        printable(key),
         name(file)
     ))
 }

@@ -21,7 +21,7 @@ impl Cluster<'_> {
                     .to_owned(),
             );
         }
-        let object = step.object()?;
+        let object = step.object().filter(|object| object.plane.is_some())?;
         let owner = object.owners.iter().find(|owner| self.owner_key(object, owner).is_none());
         let what = match owner {
             Some(owner) => escaped(&format!("its owner, the {} {}", owner.kind, owner.name)),

@@ -55,7 +55,9 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
     let written = changes.iter().filter_map(|it| Some((it.key, it.before?.mod_revision)));
-    describe_suspect(opened.source.file(), written).inspect(|suspect| warn(suspect));
+    if let Some(suspect) = describe_suspect(opened.source.file(), written) {
+        warn(&suspect);
+    }
     if args.common.output != Output::Text {
         let side = |version: Option<&Version>| {
             version.map(|version| version_json(version, args.values.then_some(values))).transpose()

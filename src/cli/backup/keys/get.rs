@@ -75,7 +75,9 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
-    describe_suspect(source.file(), written).inspect(|suspect| warn(suspect));
+    if let Some(suspect) = describe_suspect(source.file(), written) {
+        warn(&suspect);
+    }
     print(&args, &found, &read, values)?;
     conclude(source.file())
 }
