@@ -169,7 +169,8 @@ impl Search<'_> {
         };
         let mut changes = self.candidates.chunk_by(|one, other| one.revision == other.revision).peekable();
         for gap in self.gaps {
-            let mut due = gap.start;
+            // Intact leaves lie between two gaps, so no run goes on in the next one.
+            let (mut due, mut runs) = (gap.start, Vec::new());
             while let Some(copies @ [Candidate { revision, hash, .. }, ..]) =
                 changes.next_if(|copies| copies.iter().all(|copy| copy.revision < gap.end))
             {
@@ -178,9 +179,10 @@ impl Search<'_> {
                 let is_trusted = coverage.at(*revision) <= copies.len()
                     && copies.iter().all(|copy| copy.hash == *hash)
                     && copies.iter().any(|copy| is_in_place(copy.leaf));
-                if is_trusted { add(&mut found.runs, copies) } else { found.holes.push(*revision..due) }
+                if is_trusted { add(&mut runs, copies) } else { found.holes.push(*revision..due) }
             }
             found.holes.extend(coverage.hole(due, gap.end));
+            found.runs.append(&mut runs);
         }
         found
     }
