@@ -4,7 +4,9 @@ use super::needs::{Cluster, scoped, storage};
 use super::{Later, Step};
 use crate::keys::details::Details;
 use crate::keys::filter::Filter;
-use crate::keys::names::{CLAIMS, DEFINITIONS, LOGICAL_CLUSTERS, NAMESPACES, NODES, SERVICES, VOLUMES};
+use crate::keys::names::{
+    API_SERVICES, CLAIMS, DEFINITIONS, LOGICAL_CLUSTERS, NAMESPACES, NODES, SERVICES, VOLUMES,
+};
 use crate::keys::object::Object;
 use crate::keys::place::ControlPlane;
 use crate::keys::state::{Keys, Version};
@@ -118,7 +120,9 @@ impl Cluster<'_> {
             });
         }
         let api = object.api_version();
-        let is_stable = !version.contains("alpha") && !version.contains("beta");
+        // Kubernetes stores these two as v1beta1 long after it has stopped serving that.
+        let is_stable = [DEFINITIONS, API_SERVICES].contains(&&*object.resource)
+            || !(version.contains("alpha") || version.contains("beta"));
         let is_known = is_stable || self.options.api_versions.contains(&api) || self.is_in_use(object, &api);
         (!is_known).then(|| format!(
             "no running object of its kind is stored as {api}, and if that version was removed, all lists of them fail: create it \
