@@ -143,7 +143,7 @@ impl SnapshotFile {
                 let has_some = plain.stream_position().is_ok_and(|length| length > 0);
                 match describe_unpacking(path, &error, scratch) {
                     FileError::Damaged { why, .. } if takes_damage && has_some => {
-                        broken = Some((error.kind(), why))
+                        broken = Some((error.kind(), why));
                     }
                     failure => return Err(failure),
                 }

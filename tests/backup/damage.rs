@@ -428,7 +428,7 @@ fn undo_refuses_objects_that_need_an_unreadable_one() {
     store("configmaps/shop/owner", "ConfigMap", lost.clone());
     store("persistentvolumeclaims/shop/data-db-0", "PersistentVolumeClaim", lost);
     (0..20).for_each(|it| {
-        store(&format!("configmaps/other/{it}"), "ConfigMap", json!({"data": {"a": "x".repeat(400)}}))
+        store(&format!("configmaps/other/{it}"), "ConfigMap", json!({"data": {"a": "x".repeat(400)}}));
     });
     let owner =
         json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": "configmaps/shop/owner"});

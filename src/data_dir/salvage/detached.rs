@@ -192,7 +192,7 @@ impl Search<'_> {
 fn add(runs: &mut Vec<Run>, copies: &[Candidate]) {
     match runs.last_mut() {
         Some(run) if copies.iter().any(|it| (it.leaf, it.entry) == (run.leaf, run.entries.end)) => {
-            run.entries.end += 1
+            run.entries.end += 1;
         }
         _ => runs.extend(copies.first().map(|it| Run {
             leaf: it.leaf,
