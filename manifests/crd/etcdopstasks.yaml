@@ -190,6 +190,9 @@ spec:
                   replaceVolumes:
                     description: Tries again to move the members to the volumes that the Etcd's spec asks for.
                     type: object
+                  rescueVolumes:
+                    description: Moves the members whose PVCs are deleted to new volumes.
+                    type: object
                   downgrade:
                     description: Tries again to go back to the minor of etcd that the Etcd's spec asks for.
                     type: object

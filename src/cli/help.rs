@@ -12,7 +12,7 @@ const TASKS: [(&str, &[&str]); 7] = [
         "Maintain a cluster",
         &["restart", "lead", "compact", "defragment", "replace-member", "rotate-ca", "cancel"],
     ),
-    ("Back up and restore", &["backup", "restore", "recover", "revert", "discard"]),
+    ("Back up and restore", &["backup", "restore", "recover", "revert", "discard", "rescue-volumes"]),
     ("Migrate", &["import", "takeover", "hand-back"]),
     ("Run in pods", &["controller", "agent"]),
     ("Other commands", &["version", "completions", "man"]),

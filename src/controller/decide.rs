@@ -75,7 +75,9 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         plan.write([Write::AddFinalizer]);
     }
     let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
-    let least = if observed.security.is_changed { Risk::Irreversible } else { Risk::Reversible };
+    let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();
+    let least =
+        if observed.security.is_changed || stops_pods { Risk::Irreversible } else { Risk::Reversible };
     let risk = risk(&observed.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
     Outcome { events, untried, ..Outcome::of(observed.derived.into_etcd(), plan, status, risk, again) }

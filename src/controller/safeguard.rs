@@ -28,6 +28,8 @@ pub(super) enum Safeguard {
     TrySuccessor,
     /// A corrected spec reaches members that have no quorum.
     RepairWithoutQuorum,
+    /// A pod that keeps a deleted PVC ends only if its data is elsewhere.
+    KeepDeletedClaims,
 }
 
 #[cfg(test)]

@@ -357,6 +357,20 @@ tests:
         description: >-
           The last verification has failed, so the backup may be corrupt; or the last success is eight days old.
           etcd-warden status main -n shop says which.
+- name: a PVC is deleted under its member
+  interval: 1m
+  input_series:
+  - {series: 'etcd_warden_etcd_problem{job="etcd-warden",pod="a",namespace="shop",etcd="main",problem="with_deleted_pvc"}', values: '0x5 1x5'}
+  alert_rule_test:
+  - {alertname: EtcdWardenPVCDeleted, eval_time: 5m, exp_alerts: []}
+  - alertname: EtcdWardenPVCDeleted
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {namespace: shop, etcd: main, severity: critical}
+      exp_annotations:
+        summary: A PVC of the Etcd shop/main is deleted.
+        runbook: docs/troubleshooting.md#a-pvc-was-deleted
+        description: Its data is lost when its pod ends. Delete no pod, and run etcd-warden rescue-volumes main -n shop.
 - name: autoscaling is at its bound, and an upgrade has stalled
   interval: 1m
   input_series:

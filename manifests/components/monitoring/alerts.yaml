@@ -177,6 +177,16 @@ spec:
         description: >-
           Its database is full, or its members have different data. etcd-warden status {{ $labels.etcd }} -n
           {{ $labels.namespace }} names the alarm.
+    - alert: EtcdWardenPVCDeleted
+      expr: max by (namespace, etcd) (etcd_warden_etcd_problem{job="etcd-warden",problem="with_deleted_pvc"}) > 0
+      labels:
+        severity: critical
+      annotations:
+        summary: A PVC of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} is deleted.
+        runbook: docs/troubleshooting.md#a-pvc-was-deleted
+        description: >-
+          Its data is lost when its pod ends. Delete no pod, and run etcd-warden rescue-volumes {{ $labels.etcd }} -n
+          {{ $labels.namespace }}.
     - alert: EtcdWardenMemberMissing
       expr: max by (namespace, etcd) (etcd_warden_etcd_problem{job="etcd-warden",problem="incomplete"}) > 0
       for: 15m

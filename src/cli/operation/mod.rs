@@ -137,6 +137,13 @@ Examples:
         #[arg(long, help_heading = REQUEST)]
         delete_volume: bool,
     },
+    /// Move the data of deleted PVCs to new volumes
+    #[command(after_help = "\
+Examples:
+  etcd-warden rescue-volumes main -n shop
+Kubernetes keeps a deleted PVC until its pod ends. One member after the other leaves
+the cluster, and joins again on a new volume. Delete no pod meanwhile.")]
+    RescueVolumes(Common),
     /// Replace the CAs of a cluster, and all certificates
     #[command(after_help = "\
 Examples:
@@ -241,6 +248,7 @@ pub(super) struct WaitArgs {
 pub(super) fn run(command: Command) -> Result<(), Failure> {
     let (common, kind, parameters) = match command {
         Command::Restart(common) => (common, "restart", json!({})),
+        Command::RescueVolumes(common) => (common, "rescueVolumes", json!({})),
         Command::Defragment(common) => (common, "defragment", json!({})),
         Command::Compact { common, revision } => {
             (common, "compact", revision.map_or_else(|| json!({}), |revision| json!({"revision": revision})))

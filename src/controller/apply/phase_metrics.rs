@@ -32,7 +32,7 @@ struct PhaseLabels {
 /// A number of Etcds: its metric, the help text, and whether an Etcd counts.
 type Row = (&'static str, &'static str, fn(&DynamicObject) -> bool);
 
-const COUNTS: [Row; 7] = [
+const COUNTS: [Row; 8] = [
     (
         "etcd_warden_etcds_without_quorum",
         "Etcds that have lost their quorum, or none of whose members reports",
@@ -47,6 +47,11 @@ const COUNTS: [Row; 7] = [
         "etcd_warden_etcds_incomplete",
         "Etcds whose condition AllMembersReady is False: a member doesn't answer",
         |etcd| has_condition(etcd, "AllMembersReady", "False"),
+    ),
+    (
+        "etcd_warden_etcds_with_deleted_pvc",
+        "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
+        has_deleted_claim,
     ),
     (
         "etcd_warden_etcds_not_backed_up",
@@ -152,6 +157,11 @@ fn gauge(number: usize) -> i64 {
 fn phase(etcd: &DynamicObject) -> &'static str {
     let phase = etcd.data.pointer("/status/phase").and_then(Value::as_str);
     Phase::VARIANTS.iter().copied().find(|name| Some(*name) == phase).unwrap_or(NONE)
+}
+
+fn has_deleted_claim(etcd: &DynamicObject) -> bool {
+    Condition::of(&etcd.data, "DataVolumesReady")
+        .is_some_and(|volumes| volumes.reason == Some("ClaimDeleted"))
 }
 
 /// If all pods of a cluster are gone, no member reports, and the condition is `Unknown`. That is an outage too, unless the

@@ -31,7 +31,7 @@ pub(in crate::controller) fn growth(observed: &Observed) -> GrowthPlan<'_> {
     // One that is large enough is left alone, whatever its claim requests.
     let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
     let too_small = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_none()).filter_map(|pod| {
-        let claim = pod.claim.as_ref()?;
+        let claim = pod.claim.as_ref().filter(|claim| !claim.is_deleted)?;
         (claim.capacity()? < wanted).then_some((pod, claim))
     });
     // A request that was too large for the storage is corrected, too.

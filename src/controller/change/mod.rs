@@ -74,6 +74,7 @@ fn step(mechanism: Mechanism) -> Step {
         // It has a plan of its own.
         Mechanism::Takeover => BeforeGate(|_, _| Progress::Done),
         Mechanism::Secrets => BeforeGate(|observed, draft| secrets::next(observed, draft)),
+        Mechanism::Rescue => AfterGate(|observed, plan| operation::rescue(observed, plan)),
         Mechanism::Objects => BeforeGate(|observed, draft| objects::next(observed, draft)),
         Mechanism::Template => BeforeGate(|observed, draft| template::next(observed, draft)),
         Mechanism::Bootstrap => BeforeGate(|observed, draft| bootstrap::next(observed, draft)),

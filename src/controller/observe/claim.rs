@@ -20,6 +20,8 @@ pub(crate) struct Claim {
     /// Its UID, by which a volume is known again.
     pub(crate) uid: String,
     pub(crate) resource_version: String,
+    /// Whether it is being deleted. Kubernetes keeps it, and so its volume, only until its pod ends.
+    pub(crate) is_deleted: bool,
     pub(crate) class: Option<String>,
     /// The size that it requests, as the API server writes it.
     pub(crate) requested: String,
@@ -51,6 +53,7 @@ impl Claim {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
+            is_deleted: metadata.deletion_timestamp.is_some(),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),

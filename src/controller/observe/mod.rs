@@ -12,6 +12,7 @@
 //! | `object` | an object of any kind |
 //! | `condition` | the conditions of any object |
 //! | `volumes` | which PVCs have another class or size than the spec wants |
+//! | `deleted_claims` | which PVCs are deleted under running members, and whether their data is elsewhere |
 //! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
 
@@ -19,6 +20,7 @@ pub(super) mod absence;
 pub(super) mod attendance;
 mod claim;
 pub(super) mod condition;
+mod deleted_claims;
 mod derived;
 mod inputs;
 mod join;

@@ -1,15 +1,26 @@
-//! Volumes that are replaced: the operation, and the spare member that keeps the number of voters meanwhile.
+//! Volumes that are replaced: the operations, and the spare member that keeps the number of voters meanwhile.
 
 use crate::controller::etcd::Etcd;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
 
-/// The kind of operation.
+/// The kind of operation for volumes of another class or size.
 pub(in crate::controller) const REPLACE_VOLUMES: &str = "replaceVolumes";
+/// The kind of operation for deleted PVCs.
+pub(in crate::controller) const RESCUE_VOLUMES: &str = "rescueVolumes";
+
+pub(in crate::controller) fn is_under_way(operation: &Operation) -> bool {
+    operation.is_active() && [REPLACE_VOLUMES, RESCUE_VOLUMES].contains(&operation.kind.as_str())
+}
 
 /// Returns the first such operation that hasn't ended.
 pub(in crate::controller) fn of(etcd: &Etcd) -> Option<&Operation> {
-    etcd.status.operations.iter().find(|operation| operation.kind == REPLACE_VOLUMES && operation.is_active())
+    etcd.status.operations.iter().find(|operation| is_under_way(operation))
+}
+
+/// Whether a spare member joins first. A rescue must also work where no further pod finds a node, so it does without one if it can.
+pub(in crate::controller) fn needs_spare(etcd: &Etcd, operation: &Operation) -> bool {
+    operation.kind == REPLACE_VOLUMES || (1..3).contains(&etcd.spec.replicas)
 }
 
 /// Returns the ordinal of the further member while it leaves.

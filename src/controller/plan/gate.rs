@@ -109,8 +109,12 @@ impl<'g> Gate<'g> {
         let present = present_hold(observed);
         let unmet = first.and_then(|(_, proposal)| self.unmet(proposal));
         let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost.takes_votes());
-        let hold =
-            present.map(|present| if unmet.is_some() { present } else { self.hold(present, takes_voter) });
+        let hold = present.map(|present| match unmet {
+            // An eviction would release a volume with the last data.
+            _ if observed.irreplaceable_pods().next().is_some() => Hold::Own,
+            Some(_) => present,
+            None => self.hold(present, takes_voter),
+        });
         let budget = hold.filter(|_| hold != present).and_then(|hold| {
             let mut budget =
                 rendered.iter().flatten().find(|it| it.kind == Kind::PodDisruptionBudget)?.clone();
@@ -176,6 +180,7 @@ impl<'g> Gate<'g> {
 
     /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
+        self.check_volumes(proposal).map_err(Progress::Stalled)?;
         if proposal.cost == Cost::AllVoters {
             check_other_votes(self.observed).map_err(Progress::Stalled)?;
         }
@@ -190,6 +195,12 @@ impl<'g> Gate<'g> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Checks that no data goes with the pods that a proposal ends.
+    fn check_volumes(&self, proposal: &Proposal) -> Result<(), String> {
+        let loses_data = self.observed.irreplaceable_pods().any(|pod| proposal.write.ends(pod));
+        self.observed.explain_deleted_claims().filter(|_| loses_data).map_or(Ok(()), Err)
     }
 
     /// The error names an absent member.

@@ -7,6 +7,8 @@ pub(in crate::controller) enum Mechanism {
     Takeover,
     /// Certificates, CAs and passwords are created and renewed.
     Secrets,
+    /// The data on deleted PVCs waits for a person to have it moved.
+    Rescue,
     Objects,
     /// The pod template changes once a pod can be created from it.
     Template,

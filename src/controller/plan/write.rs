@@ -203,6 +203,14 @@ impl Write {
         self.class().1
     }
 
+    /// Whether it ends a pod whose member stays in the cluster, and counts on its volume.
+    pub(super) fn ends(&self, pod: &Pod) -> bool {
+        match self {
+            Self::ReplacePod { pod: replaced, .. } => replaced.name == pod.name,
+            write => matches!(write, Self::Hibernate { .. }),
+        }
+    }
+
     /// Returns what it waits for at the gate, and what a message calls it. `None` if it needs no grant.
     pub(super) fn at_gate(&self) -> Option<(&'static [Need], String)> {
         use Need::{Access, Configuration, Requests, Template};

@@ -4,6 +4,7 @@
 use serde_json::{Value, json};
 
 use crate::controller::render::{Kind, Others, Part, Render, Rendered, common_labels};
+use crate::etcd::raw::at;
 use crate::member::quorum;
 
 /// Annotation of a budget that allows no eviction for now, with the reason.
@@ -34,15 +35,23 @@ impl Hold {
     pub(in crate::controller) fn apply(self, budget: &mut Rendered, replicas: u32) {
         let Some((_, reason)) = Self::REASONS.iter().find(|(hold, _)| *hold == self) else { return };
         let change = json!({"metadata": {"annotations": {HELD: reason}}, "spec": {"minAvailable": replicas}});
+        if at(&budget.object, "spec.minAvailable") == 0 {
+            json_patch::merge(
+                &mut budget.object,
+                &json!({"spec": {"unhealthyPodEvictionPolicy": "IfHealthyBudget"}}),
+            );
+        }
         json_patch::merge(&mut budget.object, &change);
     }
 }
 
 pub(super) fn part(render: Render<'_>) -> Part {
-    // Members without a vote can be evicted at any time, since the quorum doesn't need them.
-    let unhealthy = if render.target.has_voter { "IfHealthyBudget" } else { "AlwaysAllow" };
+    let least = least(render.target.pods, render.target.others);
+    // Members without a vote can be evicted at any time, since the quorum doesn't need them. Under `IfHealthyBudget`, a budget of 0
+    // would allow the eviction of a ready pod, and forbid that of one which isn't ready.
+    let unhealthy = if render.target.has_voter && least > 0 { "IfHealthyBudget" } else { "AlwaysAllow" };
     let content = json!({"spec": {
-        "minAvailable": least(render.target.pods, render.target.others),
+        "minAvailable": least,
         "unhealthyPodEvictionPolicy": unhealthy,
         "selector": {"matchLabels": common_labels(&render.etcd.name)},
     }});

@@ -124,6 +124,7 @@ pub(super) fn status(observed: &Observed, plan: &Plan) -> OwnedStatus {
     status.ready = Some(
         is_current
             && is_secured
+            && !has_endangered_data(&status)
             && status.is_up_to_date()
             && !is_new
             && observed.succession().is_none()
@@ -139,11 +140,15 @@ fn health(status: &OwnedStatus, phase: Phase) -> &'static str {
         (Phase::Hibernated, ..) => "Halted",
         (Phase::Bootstrapping | Phase::Joining, ..) => "Provisioning",
         _ if is("Writable") == Some("False") && Safeguard::PresentEvidence.is_on() => "NotReady",
-        (_, Some("True"), Some("True")) => "Ready",
+        (_, Some("True"), Some("True")) if !has_endangered_data(status) => "Ready",
         (_, Some("True"), _) => "Critical",
         (_, Some("False"), _) => "NotReady",
         _ => "Unknown",
     }
+}
+
+fn has_endangered_data(status: &OwnedStatus) -> bool {
+    status.condition("DataVolumesReady").is_some_and(|volumes| volumes.status == "False")
 }
 
 fn count(number: usize) -> i32 {

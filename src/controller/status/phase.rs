@@ -67,6 +67,7 @@ pub(super) fn updates(plan: &Plan) -> impl Iterator<Item = (Mechanism, &Progress
         Mechanism::Growth => !progress.is_stalled(),
         Mechanism::Takeover
         | Mechanism::Secrets
+        | Mechanism::Rescue
         | Mechanism::Objects
         | Mechanism::Bootstrap
         | Mechanism::Hibernation

@@ -64,6 +64,7 @@ const KINDS: &[(&str, Read)] = &[
     (recover::NAME, read::<recover::Recover>),
     (replace_member::NAME, read::<replace_member::ReplaceMember>),
     (replace_volumes::NAME, read::<replace_volumes::ReplaceVolumes>),
+    (replacement::RESCUE_VOLUMES, read::<replace_volumes::RescueVolumes>),
     (restart::NAME, read::<restart::Restart>),
     (restore::NAME, read::<restore::Restore>),
     (revert::NAME, read::<revert::Revert>),
@@ -121,9 +122,11 @@ impl Request {
 /// Sets the number of members, and the access to a backup, that the running operations need.
 pub(super) fn shape(observed: &mut Derived) {
     let (etcd, succession) = (&observed.etcd, observed.succession());
-    let moves = replacement::of(etcd).is_some_and(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
-    let spare = u32::from(moves && etcd.spec.replicas > 0 && !etcd.is_terminating);
-    let members = observed.held_pods().unwrap_or(etcd.spec.replicas + spare);
+    let moving = replacement::of(etcd).filter(|it| it.is_at(&[Stage::Spare, Stage::Remove, Stage::Join]));
+    let has_spare = moving.is_some_and(|operation| replacement::needs_spare(etcd, operation));
+    let spare = u32::from(has_spare && etcd.spec.replicas > 0 && !etcd.is_terminating);
+    let members = succession::unstoppable_pods(observed).or_else(|| observed.held_pods());
+    let members = members.unwrap_or(etcd.spec.replicas + spare);
     let restores = succession
         .is_some_and(|it| it.operation.kind == restore::NAME && it.operation.is_at(&[Stage::Prepare]));
     observed.target.resize(members);
@@ -159,6 +162,13 @@ pub(super) fn replacement(observed: &Observed, plan: &Plan) -> Progress {
         }
         _ => Progress::Done,
     }
+}
+
+/// Says what a person has to do about deleted PVCs, unless an operation moves their data.
+pub(super) fn rescue(observed: &Observed, plan: &Plan) -> Progress {
+    let is_requested =
+        plan.status.latest_operation(replacement::RESCUE_VOLUMES).is_some_and(Operation::is_active);
+    observed.explain_deleted_claims().filter(|_| !is_requested).map_or(Progress::Done, Progress::Stalled)
 }
 
 /// Whether all members have deleted their data of a former cluster.

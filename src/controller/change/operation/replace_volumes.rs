@@ -1,5 +1,6 @@
 //! `replaceVolumes`: the members move to volumes of the spec's class and size, one at a time. A spare member joins first, so the
-//! cluster never has fewer voters than before, and a class that provides no volume does no harm.
+//! cluster never has fewer voters than before, and a class that provides no volume does no harm. `rescueVolumes` does the same
+//! for the members whose PVCs are deleted.
 //!
 //! | stage | what happens |
 //! |---|---|
@@ -15,7 +16,8 @@ use super::kind::{Entry, Fault, Kind, NOT_READY, Next, why_no_voter};
 use super::replace_member::{ReplaceMember, is_removed};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
-use crate::controller::observe::replacement::REPLACE_VOLUMES;
+use crate::controller::observe::membership::has_quorum;
+use crate::controller::observe::replacement::{REPLACE_VOLUMES, is_under_way, needs_spare};
 use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
 use crate::controller::plan::Write;
 use crate::etcd::Operation;
@@ -44,13 +46,12 @@ impl Kind for ReplaceVolumes {
     }
 
     fn committed(&self, operation: &Operation) -> Option<String> {
-        let is_moving = matches!(operation.stage(), Some(Stage::Remove | Stage::Join));
-        is_moving.then(|| "a member is being moved, and has to join again".to_owned())
+        committed(operation)
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
-        if let Some(first) = earlier.iter().find(|other| other.is_active() && other.kind == NAME) {
-            return Next::Waits(format!("{} is carried out first", first.title()));
+        if let Some(wait) = await_earlier(earlier) {
+            return wait;
         }
         let name = operation.stage().filter(|stage| *stage != Stage::Renew);
         let stay = |message| Entry::new(name.unwrap_or(Stage::Renew), operation.member.clone(), message);
@@ -61,21 +62,76 @@ impl Kind for ReplaceVolumes {
             None if !observed.wants_other_volumes() => {
                 Next::Succeeded("all volumes are as the spec wants them".to_owned())
             }
-            Some(Stage::Spare) => choose(observed),
-            Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
-            _ => Next::Enter(Entry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
+            _ => move_members(observed, operation, |pod| observed.claim_to_replace(&pod.name).is_some()),
         }
     }
 }
 
+#[derive(Debug, Deserialize)]
+pub(super) struct RescueVolumes {}
+
+impl Kind for RescueVolumes {
+    fn describe(&self) -> String {
+        "each member whose PVC is deleted leaves the cluster, and joins again on a new volume. With fewer than three members, a \
+         spare one joins first, and leaves afterwards"
+            .to_owned()
+    }
+
+    fn committed(&self, operation: &Operation) -> Option<String> {
+        committed(operation)
+    }
+
+    fn next(&self, observed: &Observed, operation: &Operation, earlier: &[Operation]) -> Next {
+        if let Some(wait) = await_earlier(earlier) {
+            return wait;
+        }
+        match (operation.stage(), observed.explain_deleted_claims()) {
+            (Some(Stage::Retire), _) => retire(observed, operation),
+            (None, None) => Next::Succeeded("no member's PVC is deleted".to_owned()),
+            (None, Some(why)) if !has_quorum(observed) => Next::Failed(Fault::new(NOT_READY, why)),
+            (None, Some(_)) if let Some(wait) = why_incomplete(observed) => Next::Waits(wait),
+            _ => move_members(observed, operation, |pod| {
+                observed.on_deleted_claims().any(|other| other.ordinal == pod.ordinal)
+            }),
+        }
+    }
+}
+
+fn committed(operation: &Operation) -> Option<String> {
+    let is_moving = operation.is_at(&[Stage::Remove, Stage::Join]);
+    is_moving.then(|| "a member is being moved, and has to join again".to_owned())
+}
+
+fn result(operation: &Operation) -> String {
+    let who = if operation.kind == NAME { "all members" } else { "the members whose PVCs were deleted" };
+    format!("{who} have moved to new volumes")
+}
+
+fn await_earlier(earlier: &[Operation]) -> Option<Next> {
+    let first = earlier.iter().find(|other| is_under_way(other))?;
+    Some(Next::Waits(format!("{} is carried out first", first.title())))
+}
+
+/// Moves one of the selected members after the other.
+fn move_members(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
+    match operation.stage().filter(|stage| *stage != Stage::Renew) {
+        Some(Stage::Spare) => choose(observed, operation, is_selected),
+        Some(stage) if let Some(next) = move_member(observed, operation, stage) => next,
+        _ => Next::Enter(Entry::new(Stage::Spare, None, "the next member is chosen".to_owned()), None),
+    }
+}
+
 fn why_not_yet(observed: &Observed) -> Option<String> {
+    why_incomplete(observed)
+        .or_else(|| crate::controller::change::image::next(observed).message().map(str::to_owned))
+}
+
+fn why_incomplete(observed: &Observed) -> Option<String> {
     if observed.etcd.spec.replicas == 0 {
         return Some("no spare member joins while spec.replicas is 0".to_owned());
     }
-    if observed.record.is_none() || observed.succession().is_some() || observed.is_joining() {
-        return Some("the cluster isn't complete yet".to_owned());
-    }
-    crate::controller::change::image::next(observed).message().map(str::to_owned)
+    let is_incomplete = observed.record.is_none() || observed.succession().is_some() || observed.is_joining();
+    is_incomplete.then(|| "the cluster isn't complete yet".to_owned())
 }
 
 /// Gives the StatefulSet the template for the new claims, which Kubernetes doesn't let change.
@@ -101,39 +157,47 @@ fn delete_unused(observed: &Observed, stay: impl Fn(String) -> Entry) -> Option<
     })
 }
 
-/// Waits for the spare member, and then proposes to remove the next one: the spare one first, the leader last.
-fn choose(observed: &Observed) -> Next {
+/// Returns the spare member's pod once it votes, and until then what it waits for.
+#[allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
+fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
     let last = observed.target.members.saturating_sub(1);
     let (spare, pod) = (observed.etcd.member(last), observed.pod(last));
-    let Some(ready) = pod.filter(|pod| pod.proves_quorum()) else {
-        let why = why_no_voter(observed, &spare);
-        let unbound = pod.and_then(|pod| {
-            Some((pod.claim.as_ref().filter(|claim| claim.capacity.is_none())?, pod.created?))
-        });
-        let Some((claim, since)) = unbound else {
-            let message = format!("the spare member joins: {why}");
-            return Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None);
-        };
-        let why = format!(
-            "the spare member has no volume, and no other is moved: {why}; {}",
-            claim.hint(&observed.etcd.namespace)
-        );
-        if observed.now.duration_since(since) >= PROVIDED_WITHIN {
-            return Next::Failed(Fault::new("ERR_NO_VOLUME", why));
-        }
-        return Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None);
+    if let Some(ready) = pod.filter(|pod| pod.proves_quorum()) {
+        return Ok(ready);
+    }
+    let why = why_no_voter(observed, &spare);
+    let unbound = pod
+        .and_then(|pod| Some((pod.claim.as_ref().filter(|claim| claim.capacity.is_none())?, pod.created?)));
+    let Some((claim, since)) = unbound else {
+        let message = format!("the spare member joins: {why}");
+        return Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), message), None));
     };
-    let staying = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod));
-    let to_move = staying.filter(|pod| observed.claim_to_replace(&pod.name).is_some());
-    let Some(pod) =
-        to_move.max_by_key(|pod| (pod.ordinal == last, pod.role() != Some(Role::Leader), pod.ordinal))
-    else {
+    let hint = claim.hint(&observed.etcd.namespace);
+    let why = format!("the spare member has no volume, and no other is moved: {why}; {hint}");
+    if observed.now.duration_since(since) >= PROVIDED_WITHIN {
+        return Err(Next::Failed(Fault::new("ERR_NO_VOLUME", why)));
+    }
+    Err(Next::Enter(Entry::new(Stage::Spare, Some(spare), why), None))
+}
+
+/// Proposes to remove the next member: one that is down first, then the spare one, and the leader last.
+fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
+    let spare = match needs_spare(&observed.etcd, operation).then(|| await_spare(observed)).transpose() {
+        Ok(spare) => spare,
+        Err(wait) => return wait,
+    };
+    let to_move = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
+    let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
+    let rank = |pod: &&Pod| (!pod.is_ready, is_spare(pod), pod.role() != Some(Role::Leader), pod.ordinal);
+    let Some(pod) = to_move.max_by_key(rank) else {
         let lacks_claim = |ordinal: &u32| observed.pod(*ordinal).is_none_or(|pod| pod.claim.is_none());
-        if let Some(ordinal) = (0..last).find(lacks_claim) {
+        if let Some(ordinal) = (0..observed.target.members).find(lacks_claim) {
             return Next::Waits(why_no_voter(observed, &observed.etcd.member(ordinal)));
         }
-        let stage = Entry::new(Stage::Retire, Some(spare), "the spare member leaves".to_owned());
-        return Next::Enter(Entry { deletes: ready.claim_uid().cloned(), ..stage }, None);
+        let Some(spare) = spare else { return Next::Succeeded(result(operation)) };
+        let member = Some(observed.etcd.member(spare.ordinal));
+        let stage = Entry::new(Stage::Retire, member, "the spare member leaves".to_owned());
+        return Next::Enter(Entry { deletes: spare.claim_uid().cloned(), ..stage }, None);
     };
     if let Some(alarm) = [CORRUPT, NOSPACE].into_iter().find(|alarm| observed.has_alarm(alarm)) {
         return Next::Waits(format!(
@@ -181,7 +245,7 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
 }
 
 fn retire(observed: &Observed, operation: &Operation) -> Next {
-    let done = || Next::Succeeded("all members have moved to new volumes".to_owned());
+    let done = || Next::Succeeded(result(operation));
     let ordinal = operation.member.as_ref().and_then(|member| observed.etcd.ordinal(member));
     let Some(ordinal) = ordinal.filter(|ordinal| *ordinal >= observed.target.members) else { return done() };
     if ordinal < observed.target.pods || observed.pod(ordinal).is_some() {

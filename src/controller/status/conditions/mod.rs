@@ -259,6 +259,9 @@ fn data_volumes_ready(observed: &Observed, _: &Plan) -> Option<Finding> {
     if wanted == 0 {
         return Some(stopped(observed));
     }
+    if let Some(why) = observed.explain_deleted_claims() {
+        return Some(finding(Reason::ClaimDeleted, why));
+    }
     let unreadable = observed.pods.iter().find_map(|pod| match &pod.report()?.volume {
         Volume::Unreadable(why) => Some(format!("the volume of {}: {why}", pod.name)),
         Volume::Empty | Volume::Data { .. } => None,

@@ -63,6 +63,8 @@ reasons! {
         "The StatefulSet doesn't exist. If that lasts, `status.lastErrors` says why.";
     VolumesMounted: "True", "DataVolumesReady", "",
         "Each member's etcd answers from its volume.";
+    ClaimDeleted: "False", "DataVolumesReady", "troubleshooting.md#a-pvc-was-deleted",
+        "A member's PVC is deleted, and Kubernetes keeps its volume only until the pod ends. Delete no pod, and run `etcd-warden rescue-volumes NAME`.";
     VolumeUnreadable: "False", "DataVolumesReady", DISK,
         "The data in a volume can't be read. The message names the member and the error.";
     DataLost: "False", "DataVolumesReady", DISK,

@@ -18,6 +18,7 @@ use jiff::SignedDuration;
 
 use super::kind::{Fault, Kind, Next, check_alone, ordinal};
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
@@ -105,6 +106,13 @@ impl<S: Successor> Kind for S {
         };
         Fault::new("ERR_DEADLINE_EXCEEDED", format!("no progress until its deadline; {state}: {wait}"))
     }
+}
+
+/// Returns the number of pods that are to stop, and can't because a PVC has been deleted since that was decided.
+pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
+    observed.succession().filter(|succession| succession.is_stopped())?;
+    observed.on_deleted_claims().next()?;
+    Some(observed.stateful_set()?.kept_pods()).filter(|pods| *pods > 0)
 }
 
 /// Returns how many members an Etcd has while it is awake.

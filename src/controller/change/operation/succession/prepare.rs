@@ -37,6 +37,7 @@ pub(super) fn prepare(
     }
     let origin =
         present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
+    check_claims(observed).map_err(Next::Failed)?;
     check_pods(observed).map_err(|why| Next::Waits(format!("waits: {why}")))?;
     let replicas = size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
@@ -80,6 +81,12 @@ pub(super) fn prepare(
         (None, Origin::Volumes { cluster, needed }) => newest(observed, operation, *cluster, *needed)?,
     };
     ask_to_prepare(observed, operation, pod, origin)
+}
+
+/// Checks that the volumes outlast their pods. They have both the prepared data and the present data.
+pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
+    let Some(why) = observed.explain_deleted_claims() else { return Ok(()) };
+    Err(Fault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
 }
 
 /// Checks that all pods can end. One on a lost node never does, and could still run the former cluster.

@@ -2,7 +2,8 @@
 
 use jiff::SignedDuration;
 
-use super::prepare::check_pods;
+use super::prepare::{check_claims, check_pods};
+use super::unstoppable_pods;
 use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
@@ -15,6 +16,9 @@ const SCHEDULED_WITHIN: SignedDuration = SignedDuration::from_secs(30);
 /// Waits until no pod can run the former cluster, and until the new one is recorded.
 pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
     let cluster = operation.cluster_id.as_deref().unwrap_or_default();
+    if let (Some(_), Err(fault)) = (unstoppable_pods(observed), check_claims(observed)) {
+        return Next::Failed(fault);
+    }
     let is_off = |set: &LiveObject| current_revision(&set.object).is_some() && set.replicas() == Some(0);
     if observed.stateful_set().is_some_and(is_off) && observed.pods.is_empty() {
         let (stage, what) =
