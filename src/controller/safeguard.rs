@@ -30,6 +30,8 @@ pub(super) enum Safeguard {
     RepairWithoutQuorum,
     /// A pod that keeps a deleted PVC ends only if its data is elsewhere.
     KeepDeletedClaims,
+    /// Another Etcd counts only while a member list connects it with this one.
+    ProveConnection,
 }
 
 #[cfg(test)]

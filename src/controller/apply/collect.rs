@@ -18,7 +18,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
 use crate::controller::observe::source_set::{SourceSet, leaving, place};
-use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, clusters};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, clusters, connected};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Destination, Frozen, Installation, claim_name, names, selector, verification_name,
@@ -134,10 +134,12 @@ impl Collector<'_> {
         }
         let own: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
         let names = self.watches.related_names(&inputs.etcd, &own);
+        let mut candidates = Vec::new();
         for name in &names {
             let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
-            inputs.related_etcds.extend(self.watches.related_etcd(name, current));
+            candidates.extend(self.watches.related_etcd(name, current));
         }
+        inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
     }

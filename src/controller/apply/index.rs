@@ -7,22 +7,20 @@ use super::cache::Key;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::clusters;
 use crate::etcd::MemberUrl;
+use crate::etcd::raw::{at, items_of};
 use crate::member::{ClusterRecord, MEMBER_REPORT, Report};
 
-/// Returns the places of the members that an Etcd joins, or has joined.
+/// Returns the places of the source's members. Once the spec has none, the record of the cluster finds the Etcd.
 pub(super) fn sources(etcd: &DynamicObject) -> Vec<Key> {
-    let lists =
-        ["/spec/etcd/bootstrapWithExistingCluster/members", "/status/bootstrapWithExistingCluster/members"];
-    let members = lists.into_iter().filter_map(|list| etcd.data.pointer(list)?.as_array()).flatten();
-    let urls = members.filter_map(|member| member.get("peerUrls")?.as_array()).flatten();
+    let members = items_of(at(&etcd.data, "spec.etcd.bootstrapWithExistingCluster.members"));
+    let urls = members.iter().flat_map(|member| items_of(at(member, "peerUrls")));
     urls.filter_map(Value::as_str).map(source).collect()
 }
 
 /// Does the same for an Etcd that was read.
 pub(super) fn own_sources(etcd: &Etcd) -> impl Iterator<Item = Key> {
-    let spec = etcd.spec.source().into_iter().flat_map(|source| &source.members);
-    let joined = etcd.status.bootstrap_with_existing_cluster.iter().flat_map(|joined| &joined.members);
-    spec.chain(joined).flat_map(|member| &member.peer_urls).map(|url| source(url))
+    let members = etcd.spec.source().into_iter().flat_map(|source| &source.members);
+    members.flat_map(|member| &member.peer_urls).map(|url| source(url))
 }
 
 pub(super) fn source(url: &str) -> Key {

@@ -22,7 +22,7 @@ pub(super) struct Current {
 }
 
 impl Watches {
-    /// Finds Etcds whose members share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by
+    /// Finds Etcds whose members may share a cluster with those of `etcd`: by their reports, by the record of their cluster, or by
     /// the source that they join.
     pub(super) fn related_names(&self, etcd: &Etcd, own: &BTreeSet<ClusterId>) -> BTreeSet<Name> {
         let mut names = BTreeSet::new();
@@ -167,7 +167,8 @@ mod tests {
         let found = seen(two(), &[pod("two", 9, |_| {})], &[config("two")]);
         let url = "http://two-0.two-peer.shop.svc:2380".to_owned();
         let members = BTreeMap::from([("two-0".to_owned(), vec![url])]);
-        assert_eq!(found, [RelatedEtcd { etcd: "shop/two".to_owned(), members, ..RelatedEtcd::default() }]);
+        let found: Vec<_> = found.into_iter().map(|two| (two.etcd, two.members, two.absences)).collect();
+        assert_eq!(found, [("shop/two".to_owned(), members, Vec::new())]);
         assert!(
             seen(etcd("two", "http://other:2380", &[]), &[pod("two", 8, |_| {})], &[config("two")])
                 .is_empty()

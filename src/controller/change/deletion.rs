@@ -47,7 +47,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     }
     let before = plan.writes().len();
     let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
-    let (stage, message, writes) = match decide(observed, plan) {
+    let next = decide(observed, plan);
+    let waits = matches!(next, DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_));
+    let (stage, message, writes) = match next {
         DeletionPlan::StopJoins(writes) => {
             let message =
                 format!("the members' configuration is changed, so that none joins any more{failed}");
@@ -77,7 +79,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if plan.writes().len() == before {
         of_members(observed, plan);
     }
-    if stage == DeletionStage::VotesNeeded { Progress::Stalled(message) } else { Progress::Working(message) }
+    if waits { Progress::Stalled(message) } else { Progress::Working(message) }
 }
 
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what

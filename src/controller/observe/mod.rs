@@ -4,7 +4,7 @@
 //! |---|---|
 //! | `inputs`, `derived`, `observed` | all that a decision depends on; what follows from it, with the target; and that with the rendered objects |
 //! | `pod`, `node`, `claim` | a member's pod with its agent's report, whether its node is lost, and its PVC |
-//! | `related_etcd`, `source_set` | other Etcds and `StatefulSets` with members in the same cluster |
+//! | `related_etcd`, `connection`, `source_set` | other Etcds with members in the same cluster, what proves that, and the source's `StatefulSets` |
 //! | `membership`, `join` | the cluster's voters, whether they are a quorum, and how far a join is |
 //! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
@@ -20,6 +20,7 @@ pub(super) mod absence;
 pub(super) mod attendance;
 mod claim;
 pub(super) mod condition;
+mod connection;
 mod deleted_claims;
 mod derived;
 mod inputs;
@@ -52,7 +53,7 @@ pub(super) use observed::Observed;
 pub(crate) use pod::Pod;
 pub(super) use pod::REVISION;
 pub use pod::{HeldPermit, ReportState};
-pub(super) use related_etcd::RelatedEtcd;
+pub(super) use related_etcd::{RelatedEtcd, connected};
 
 /// The alarm about a database that has reached its quota.
 pub(super) const NOSPACE: &str = "NOSPACE";

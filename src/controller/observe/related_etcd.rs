@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::absence::{Absence, of_other_etcd};
+use super::connection::MemberIds;
 use super::object::LiveObject;
 use super::pod::Pod;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::Hold;
+use crate::controller::safeguard::Safeguard;
 use crate::member::Config;
 
 /// Another Etcd whose members are in the same cluster, or join it.
@@ -25,6 +27,12 @@ pub(in crate::controller) struct RelatedEtcd {
     pub(in crate::controller) hold: Option<Hold>,
     /// Whether it runs no member, and none is about to join: the state of the old Etcd after a move.
     pub(in crate::controller) is_out: bool,
+    /// `None` if the Etcd can't be read.
+    pub(in crate::controller) ids: Option<MemberIds>,
+    /// The names of the members in its status.
+    pub(in crate::controller) names: Vec<String>,
+    /// Those of them for which it runs no pod any more.
+    pub(in crate::controller) stopped: Vec<String>,
 }
 
 impl RelatedEtcd {
@@ -38,7 +46,16 @@ impl RelatedEtcd {
     ) -> Self {
         let can_hold = !etcd.is_terminating && pods.iter().any(|pod| pod.is_ready);
         let awaiting = pods.iter().filter(|pod| pod.awaits_alarm());
+        let names = || etcd.status.members.iter().map(|member| member.name.clone());
+        let is_stopped = |name: &String| {
+            let is_unwanted =
+                |ordinal| ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal);
+            etcd.ordinal(name).is_some_and(is_unwanted)
+        };
         Self {
+            ids: Some(MemberIds::of(etcd, pods)),
+            names: names().collect(),
+            stopped: names().filter(is_stopped).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
             absences: of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
@@ -47,6 +64,34 @@ impl RelatedEtcd {
             hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),
         }
     }
+}
+
+/// Returns those of the candidates that are in an Etcd's cluster, or join it.
+pub(in crate::controller) fn connected(
+    etcd: &Etcd,
+    pods: &[Pod],
+    mut candidates: Vec<RelatedEtcd>,
+) -> Vec<RelatedEtcd> {
+    if candidates.is_empty() || !Safeguard::ProveConnection.is_on() {
+        return candidates;
+    }
+    let own = MemberIds::of(etcd, pods);
+    // Without a list, the last one counts.
+    let last_known = if own.has_list() { &[][..] } else { &etcd.status.other_voters };
+    candidates.retain(|other| match &other.ids {
+        Some(ids) => own.is_connected_to(ids) || other.names.iter().any(|name| last_known.contains(name)),
+        None => own.lists_others() || !last_known.is_empty(),
+    });
+    let lists = || pods.iter().filter_map(Pod::report).flat_map(|report| &report.members);
+    let is_removed = |name: &String| own.has_list() && lists().all(|listed| listed.name != *name);
+    for other in &mut candidates {
+        other
+            .absences
+            .retain(|absence| !(other.stopped.contains(&absence.member) && is_removed(&absence.member)));
+        // The other Etcd may not know of one without members, which has no vote to take away.
+        other.hold = other.hold.filter(|_| own.has_members());
+    }
+    candidates
 }
 
 /// Members that have an id, with the URLs that they are registered with.

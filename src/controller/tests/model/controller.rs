@@ -15,7 +15,7 @@ use super::world::{Shared, World};
 use crate::controller::change::takeover::may_concern;
 use crate::controller::decide::{Outcome, decide};
 use crate::controller::observe::quota::{Demand, Trial};
-use crate::controller::observe::{Inputs, RelatedEtcd};
+use crate::controller::observe::{Inputs, RelatedEtcd, connected};
 use crate::controller::plan::Write;
 use crate::controller::reconcile::{Again, Environment, Memory, WriteError, reconcile};
 use crate::controller::render::{Installation, Platform, Settings};
@@ -98,7 +98,7 @@ impl Controller {
                 other.object(Kind::StatefulSet, &other.etcd.name).filter(|_| !world.lacks("other_sets")),
             )
         };
-        others.map(related_etcd).collect()
+        connected(&self.own().etcd, &self.own().read_pods(), others.map(related_etcd).collect())
     }
 
     fn inputs(&self, world: &World) -> Inputs {

@@ -1,0 +1,65 @@
+//! Whether another Etcd is in the same cluster. Only member lists show that: anybody can name the same source, and equal URLs give
+//! equal cluster ids.
+
+use std::collections::BTreeSet;
+
+use super::pod::Pod;
+use crate::controller::etcd::Etcd;
+use crate::member::{MemberId, WaitReason};
+
+/// The ids of an Etcd's members, and those that its agents see in their cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(in crate::controller) struct MemberIds {
+    own: BTreeSet<MemberId>,
+    /// The others in the member lists.
+    listed: BTreeSet<MemberId>,
+    /// Those of them that are seen by a member, or by an agent that only waits for its turn to join.
+    joined: BTreeSet<MemberId>,
+    /// Whether an agent has a member list.
+    has_list: bool,
+}
+
+impl MemberIds {
+    pub(in crate::controller) fn of(etcd: &Etcd, pods: &[Pod]) -> Self {
+        let is_inside = |pod: &&Pod| !pod.is_out() && pod.wait_reason() != Some(WaitReason::ForeignData);
+        let inside = || pods.iter().filter(is_inside);
+        let known = etcd.status.members.iter().filter_map(|member| member.id.as_ref()?.parse().ok());
+        let own: BTreeSet<MemberId> = inside().filter_map(|pod| pod.report()?.id).chain(known).collect();
+        let list = |pod: &Pod| {
+            let members = pod.report().into_iter().flat_map(|report| &report.members);
+            members.map(|member| member.id).collect::<Vec<_>>()
+        };
+        let is_other = |id: &MemberId| !own.contains(id);
+        Self {
+            listed: inside().flat_map(list).filter(is_other).collect(),
+            joined: inside().filter(|pod| is_member_or_next(pod)).flat_map(list).filter(is_other).collect(),
+            has_list: inside().any(|pod| !list(pod).is_empty()),
+            own,
+        }
+    }
+
+    pub(super) fn has_members(&self) -> bool {
+        !self.own.is_empty()
+    }
+
+    pub(super) const fn has_list(&self) -> bool {
+        self.has_list
+    }
+
+    /// Whether this Etcd's lists have a member that isn't its own.
+    pub(super) fn lists_others(&self) -> bool {
+        !self.listed.is_empty()
+    }
+
+    /// Whether this Etcd's lists have a member of the other one, or the other one has reached a member of this one to join it.
+    pub(super) fn is_connected_to(&self, other: &Self) -> bool {
+        !self.listed.is_disjoint(&other.own) || !self.own.is_disjoint(&other.joined)
+    }
+}
+
+/// Whether a pod has a member, or adds one as soon as the cluster accepts that.
+fn is_member_or_next(pod: &Pod) -> bool {
+    use WaitReason::{CatchingUp, OtherLearner, Space, Unhealthy};
+    pod.report().is_some_and(|report| report.id.is_some())
+        || matches!(pod.wait_reason(), None | Some(CatchingUp | OtherLearner | Space | Unhealthy))
+}
