@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use super::client::Namespaced;
 use crate::controller::kind::Resource;
-use crate::controller::observe::quota::{Demand, Trial};
+use crate::controller::observe::quota::{Rejection, Trial, Verdict};
 use crate::controller::observe::trial::{Reference, references};
 use crate::etcd::raw::at;
 
@@ -27,21 +27,17 @@ impl Namespaced<'_> {
             }
         }
         match self.create(Resource::Pod, pod, true).await {
-            Ok(admitted) => Ok(Demand::of(&admitted.data)),
+            Ok(admitted) => Ok(Verdict::Admitted(admitted.data)),
             Err(error) if error.is_forbidden() => {
                 tracing::warn!(%error, "pods are replaced without a dry run");
-                Ok(Demand::default())
+                Ok(Verdict::Unknown)
             }
             Err(error) => {
                 let answer = error.answer().ok_or_else(|| error.to_string())?;
-                over_quota(answer).ok_or_else(|| format!("in a dry run, {answer}"))
+                Rejection::read(answer)
+                    .map(Verdict::OverQuota)
+                    .ok_or_else(|| format!("in a dry run, {answer}"))
             }
         }
     }
-}
-
-/// Reads what a pod takes from its rejection by a quota, which the API server checks last, and reports in no other form.
-fn over_quota(error: &str) -> Option<Demand> {
-    let (_, rest) = error.split_once("exceeded quota: ")?.1.split_once(", requested: ")?;
-    Some(rest.split_once(", used: ")?.0.split(',').filter_map(|entry| entry.split_once('=')).collect())
 }

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::inputs::Inputs;
 use super::object::LiveObject;
-use super::quota::{Demand, Room, quantity, rooms};
+use super::quota::{Demand, Room, Verdict, quantity, rooms};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{claim_name, claim_template};
@@ -108,10 +108,21 @@ impl Inputs {
             .find(|(tried, _)| tried == template)
             .filter(|_| Safeguard::TrySuccessor.is_on());
         let Some((_, trial)) = tried else { return Ok(()) };
-        let demand = self.estimate(template).merge(&trial.clone()?, |_, known| known);
-        for Room { quota, resource, free } in rooms(&self.quotas, template, gone) {
+        let verdict = trial.as_ref().map_err(String::clone)?;
+        let (known, rooms) = match verdict {
+            Verdict::Admitted(pod) => (Demand::of(pod), rooms(&self.quotas, pod, gone)),
+            Verdict::Unknown => (Demand::default(), self.expected_rooms(template, gone)),
+            Verdict::OverQuota(rejection) => {
+                // The API server names only the first quota that is exceeded.
+                let mut rooms = rejection.rooms(&self.quotas, gone);
+                rooms.extend(self.expected_rooms(template, gone));
+                (rejection.requested.clone(), rooms)
+            }
+        };
+        let demand = self.estimate(template).merge(&known, |_, known| known);
+        for Room { quota, resource, free, is_new } in rooms {
             let needed = demand.get(&resource).saturating_mul(count as u64);
-            if needed > free && demand.get(&resource) > granted.get(&resource) {
+            if needed > free && (is_new || demand.get(&resource) > granted.get(&resource)) {
                 let lack = needed - free;
                 let lack = if lack.is_multiple_of(1000) { quantity(lack / 1000) } else { format!("{lack}m") };
                 return Err(format!(
@@ -120,6 +131,16 @@ impl Inputs {
             }
         }
         Ok(())
+    }
+
+    /// Lists what the quotas leave for pods of a template. One without a `PriorityClass` gets the default one, as the present pods have.
+    pub(in crate::controller) fn expected_rooms(&self, template: &Value, gone: &[&Value]) -> Vec<Room<'_>> {
+        let class =
+            |pod: &Value| Some(at(pod, "spec.priorityClassName").clone()).filter(|class| !class.is_null());
+        let is_default = self.template().and_then(class).is_none();
+        let default = || self.pods.iter().filter(|_| is_default).find_map(|pod| class(&pod.whole));
+        let spec = json!({"priorityClassName": class(template).or_else(default), "affinity": at(template, "spec.affinity")});
+        rooms(&self.quotas, &json!({"spec": spec}), gone)
     }
 
     /// Adds to a template's demand what admission has added to the present pods: defaults and sidecars.

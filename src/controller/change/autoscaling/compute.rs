@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::highest;
 use crate::controller::observe::Observed;
-use crate::controller::observe::quota::{Demand, quantity, rooms};
+use crate::controller::observe::quota::{Demand, quantity};
 use crate::controller::plan::Limit;
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::{CONTAINER, default_resources};
@@ -86,7 +86,7 @@ impl Resource {
         let (pods, name) = (observed.whole_pods(), format!("requests.{}", self.name));
         let present = self.in_pods(observed, "requests")?;
         let of_pod = pods.iter().map(|pod| Demand::of(pod).get(&name)).min()?;
-        let rooms = rooms(&observed.quotas, observed.template()?, &pods);
+        let rooms = observed.expected_rooms(observed.template()?, &pods);
         let quotas = rooms.into_iter().filter(|room| room.resource == name).map(|room| {
             let spare = (room.free / u64::from(observed.target.pods.max(1))).saturating_sub(of_pod);
             let most = present + self.amount(&format!("{spare}m")).unwrap_or_default();

@@ -36,6 +36,8 @@ pub(super) struct Kubernetes {
     pub(super) of_druid: BTreeSet<String>,
     /// What a `ResourceQuota` allows all pods to request, in bytes of memory.
     pub(super) quota: Option<u64>,
+    /// Whether that quota is no object of the namespace, as a `ClusterResourceQuota`.
+    pub(super) has_hidden_quota: bool,
     /// What each member uses.
     pub(super) usage: Usage,
     pub(super) job: Option<Rc<Value>>,

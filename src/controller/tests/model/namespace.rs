@@ -3,6 +3,7 @@
 use serde_json::{Value, json};
 
 use super::kubernetes::Kubernetes;
+use crate::controller::observe::quota::{Rejection, Verdict};
 use crate::etcd::checks::Quantity;
 
 pub(super) const OVER_LIMIT: &str = "a pod may request 1Gi at most";
@@ -27,8 +28,21 @@ impl Kubernetes {
         check_limit(pod).is_ok() && self.quota.is_none_or(|quota| self.used_memory() + memory(pod) <= quota)
     }
 
+    /// Answers as the API server does, for which the pod to be replaced still counts.
+    pub(super) fn dry_run(&self, pod: &Value) -> Verdict {
+        let (requested, used) = (memory(pod), self.used_memory());
+        let Some(limited) = self.quota.filter(|quota| used + requested > *quota) else {
+            return Verdict::Admitted(pod.clone());
+        };
+        let error = format!(
+            "pods \"main-dry-run\" is forbidden: exceeded quota: tight, requested: requests.memory={requested}, used: \
+             requests.memory={used}, limited: requests.memory={limited}"
+        );
+        Verdict::OverQuota(Rejection::read(&error).unwrap())
+    }
+
     pub(super) fn read_quotas(&self) -> Vec<Value> {
         let list = |bytes: u64| json!({"requests.memory": bytes.to_string()});
-        Vec::from_iter(self.quota.map(|hard| json!({"metadata": {"name": "tight"}, "status": {"hard": list(hard), "used": list(self.used_memory())}})))
+        Vec::from_iter(self.quota.filter(|_| !self.has_hidden_quota).map(|hard| json!({"metadata": {"name": "tight"}, "status": {"hard": list(hard), "used": list(self.used_memory())}})))
     }
 }

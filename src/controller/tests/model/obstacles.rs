@@ -26,6 +26,8 @@ pub(super) enum Obstacle {
     OverQuota,
     /// The quota is lowered below what the members request already.
     LoweredQuota,
+    /// The same with a quota that only the API server knows.
+    HiddenQuota,
     /// Members use so much that autoscaling would exceed the quota.
     BusyUnderQuota,
     /// It names a certificate that peers reject. The person then names another one.
@@ -78,7 +80,8 @@ impl Obstacle {
                 etcd.spec.etcd.image.get_or_insert_with(|| ETCD.to_owned()).insert_str(0, TYPO);
             }),
             Self::OverLimit => request(site, "2Gi"),
-            Self::LoweredQuota => {
+            Self::LoweredQuota | Self::HiddenQuota => {
+                site.has_hidden_quota = self == Self::HiddenQuota;
                 site.quota = Some(site.used_memory() - 1);
                 site.next();
             }
@@ -120,7 +123,9 @@ impl Obstacle {
                 etcd.spec.etcd.image = etcd.spec.etcd.image.as_ref().map(|image| image.replace(TYPO, ""));
             }),
             Self::OverLimit => request(site, "128Mi"),
-            Self::OverQuota | Self::LoweredQuota | Self::BusyUnderQuota => site.quota = None,
+            Self::OverQuota | Self::LoweredQuota | Self::HiddenQuota | Self::BusyUnderQuota => {
+                site.quota = None
+            }
             Self::WrongCertificate if site.etcd.spec.security.tls.is_none() => {
                 name_certificate(site, "fitting");
             }
@@ -140,7 +145,9 @@ impl Obstacle {
             Self::ServiceLabels => Some(("Stalled", DENIED)),
             Self::WrongImage => Some(("Stalled", "can't pull")),
             Self::OverLimit => Some(("Stalled", OVER_LIMIT)),
-            Self::OverQuota | Self::LoweredQuota => Some(("Stalled", "ResourceQuota tight")),
+            Self::OverQuota | Self::LoweredQuota | Self::HiddenQuota => {
+                Some(("Stalled", "ResourceQuota tight"))
+            }
             Self::BusyUnderQuota => Some(("Autoscaling", "ResourceQuota tight")),
             Self::WrongCertificate => Some(("Stalled", REJECTED)),
             Self::BrokenPeers => Some(("Ready", "no member answers")),

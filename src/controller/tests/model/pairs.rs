@@ -142,7 +142,7 @@ impl Pair {
         let fault = match self.changes {
             _ if is_calm && self.is_gentle() && ready < needed => "healthy members were given up",
             [Change::Lasting(obstacle), Change::Nothing]
-            | [Change::Lasting(obstacle @ Obstacle::LoweredQuota), _]
+            | [Change::Lasting(obstacle @ (Obstacle::LoweredQuota | Obstacle::HiddenQuota)), _]
                 if is_calm && !obstacle.cause().is_none_or(names) =>
             {
                 "the status doesn't name the cause"

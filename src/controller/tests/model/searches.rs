@@ -358,12 +358,11 @@ fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
 
 #[test]
 fn operation_that_a_quota_hinders_is_shown_as_stalled() {
-    let pair = |operation| Pair {
-        scenario: BOOTSTRAP,
-        changes: [Change::Lasting(Obstacle::LoweredQuota), operation],
-        seed: 0,
-    };
-    run_all(&[RESTART, RESTORE].map(pair));
+    for quota in [Obstacle::LoweredQuota, Obstacle::HiddenQuota] {
+        let pair =
+            |operation| Pair { scenario: BOOTSTRAP, changes: [Change::Lasting(quota), operation], seed: 0 };
+        run_all(&[RESTART, RESTORE].map(pair));
+    }
 }
 
 #[test]
