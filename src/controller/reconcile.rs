@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::decide::Outcome;
@@ -9,6 +10,7 @@ use super::diff::Adjustments;
 use super::etcd::Etcd;
 use super::observe::Inputs;
 use super::observe::quota::Trial;
+use super::observe::setback::Setback;
 use super::plan::{Risk, Write};
 use super::problem::{Problem, ProblemCode};
 use super::status::EtcdEvent;
@@ -56,6 +58,7 @@ pub(super) enum WriteError {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Memory {
     failures: Vec<Problem>,
+    setback: Option<Setback>,
     secrets_fault: Option<String>,
     verification_fault: Option<String>,
     adjustments: Adjustments,
@@ -76,6 +79,7 @@ pub(super) async fn reconcile<E: Environment>(
     memory: &mut Memory,
 ) -> Result<Again, E::Error> {
     let Some(inputs) = environment.read(false).await? else { return Ok(Again::Never) };
+    let now = inputs.now;
     let mut outcome = environment.decide(memory.recall(inputs));
     let mut trials = Vec::new();
     for (template, pod) in std::mem::take(&mut outcome.untried) {
@@ -99,7 +103,7 @@ pub(super) async fn reconcile<E: Environment>(
         return Ok(Again::After(Duration::ZERO));
     }
     let before = memory.clone();
-    carry_out(environment, &outcome, memory).await?;
+    carry_out(environment, &outcome, memory, now).await?;
 
     // No watch brings what was written to Secrets.
     let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
@@ -124,6 +128,7 @@ async fn carry_out<E: Environment>(
     environment: &mut E,
     outcome: &Outcome,
     memory: &mut Memory,
+    now: Timestamp,
 ) -> Result<(), E::Error> {
     let Outcome { etcd, status, writes, events, .. } = outcome;
     let unkept = if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
@@ -143,7 +148,7 @@ async fn carry_out<E: Environment>(
             }
             Err(error) => {
                 skips_secrets |= is_about_secrets(write);
-                memory.note(write, error);
+                memory.note(write, error, now);
             }
         }
     }
@@ -154,6 +159,7 @@ impl Memory {
     fn recall(&self, inputs: Inputs) -> Inputs {
         Inputs {
             failures: self.failures.clone(),
+            setback: self.setback.clone(),
             adjustments: self.adjustments.clone(),
             secrets_fault: inputs.secrets_fault.or_else(|| self.secrets_fault.clone()),
             verification_fault: inputs.verification_fault.or_else(|| self.verification_fault.clone()),
@@ -163,6 +169,7 @@ impl Memory {
 
     /// Notes the answer to an apply. Returns a warning if it differs from what was applied.
     fn accept(&mut self, write: &Write, answer: Option<&Value>) -> Result<Option<String>, WriteError> {
+        self.setback.take_if(|setback| write.needs_grant() && setback.is_about(write.code()));
         match (write, answer) {
             (
                 Write::Apply { object, .. }
@@ -175,14 +182,20 @@ impl Memory {
         }
     }
 
-    fn note(&mut self, write: &Write, error: WriteError) {
+    fn note(&mut self, write: &Write, error: WriteError, now: Timestamp) {
         match (error, write.code()) {
             (WriteError::Outrun, _) => {}
             (WriteError::Unsupported(why), Some(ProblemCode::ResizePod)) => {
                 self.failures.push(Problem::new(ProblemCode::ResizeUnsupported, why));
             }
             (WriteError::Failed(why) | WriteError::Unsupported(why), code) => match code {
-                Some(code) => self.failures.push(Problem::new(code, why)),
+                Some(code) => {
+                    let problem = Problem::new(code, why);
+                    if write.needs_grant() {
+                        self.setback = Some(Setback::after(self.setback.take(), problem.clone(), now));
+                    }
+                    self.failures.push(problem);
+                }
                 None if is_about_secrets(write) => self.secrets_fault = Some(why),
                 None => self.verification_fault = Some(why),
             },

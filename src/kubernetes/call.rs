@@ -103,6 +103,13 @@ impl CallError {
         matches!(self.code(), Some(404 | 405 | 422)) || self.is_forbidden()
     }
 
+    /// Whether a resize is rejected because the pod's node can never carry it out. Before Kubernetes 1.36, the kubelet says that.
+    pub(crate) fn is_infeasible(&self) -> bool {
+        let mut causes =
+            self.status().and_then(|status| status.details.as_ref()).into_iter().flat_map(|it| &it.causes);
+        causes.any(|cause| ["NodeCapacity", "UnsupportedPlatform"].contains(&cause.reason.as_str()))
+    }
+
     /// Returns the message for a user of the command line. If a permission is missing, it is the user's own.
     pub fn to_person(&self) -> String {
         match self.status() {

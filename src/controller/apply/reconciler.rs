@@ -228,7 +228,7 @@ impl Environment for Session<'_> {
         answer.map_err(|error| {
             if error.is_conflict() && !is_apply {
                 WriteError::Outrun
-            } else if error.is_final() {
+            } else if error.is_final() || error.is_infeasible() {
                 WriteError::Unsupported(error.to_string())
             } else {
                 WriteError::Failed(error.to_string())

@@ -11,6 +11,7 @@ use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
 use super::related_etcd::RelatedEtcd;
+use super::setback::Setback;
 use super::source_set::SourceSet;
 use super::succession::Succession;
 use crate::controller::diff::Adjustments;
@@ -76,6 +77,7 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) inventory: Option<Inventory>,
     /// What failed when the last decision was applied.
     pub(in crate::controller) failures: Vec<Problem>,
+    pub(in crate::controller) setback: Option<Setback>,
     pub(in crate::controller) adjustments: Adjustments,
     pub(in crate::controller) now: Timestamp,
 }

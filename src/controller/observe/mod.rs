@@ -13,6 +13,7 @@
 //! | `condition` | the conditions of any object |
 //! | `volumes` | which PVCs have another class or size than the spec wants |
 //! | `deleted_claims` | which PVCs are deleted under running members, and whether their data is elsewhere |
+//! | `setback` | which disruption keeps failing |
 //! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
 
@@ -37,6 +38,7 @@ pub(super) mod replacement;
 pub(super) mod resize;
 pub(super) mod secrets;
 pub(super) mod security;
+pub(super) mod setback;
 pub(super) mod source_set;
 pub(super) mod succession;
 pub(super) mod trial;

@@ -2,7 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 
-use super::gate::Gate;
+use super::gate::{Gate, setback};
 use super::{Mechanism, Plan, Progress, Proposal, Write};
 use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
@@ -78,12 +78,23 @@ impl Draft {
         }
         for ((proposer, proposal), answer) in proposers.into_iter().zip(proposals).zip(verdict.answers) {
             let answer = answer.map_err(|why| why.after(&proposal.preface));
+            // Another attempt doesn't end a stall.
+            match (setback(observed, &proposal).and_then(|setback| setback.explain(observed.now)), &proposer)
+            {
+                (None, _) => {}
+                (Some(_), Proposer::Operation(entered)) => plan.stalled_operations.push(entered.id.clone()),
+                (Some(why), Proposer::Mechanism(mechanism)) => plan.note(*mechanism, Progress::Stalled(why)),
+            }
             if answer.is_ok() {
                 plan.writes.push(proposal.write);
             }
             match (proposer, answer) {
-                (Proposer::Mechanism(_), Ok(())) => {}
-                (Proposer::Mechanism(mechanism), Err(why)) => plan.note(mechanism, why),
+                (Proposer::Mechanism(mechanism), Err(why))
+                    if why.is_stalled() || !plan.progress(mechanism).is_stalled() =>
+                {
+                    plan.note(mechanism, why);
+                }
+                (Proposer::Mechanism(_), _) => {}
                 (Proposer::Operation(entered), answer) => note_stage(&mut plan, *entered, answer),
             }
         }

@@ -14,6 +14,7 @@ use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
 use crate::controller::observe::attendance::{absences, absences_elsewhere, count_other_voters};
 use crate::controller::observe::membership::{count_voters, dead};
+use crate::controller::observe::setback::Setback;
 use crate::controller::observe::{CORRUPT, Derived, Inputs};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{Hold, Rendered};
@@ -37,6 +38,14 @@ pub(super) fn unmet(all: &Unmet, needs: &[Need]) -> Option<Progress> {
 /// Returns the hold of the Etcd's budget, or `None` if it has no budget of its own.
 fn present_hold(inputs: &Inputs) -> Option<Hold> {
     Some(Hold::of(&inputs.own_object(Kind::PodDisruptionBudget, &inputs.etcd.name)?.object))
+}
+
+/// Returns the failures of a proposal's write, if evictions are held back for it.
+pub(super) fn setback<'i>(inputs: &'i Inputs, proposal: &Proposal) -> Option<&'i Setback> {
+    inputs
+        .setback
+        .as_ref()
+        .filter(|setback| proposal.cost.takes_votes() && setback.is_about(proposal.write.code()))
 }
 
 /// Checks that the voters of others are a quorum without this Etcd's.
@@ -181,6 +190,11 @@ impl<'g> Gate<'g> {
     /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
         self.check_volumes(proposal).map_err(Progress::Stalled)?;
+        let now = self.observed.now;
+        let pause = setback(self.observed, proposal).filter(|setback| setback.is_pausing(now));
+        if let Some(why) = pause.and_then(|setback| setback.explain(now)) {
+            return Err(Progress::Stalled(why));
+        }
         if proposal.cost == Cost::AllVoters {
             check_other_votes(self.observed).map_err(Progress::Stalled)?;
         }

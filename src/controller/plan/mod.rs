@@ -91,7 +91,7 @@ impl Plan {
     /// Adds writes that disrupt nothing.
     pub(super) fn write(&mut self, writes: impl IntoIterator<Item = Write>) {
         for write in writes {
-            debug_assert!(write.at_gate().is_none(), "{write:?} bypasses the gate");
+            debug_assert!(!write.needs_grant(), "{write:?} bypasses the gate");
             self.writes.push(write);
         }
     }

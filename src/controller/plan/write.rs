@@ -203,6 +203,10 @@ impl Write {
         self.class().1
     }
 
+    pub(in crate::controller) fn needs_grant(&self) -> bool {
+        self.at_gate().is_some()
+    }
+
     /// Whether it ends a pod whose member stays in the cluster, and counts on its volume.
     pub(super) fn ends(&self, pod: &Pod) -> bool {
         match self {

@@ -1,0 +1,51 @@
+//! A disruption whose write keeps failing. Evictions are held back for each attempt, so attempts pause to let nodes be drained.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::controller::problem::{Problem, ProblemCode};
+
+/// How long a write is repeated before the first pause.
+const PATIENCE: SignedDuration = SignedDuration::from_secs(20);
+/// `kubectl drain` tries an eviction every five seconds.
+const PAUSE: SignedDuration = SignedDuration::from_secs(30);
+/// A write that hasn't been tried for this long isn't wanted any more.
+const FORGOTTEN: SignedDuration = SignedDuration::from_mins(2);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(in crate::controller) struct Setback {
+    problem: Problem,
+    /// When the write first failed, or when the last pause began.
+    since: Timestamp,
+    has_paused: bool,
+}
+
+impl Setback {
+    /// Returns the setback after another failure.
+    pub(in crate::controller) fn after(before: Option<Self>, problem: Problem, now: Timestamp) -> Self {
+        match before.filter(|before| before.problem.code == problem.code && before.is_recent(now)) {
+            None => Self { problem, since: now, has_paused: false },
+            Some(before) if now.duration_since(before.since) < PATIENCE => before,
+            Some(_) => Self { problem, since: now, has_paused: true },
+        }
+    }
+
+    fn is_recent(&self, now: Timestamp) -> bool {
+        now.duration_since(self.since) < FORGOTTEN
+    }
+
+    pub(in crate::controller) fn is_about(&self, code: Option<ProblemCode>) -> bool {
+        Some(self.problem.code) == code
+    }
+
+    pub(in crate::controller) fn is_pausing(&self, now: Timestamp) -> bool {
+        self.has_paused && now.duration_since(self.since) < PAUSE
+    }
+
+    /// Quotes the error, once it has lasted.
+    pub(in crate::controller) fn explain(&self, now: Timestamp) -> Option<String> {
+        let error = &self.problem.message;
+        (self.has_paused && self.is_recent(now)).then(|| {
+            format!("a write keeps failing, and evictions are allowed between its attempts: {error}")
+        })
+    }
+}
