@@ -167,12 +167,11 @@ spec:
                         minLength: 1
                         maxLength: 253
                   discard:
-                    description: Deletes the data of a former cluster.
+                    description: Deletes the data of a former cluster, and the data that replaced members have set aside.
                     type: object
-                    required: [cluster]
                     properties:
                       cluster:
-                        description: Its id, as in status.formerClusters of the Etcd.
+                        description: "Its id, as in status.formerClusters of the Etcd. Default: no former cluster."
                         type: string
                         pattern: ^[1-9a-f][0-9a-f]{0,15}$
                   rotateCA:

@@ -15,6 +15,7 @@ use crate::agent::etcd::tls::Authorities;
 use crate::agent::logins::LoginCheck;
 use crate::agent::membership::handshake::Handshakes;
 use crate::agent::membership::leave;
+use crate::agent::membership::preflight::room_to_join;
 use crate::agent::membership::promotion::{PromotionCheck, View, not_reached};
 use crate::agent::membership::stall::{Stage, Stall};
 use crate::agent::process::child::{Child, Ended};
@@ -342,6 +343,8 @@ impl Agent {
         let Some(usage) = self.reporter.as_mut().map(Reporter::usage) else { return };
         (usage.database_bytes, usage.in_use_bytes) =
             (status.db_size.unsigned_abs(), status.db_size_in_use.unsigned_abs());
+        let needed = room_to_join(usage.database_bytes);
+        usage.lacks_room = self.context.volume.free().is_ok_and(|free| free < needed);
         if status.leader != 0
             && meter.is_due(Instant::now())
             && let Ok(metrics) = self.context.local.metrics().await
@@ -374,6 +377,9 @@ impl Agent {
     ) -> io::Result<Outcome> {
         let own = MemberId(status.header.as_ref().map_or(0, |header| header.member_id));
         let role = if status.leader == own.0 { Role::Leader } else { Role::Voter };
+        if let Some(reporter) = &mut self.reporter {
+            reporter.stamp().term = (role == Role::Leader).then_some(status.raft_term);
+        }
         // The first check waits for an election. Later ones would only delay the requests that recover the cluster.
         if status.leader == 0 && run.is_without_quorum {
             let blocked = Blocked::new(WaitReason::Unhealthy, format!("{NO_QUORUM}: it knows no leader"));

@@ -188,5 +188,7 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
         .iter()
         .filter(|_| plan.holds_evictions)
         .filter_map(|pod| observed.time_to_reconnect(pod));
-    of_mechanisms.chain(others).chain(secured).chain(reconnected).fold(IDLE, Duration::min)
+    let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
+    let expired = expiries.map(|left: Duration| left + AT_WORK);
+    of_mechanisms.chain(others).chain(secured).chain(reconnected).chain(expired).fold(IDLE, Duration::min)
 }

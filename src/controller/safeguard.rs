@@ -32,6 +32,8 @@ pub(super) enum Safeguard {
     KeepDeletedClaims,
     /// Another Etcd counts only while a member list connects it with this one.
     ProveConnection,
+    /// A report that isn't renewed doesn't count.
+    ReportsExpire,
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
 //! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
 //! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
-//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`] and [`Usage`]: what the member is, and what it waits for |
+//! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`], [`Usage`] and a stamp with its time: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
 //! controller and the agents are of different releases while an upgrade is rolled out or rolled back.
@@ -26,6 +26,7 @@ mod id;
 mod report;
 mod requests;
 pub(crate) mod security;
+pub(crate) mod stamp;
 mod starts;
 pub(crate) mod succession;
 mod usage;

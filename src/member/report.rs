@@ -1,9 +1,10 @@
-//! Defines what a member reports about itself, in one annotation on its own pod. The agent writes it only when it
-//! changes.
+//! Defines what a member reports about itself, in one annotation on its own pod. The agent writes it when it changes,
+//! and renews it every five minutes.
 
 use crate::member::format::{decode, encode, known};
 use crate::member::id::{ClusterId, MemberId};
 use crate::member::security::SecurityReport;
+use crate::member::stamp::Stamp;
 use crate::member::starts::SeenStarts;
 use crate::member::usage::Usage;
 use serde::{Deserialize, Deserializer, Serialize};
@@ -425,28 +426,29 @@ impl Report {
     /// Returns the annotation's text. If it is too long, cuts the message at its beginning, since the end of a
     /// program's output explains most. If that isn't enough, leaves out the member list.
     pub fn annotation(&self) -> Result<String, TooLong> {
-        self.annotation_with(&SecurityReport::default(), &Usage::default())
+        self.annotation_with(&SecurityReport::default(), &Usage::default(), &Stamp::default())
     }
 
-    /// Returns the same with the parts about security and usage.
+    /// Returns the same with the parts about security and usage, and the stamp.
     pub(crate) fn annotation_with(
         &self,
         security: &SecurityReport,
         usage: &Usage,
+        stamp: &Stamp,
     ) -> Result<String, TooLong> {
         let mut report = self.clone();
-        let mut written = report.written(security, usage);
+        let mut written = report.written(security, usage, stamp);
         while written.len() > Self::BYTES_MAX && report.cut_message(written.len() - Self::BYTES_MAX) {
-            written = report.written(security, usage);
+            written = report.written(security, usage, stamp);
         }
         if written.len() > Self::BYTES_MAX {
             report.members.clear();
-            written = report.written(security, usage);
+            written = report.written(security, usage, stamp);
         }
         if written.len() <= Self::BYTES_MAX { Ok(written) } else { Err(TooLong(written.len())) }
     }
 
-    fn written(&self, security: &SecurityReport, usage: &Usage) -> String {
+    fn written(&self, security: &SecurityReport, usage: &Usage, stamp: &Stamp) -> String {
         #[derive(Serialize)]
         struct Whole<'a> {
             #[serde(flatten)]
@@ -455,8 +457,10 @@ impl Report {
             security: &'a SecurityReport,
             #[serde(skip_serializing_if = "Usage::is_empty")]
             usage: &'a Usage,
+            #[serde(skip_serializing_if = "Stamp::is_empty")]
+            stamp: &'a Stamp,
         }
-        encode(&Whole { report: self, security, usage })
+        encode(&Whole { report: self, security, usage, stamp })
     }
 
     /// Cuts the beginning of the message, given that the report has `excess` bytes too many. Returns whether there was

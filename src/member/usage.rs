@@ -19,6 +19,9 @@ pub struct Usage {
     pub memory_bytes: u64,
     /// The time within which 99 % of the last hour's writes to its WAL were on the disk, if that is slow.
     pub slow_fsync_milliseconds: u64,
+    /// Whether its volume has too little free space to join again next to the present data.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_room: bool,
 }
 
 impl Usage {
@@ -43,6 +46,7 @@ impl Usage {
             || moved(self.in_use_bytes, written.in_use_bytes, (database / 10).max(512 << 10))
             || moved(self.cpu_millicores, cpu, (cpu / 5).max(20))
             || moved(self.memory_bytes, memory, (memory / 10).max(16 << 20))
+            || self.lacks_room != written.lacks_room
             || self.slow_fsync_milliseconds != written.slow_fsync_milliseconds
     }
 }

@@ -43,7 +43,12 @@ impl Named {
         let pods = self.objects::<KubernetesPod>();
         let labelled = ListParams::default().labels(&render::selector(&etcd.name));
         let pods = Target::list("pods", Some(&self.namespace)).call(pods.list(&labelled)).await?;
-        Ok(pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect())
+        let mut pods: Vec<Pod> =
+            pods.items.iter().filter_map(|pod| Pod::read(json!(pod), etcd, set)).collect();
+        for pod in &mut pods {
+            pod.expire_report(jiff::Timestamp::now());
+        }
+        Ok(pods)
     }
 
     /// Lists events. Returns `None` if the user may not list them, because the rest is still useful.

@@ -136,6 +136,11 @@ fn differs(member: &Member, listed: &[String]) -> Option<String> {
     }
 }
 
+/// Returns the free space that a join needs, in bytes: for the snapshot that it receives, and for a defragmentation.
+pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
+    database.saturating_mul(2)
+}
+
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm for the whole
 /// cluster.
 fn space(config: &Config, Room { database, free }: Room) -> Option<Blocked> {
@@ -145,7 +150,7 @@ fn space(config: &Config, Room { database, free }: Room) -> Option<Blocked> {
             format!("the cluster's database has {database} bytes, and the quota here is {quota}: raise it");
         return Some(Blocked::new(WaitReason::Space, message));
     }
-    let needed = database.saturating_mul(2);
+    let needed = room_to_join(database);
     let message = || format!("the volume has {free} free bytes, and a join needs {needed}: enlarge it");
     (free < needed).then(|| Blocked::new(WaitReason::Space, message()))
 }

@@ -1,4 +1,4 @@
-//! Creates a member's report from what the agent knows, and writes it only when it changes.
+//! Creates a member's report from what the agent knows, and writes it when it changes or is due.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -12,6 +12,7 @@ use crate::agent::decide::Blocked;
 use crate::agent::decide::facts::{Data, Member};
 use crate::agent::report::api::{ApiFault, ApiServer, OwnPod};
 use crate::agent::volume::record::{MembershipState, RecordState};
+use crate::member::stamp::{RENEWED, Stamp};
 use crate::pb::etcdserverpb;
 use crate::pb::etcdserverpb::StatusResponse;
 
@@ -24,6 +25,10 @@ pub struct Reporter {
     written_security: SecurityReport,
     usage: Usage,
     written_usage: Usage,
+    stamp: Stamp,
+    written_stamp: Stamp,
+    /// When the annotation was last written, if only to renew it.
+    renewed: Instant,
 }
 
 /// Time between two writes that differ only in the message of a wait. Endpoints that fail in turn must not cause a
@@ -54,6 +59,9 @@ impl Reporter {
             written_security,
             usage,
             written_usage,
+            stamp: Stamp::default(),
+            written_stamp: Stamp::default(),
+            renewed: Instant::now(),
         }
     }
 
@@ -65,6 +73,11 @@ impl Reporter {
     /// Returns the part of the next report about usage, for changes.
     pub(in crate::agent) const fn usage(&mut self) -> &mut Usage {
         &mut self.usage
+    }
+
+    /// Returns the stamp of the next report, for changes. It gets its time when it is written.
+    pub(in crate::agent) const fn stamp(&mut self) -> &mut Stamp {
+        &mut self.stamp
     }
 
     /// Returns the next report, for changes.
@@ -101,6 +114,7 @@ impl Reporter {
     /// Sets the member's role, which is `None` while etcd doesn't run.
     pub fn role(&mut self, role: Option<Role>) {
         self.report.role = role;
+        self.stamp.term = self.stamp.term.filter(|_| role == Some(Role::Leader));
         self.report.progress = self.report.progress.filter(|_| role == Some(Role::Learner));
     }
 
@@ -126,16 +140,22 @@ impl Reporter {
         });
     }
 
-    /// Writes the report if it has changed.
+    /// Writes the report if it has changed, and renews it if that is due.
     pub async fn write(&mut self) -> Result<(), ApiFault> {
-        let is_written = |(written, at): &(Report, Instant)| !is_news(written, &self.report, at.elapsed());
-        if self.security == self.written_security
-            && !self.usage.is_news(&self.written_usage)
-            && self.written.as_ref().is_some_and(is_written)
-        {
-            return Ok(());
+        let has_same_parts = self.security == self.written_security
+            && self.stamp == self.written_stamp
+            && !self.usage.is_news(&self.written_usage);
+        let unchanged =
+            self.written.as_ref().filter(|(written, at)| !is_news(written, &self.report, at.elapsed()));
+        let Some((written, _)) = unchanged.filter(|_| has_same_parts) else {
+            return self.write_over(None).await;
+        };
+        if self.renewed.elapsed() >= RENEWED.unsigned_abs() {
+            // With newer numbers, the controller would write, too.
+            self.send(written, &self.written_usage, None).await?;
+            self.renewed = Instant::now();
         }
-        self.write_over(None).await
+        Ok(())
     }
 
     /// Writes the report in any case. Even if only the message of a wait has changed, it would soon be replaced.
@@ -155,11 +175,17 @@ impl Reporter {
         written
     }
 
+    async fn send(&self, report: &Report, usage: &Usage, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
+        let stamp = Stamp { written: Some(now()), ..self.stamp.clone() };
+        let annotation = report.annotation_with(&self.security, usage, &stamp).map_err(ApiFault::TooLong)?;
+        self.api.report(&annotation, pod).await
+    }
+
     async fn write_over(&mut self, pod: Option<&OwnPod>) -> Result<(), ApiFault> {
-        let annotation =
-            self.report.annotation_with(&self.security, &self.usage).map_err(ApiFault::TooLong)?;
-        self.api.report(&annotation, pod).await?;
-        self.written = Some((self.report.clone(), Instant::now()));
+        self.send(&self.report, &self.usage, pod).await?;
+        self.renewed = Instant::now();
+        self.written = Some((self.report.clone(), self.renewed));
+        self.written_stamp.clone_from(&self.stamp);
         self.written_security.clone_from(&self.security);
         self.written_usage = self.usage;
         Ok(())

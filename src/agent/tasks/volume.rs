@@ -109,8 +109,13 @@ fn inspect(volume: &Volume, cluster: ClusterId) -> Done {
 
 fn discard(volume: &Volume, cluster: ClusterId) -> Done {
     let deleted = volume.discardable(cluster).and_then(|all| all.iter().try_for_each(fs::remove_dir_all));
-    deleted.map_err(|error| format!("can't delete the data of cluster {cluster}: {error}"))?;
-    Ok(format!("has no data of cluster {cluster} any more"))
+    let data = if cluster == ClusterId(0) {
+        "of a replaced member".to_owned()
+    } else {
+        format!("of cluster {cluster}")
+    };
+    deleted.map_err(|error| format!("can't delete the data {data}: {error}"))?;
+    Ok(format!("has no data {data} any more"))
 }
 
 async fn prepare(volume: &Volume, facts: &Facts, new: &Preparation) -> Done {

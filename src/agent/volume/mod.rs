@@ -112,9 +112,14 @@ impl Volume {
         fs::read_dir(self.data().join("member/snap")).into_iter().flatten().flatten()
     }
 
+    /// Returns where the data is that a member has given up to join again.
+    fn aside(&self) -> PathBuf {
+        self.root.join(format!("{DATA}.aside"))
+    }
+
     /// Renames the data directory. It replaces an older copy, so that copies never fill up the volume.
     pub fn set_aside(&self) -> io::Result<()> {
-        let (data, aside) = (self.data(), self.root.join(format!("{DATA}.aside")));
+        let (data, aside) = (self.data(), self.aside());
         match fs::remove_dir_all(&aside) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(()) | Err(_) => fs::rename(&data, &aside)?,

@@ -87,7 +87,7 @@ impl Volume {
         }
     }
 
-    /// Lists the directories of a former cluster, and those of recoveries that were never used.
+    /// Lists the directories of a former cluster, those of recoveries that were never used, and that of a replaced member.
     pub(in crate::agent) fn discardable(&self, cluster: ClusterId) -> io::Result<Vec<PathBuf>> {
         let former = [cluster, UNKNOWN].map(|cluster| self.former(cluster).root);
         let is_of_recovery =
@@ -96,7 +96,9 @@ impl Volume {
             fs::read_dir(&self.root)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<PathBuf>>>()?;
         Ok(all
             .into_iter()
-            .filter(|path| former.contains(&path.with_extension("")) || is_of_recovery(path))
+            .filter(|path| {
+                former.contains(&path.with_extension("")) || is_of_recovery(path) || *path == self.aside()
+            })
             .collect())
     }
 }

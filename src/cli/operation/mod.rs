@@ -65,7 +65,7 @@ Examples:
         #[arg(long, visible_alias = "member", value_name = "MEMBER", help_heading = REQUEST)]
         from: Option<String>,
     },
-    /// Delete the data from before a restore or a recovery
+    /// Delete the data from before a restore, a recovery or a replacement
     #[command(after_help = "\
 Examples:
   etcd-warden discard main -n shop")]

@@ -165,6 +165,13 @@ pub(super) async fn revert(
 
 pub(super) async fn discard(flags: &Confirmed, cluster: Option<ClusterId>) -> Result<(), Failure> {
     let (named, etcd) = flags.common.connect().await?;
+    if cluster.is_none() && etcd.status.former_clusters.iter().all(|former| former.discarded) {
+        let warning = format!(
+            "{}/{} keeps no data of a former cluster. The data that replaced members have set aside is deleted.\n",
+            named.namespace, named.name
+        );
+        return submit_confirmed(&named, &etcd, flags, &Request::new("discard", json!({})), &warning).await;
+    }
     let FormerCluster { id, ended_at, .. } = former(&etcd, cluster)?;
     let warning = format!(
         "The data of cluster {id}, which ran until {}, is deleted from the volumes of {}/{}. Its backups stay.\n",

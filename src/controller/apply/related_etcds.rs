@@ -51,8 +51,11 @@ impl Watches {
         };
         let set = current.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
         let owner = set.as_ref().map_or("", |set| &set.uid);
-        let pods: Vec<Pod> =
+        let mut pods: Vec<Pod> =
             current.pods.into_iter().filter_map(|pod| Pod::read(pod, &etcd, owner)).collect();
+        for pod in &mut pods {
+            pod.expire_report(jiff::Timestamp::now());
+        }
         let config =
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
         let budget = current.budget.as_ref().and_then(|budget| serde_json::to_value(budget).ok());

@@ -1,6 +1,6 @@
 //! A change is complete once every member has a pod, and has started in it.
 
-use crate::controller::observe::{Derived, Observed};
+use crate::controller::observe::{Derived, Observed, ReportState};
 use crate::controller::plan::Progress;
 use crate::controller::safeguard::Safeguard;
 use crate::member::WaitReason;
@@ -30,6 +30,9 @@ pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
             Err(why) => Progress::Stalled(format!("{name} can't be created: {why}")),
         });
     };
+    if matches!(pod.report_state, ReportState::Invalid(_)) && !pod.is_terminating {
+        return pod.waits_for().map(Progress::Stalled);
+    }
     // A member that has served in this pod has returned, whatever happens to it later.
     let was_away = !observed.etcd.status.is_up_to_date()
         || pod.is_starting()

@@ -12,6 +12,7 @@ use crate::controller::kind::Kind;
 use crate::controller::render::{
     Frozen, Target, current_revision, is_spread, role_name, source_endpoints, storage, storage_class,
 };
+use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::{at, items_of};
 use crate::etcd::{RESTORE, SOURCES_LEFT};
 use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Starts, Volume};
@@ -42,7 +43,10 @@ impl Deref for Derived {
 
 impl Derived {
     /// Derives what follows from the inputs alone. The mechanisms shape the rest.
-    pub(in crate::controller) fn new(inputs: Inputs) -> Self {
+    pub(in crate::controller) fn new(mut inputs: Inputs) -> Self {
+        for pod in inputs.pods.iter_mut().filter(|_| Safeguard::ReportsExpire.is_on()) {
+            pod.expire_report(inputs.now);
+        }
         let record = read_record(&inputs);
         let cluster = record.iter().flatten().next().map(|record| record.cluster);
         let is_new =

@@ -15,6 +15,7 @@ use crate::controller::observe::claim::Claim;
 use crate::controller::observe::replacement;
 use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
+use crate::member::stamp::{Stamp, VALID};
 use crate::member::{
     ActionRequest, BACKUP_REPORT, BOOTSTRAP_PERMIT, BackupReport, BootstrapPermit, EVICTION_REQUEST,
     EvictionRequest, Listed, MEMBER_REPORT, MemberId, REMOVAL_REQUEST, RemovalRequest, Report, Role,
@@ -67,6 +68,7 @@ pub(crate) struct Pod {
     pub(in crate::controller) usage: Usage,
     /// It counts only with the report.
     pub(in crate::controller) security: SecurityReport,
+    pub(in crate::controller) stamp: Stamp,
     pub(in crate::controller) node: Option<String>,
     pub(in crate::controller) placement: Placement,
     /// When it last became ready, by the clock of its node.
@@ -163,6 +165,7 @@ impl Pod {
             backup: decoded(annotation(BACKUP_REPORT).filter(|text| text.len() <= Report::BYTES_MAX)),
             usage: counting.map(|report| Usage::read(report)).unwrap_or_default(),
             security: counting.map(|report| SecurityReport::read(report)).unwrap_or_default(),
+            stamp: counting.map(|report| Stamp::read(report)).unwrap_or_default(),
             node: pod.spec.as_ref().and_then(|spec| spec.node_name.clone()),
             placement: Placement::of(pod),
             ready_since: ready.and_then(|ready| ready.last_transition_time.as_ref()).map(|time| time.0),
@@ -176,6 +179,25 @@ impl Pod {
         Some(read)
     }
 
+    /// Returns how much longer its report counts. `None` if there is none, or it has no time.
+    pub(in crate::controller) fn time_to_expiry(&self, now: Timestamp) -> Option<SignedDuration> {
+        self.report()?;
+        Some(VALID - now.duration_since(self.stamp.time()?))
+    }
+
+    /// Forgets a report that wasn't renewed. That of a pod on a lost node has nothing left that could be outdated.
+    pub(crate) fn expire_report(&mut self, now: Timestamp) {
+        let is_expired = self.time_to_expiry(now).is_some_and(|left| left.is_negative());
+        if let Some(written) = self.stamp.time().filter(|_| is_expired && !self.placement.is_lost(now)) {
+            let why = format!(
+                "its agent hasn't reported since {written}. Check that the pod reaches the API server, and its node's clock: \
+                 kubectl logs {} -c {CONTAINER}",
+                self.name
+            );
+            (self.report_state, self.usage) = (ReportState::Invalid(why), Usage::default());
+        }
+    }
+
     /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
     pub(in crate::controller) fn lose_node(&mut self, node: &str) {
         self.trouble = Some(format!("is on the node {node}, which doesn't answer"));
@@ -186,12 +208,17 @@ impl Pod {
         }
     }
 
-    /// Returns its role for a person. It doesn't lead any more if another pod does, and sees it as unhealthy.
+    /// Returns its role for a person. It doesn't lead any more if another pod does in a later term, or sees it as unhealthy.
     pub(crate) fn role_among(&self, pods: &[Self]) -> Option<Role> {
         let own = self.report()?;
-        let leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
-        let mut seen = leaders.filter_map(Self::report).flat_map(|report| &report.members);
-        let is_deposed = seen.any(|member| Some(member.id) == own.id && member.unhealthy);
+        let mut leaders = pods.iter().filter(|pod| pod.uid != self.uid && pod.role() == Some(Role::Leader));
+        let is_deposed = leaders.any(|leader| {
+            let mut seen = leader.report().into_iter().flat_map(|report| &report.members);
+            match (leader.stamp.term, self.stamp.term) {
+                (Some(other), Some(term)) => other > term,
+                _ => seen.any(|member| Some(member.id) == own.id && member.unhealthy),
+            }
+        });
         own.role.map(|role| if role == Role::Leader && is_deposed { Role::Voter } else { role })
     }
 

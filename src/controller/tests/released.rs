@@ -16,6 +16,7 @@ use crate::controller::{Etcd, Kind, Secret};
 use crate::etcd::Operation;
 use crate::etcd::operation::State;
 use crate::member::format::{decode, encode};
+use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::{
     Action, ActionRequest, BackupReport, ClusterRecord, Config, LastEntry, Report, SecurityReport,
@@ -157,7 +158,9 @@ fn reports_keep_results_security_and_usage() {
     for stored in read_stored("reports.jsonl") {
         let text = stored.to_string();
         let report = Report::read(&text).unwrap();
-        let written = report.annotation_with(&SecurityReport::read(&text), &Usage::read(&text)).unwrap();
+        let written = report
+            .annotation_with(&SecurityReport::read(&text), &Usage::read(&text), &Stamp::read(&text))
+            .unwrap();
         assert_kept(&stored, &parse(&written));
         for result in report.tasks.iter().filter(|result| result.kind == "inspect" && !result.failed) {
             assert!(result.message.parse::<LastEntry>().is_ok(), "{result:?}");

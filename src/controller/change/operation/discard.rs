@@ -1,4 +1,4 @@
-//! `discard`: the members delete what they have set aside of a former cluster.
+//! `discard`: the members delete what they have set aside of a former cluster, and of members that were replaced.
 
 use serde::Deserialize;
 
@@ -14,7 +14,7 @@ pub(super) const NAME: &str = "discard";
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Discard {
-    cluster: ClusterId,
+    cluster: Option<ClusterId>,
 }
 
 /// Finds a former cluster whose data is kept.
@@ -28,13 +28,23 @@ pub(super) fn former(etcd: &Etcd, cluster: ClusterId) -> Result<&FormerCluster, 
     })
 }
 
+impl Discard {
+    fn data(&self) -> String {
+        let of_cluster = |cluster| format!("the data of cluster {cluster}");
+        self.cluster.map_or_else(|| "the data that replaced members have set aside".to_owned(), of_cluster)
+    }
+}
+
 impl Kind for Discard {
     fn describe(&self) -> String {
-        format!("the members delete their data of the former cluster {}", self.cluster)
+        match self.cluster {
+            Some(cluster) => format!("the members delete their data of the former cluster {cluster}"),
+            None => format!("the members delete {}", self.data()),
+        }
     }
 
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
-        former(etcd, self.cluster).map(drop)
+        self.cluster.map_or(Ok(()), |cluster| former(etcd, cluster).map(drop))
     }
 
     fn next(&self, observed: &Observed, operation: &Operation, _: &[Operation]) -> Next {
@@ -47,7 +57,7 @@ impl Kind for Discard {
         let Some(member) = members
             .find(|member| operation.results_of(Stage::Discard).all(|result| result.member != *member))
         else {
-            return Next::Succeeded(format!("the data of cluster {} is deleted", self.cluster));
+            return Next::Succeeded(format!("{} is deleted", self.data()));
         };
         // One that doesn't vote may not have set its data aside yet.
         let Some(pod) = observed.pod_of(&member).filter(|pod| pod.proves_quorum()) else {
@@ -55,7 +65,9 @@ impl Kind for Discard {
         };
         let stage =
             Entry::new(Stage::Discard, Some(member), format!("{} is asked to delete the data", pod.name));
-        let task = Write::task(pod, occasion, Action::Discard { cluster: self.cluster });
+        // No cluster has the id 0.
+        let task =
+            Write::task(pod, occasion, Action::Discard { cluster: self.cluster.unwrap_or(ClusterId(0)) });
         Next::Propose(stage, Proposal::new(task, Cost::Turn, Priority::Operation))
     }
 }

@@ -14,6 +14,7 @@ use super::kind::{
 };
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, seen_in_cluster};
+use crate::controller::observe::node::command_to_replace;
 use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::controller::render::claim_name;
@@ -118,6 +119,16 @@ impl ReplaceMember {
 
     /// Returns what has to happen before the member is removed.
     fn check(&self, observed: &Observed, operation: &Operation, id: MemberId) -> Option<Next> {
+        let lacks_room = observed.pod_of(&self.member).is_some_and(|pod| pod.usage.lacks_room);
+        if lacks_room && !self.new_volume && !self.delete_volume {
+            let message = format!(
+                "{} wasn't removed: it would keep its present data, and its volume has no room for two more copies of the \
+                 database. Enlarge the volume, or run {}",
+                self.member,
+                command_to_replace(&observed.etcd, &self.member)
+            );
+            return Some(Next::Failed(Fault::new("ERR_NO_SPACE", message)));
+        }
         let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
         let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
         // The others can't defragment while a voter is down for good.

@@ -1,0 +1,45 @@
+//! Defines the part `stamp` of a member's report: when and where its agent has written it.
+
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::member::format::decode;
+
+/// An agent writes its report at least this often.
+pub(crate) const RENEWED: SignedDuration = SignedDuration::from_mins(5);
+/// An older report doesn't count. An agent whose etcd keeps crashing may renew it a minute late.
+pub(crate) const VALID: SignedDuration = SignedDuration::from_secs(390);
+
+/// Agents of 0.2.0 and earlier write none.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Stamp {
+    /// In UTC (RFC 3339), by the clock of the member's node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) written: Option<String>,
+    /// The raft term in which the member leads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) term: Option<u64>,
+    /// The namespace from which its volume was copied.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) copied_from: Option<String>,
+}
+
+impl Stamp {
+    /// Reads it from the annotation with a member's report.
+    pub(crate) fn read(annotation: &str) -> Self {
+        #[derive(Deserialize)]
+        struct Part {
+            stamp: Stamp,
+        }
+        decode(annotation).map(|Part { stamp }| stamp).unwrap_or_default()
+    }
+
+    pub(crate) fn time(&self) -> Option<Timestamp> {
+        self.written.as_ref()?.parse().ok()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
