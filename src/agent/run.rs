@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::member::{Config, MemberId, Scheme, WaitReason};
 
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{Data, Facts, Unseen};
 use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::source::explained;
@@ -164,13 +164,31 @@ impl Agent {
         if let RecordState::Record(record) = &stored {
             self.observer.belongs_to(record.membership.cluster());
         }
-        let (config, seen) = tokio::join!(self.context.api.config(), self.observer.observe());
+        let origin = stored.copied_from(self.context.api.namespace()).map(str::to_owned);
+        let observation = async {
+            match &origin {
+                // The endpoints may lead to the original.
+                Some(origin) => Err(Unseen {
+                    why: WaitReason::ForeignData,
+                    message: format!("it is a copy from {origin}"),
+                }),
+                None => self.observer.observe().await,
+            }
+        };
+        let (config, seen) = tokio::join!(self.context.api.config(), observation);
         let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
             (Err(fault), Some(config)) => (config, Err(fault.to_string())),
             (Err(fault), None) => return Err(fault.into()),
         };
+        if config.owner.namespace != self.context.api.namespace() {
+            let message = format!(
+                "its configuration is that of the namespace {}: waits for the controller",
+                config.owner.namespace
+            );
+            return Err(Blocked::new(WaitReason::Configuration, message));
+        }
         let Some(ordinal) = ordinal(&config, &self.context.pod) else {
             let message = format!("pod {} is none of {}'s", self.context.pod, config.owner.name);
             return Err(Blocked::new(WaitReason::Configuration, message));
@@ -188,7 +206,7 @@ impl Agent {
             controller_view.is_err().then(|| self.unanswered_since.unwrap_or_else(Instant::now));
         let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
         // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
-        let seen = if self.observer.belongs_to(formed) && seen.is_err() {
+        let seen = if self.observer.belongs_to(formed) && seen.is_err() && origin.is_none() {
             self.observer.observe().await
         } else {
             seen
@@ -220,7 +238,7 @@ impl Agent {
         if self.context.mounted.modes.clients.is_plain {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
-        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() {
+        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && origin.is_none() {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }
@@ -246,7 +264,12 @@ impl Agent {
         reporter.volume(&self.context.pod, &facts.data, &facts.record, self.first_start.is_some());
         reporter.role(None);
         reporter.members(facts.live().map_or(&[], |live| &live.members));
+        let origin = facts.record.copied_from(&facts.config.owner.namespace);
+        reporter.stamp().copied_from = origin.map(str::to_owned);
         let report = reporter.report();
+        // A copy has the id of the original's member.
+        report.id = report.id.filter(|_| origin.is_none());
+        report.etcd.clone_from(&facts.config.owner.uid);
         report.committed = self.log_end.map(|end| end.committed);
         report.alarms.clear();
         report.holds_v2 = None;

@@ -59,6 +59,7 @@ pub type Row = fn(&Facts) -> Option<Step>;
 
 /// The decision table. The first matching row wins.
 pub const ROWS: &[(&str, Row)] = &[
+    ("another_namespaces_data", another_namespaces_data),
     ("leave", leave),
     ("took_a_removed_id", took_a_removed_id),
     ("removed_as_planned", removed_as_planned),
@@ -147,6 +148,18 @@ fn find(live: &Live, id: MemberId) -> Option<&Member> {
 /// Returns text that names the pod's `PersistentVolumeClaim`, for messages.
 fn claim(facts: &Facts) -> String {
     format!("the PVC of pod {}", facts.pod())
+}
+
+/// Prevents a copy of a volume from running. etcd takes its peers from its data, so it would act as the original's member.
+fn another_namespaces_data(facts: &Facts) -> Option<Step> {
+    let member::Owner { name, namespace, .. } = &facts.config.owner;
+    let origin = facts.record.copied_from(namespace)?;
+    let message = format!(
+        "{} is a copy from the namespace {origin}, and must not contact the cluster there. To make it a cluster of its own: \
+         etcd-warden recover {name} -n {namespace}",
+        claim(facts)
+    );
+    Some(wait(WaitReason::ForeignData, message))
 }
 
 fn leave(facts: &Facts) -> Option<Step> {

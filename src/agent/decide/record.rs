@@ -121,6 +121,11 @@ pub enum RecordState {
 }
 
 impl RecordState {
+    /// Returns the namespace in which the record was written, unless it is this one.
+    pub(crate) fn copied_from(&self, namespace: &str) -> Option<&str> {
+        Some(self.readable()?.config.as_ref()?.owner.namespace.as_str()).filter(|origin| *origin != namespace)
+    }
+
     /// Returns the record, or `None` if there is none or it can't be read.
     pub(in crate::agent) fn readable(&self) -> Option<&Record> {
         match self {

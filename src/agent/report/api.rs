@@ -126,6 +126,10 @@ impl ApiServer {
         &self.identity.etcd
     }
 
+    pub(crate) fn namespace(&self) -> &str {
+        &self.identity.namespace
+    }
+
     /// Reads the wanted users, if the controller has listed them.
     pub(crate) async fn users(&self) -> Result<Option<Users>, ApiFault> {
         let (name, map) = self.config_map().await?;

@@ -76,7 +76,7 @@ pub(in crate::controller) fn former_clusters(observed: &Observed, next: &OwnedSt
     all
 }
 
-/// Returns the cluster that is to be recorded: once a quorum of it, or the completed join, is proved.
+/// Returns the cluster that is to be recorded: once a quorum of it, the completed join, or a copy of it is proved.
 fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
     if observed.record.is_some() {
         return None;
@@ -93,5 +93,7 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         pod.is_voter()
             && pod.report().is_some_and(|report| !report.members.is_empty() && report.cluster.is_some())
     });
-    ids.first().copied().filter(|_| has_quorum && ids.len() == 1)
+    // A copy never runs. With its record, it can be recovered as a cluster of its own.
+    let is_copy = observed.pods.iter().any(|pod| pod.stamp.copied_from.is_some());
+    ids.first().copied().filter(|_| (has_quorum || is_copy) && ids.len() == 1)
 }
