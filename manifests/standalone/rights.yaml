@@ -64,10 +64,11 @@ rules:
 - apiGroups: [druid.gardener.cloud]
   resources: [etcds/finalizers]
   verbs: [update]
-# Requested operations. The controller requests a snapshot before an update and a hibernation, and deletes a finished task after a while.
+# Requested operations. The controller requests a snapshot before an update and a hibernation, marks each task so that a
+# restored copy isn't run again, and deletes a finished task after a while.
 - apiGroups: [druid.gardener.cloud]
   resources: [etcdopstasks]
-  verbs: [list, watch, create, delete]
+  verbs: [list, watch, create, patch, delete]
 - apiGroups: [druid.gardener.cloud]
   resources: [etcdopstasks/status]
   verbs: [patch]

@@ -8,6 +8,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::change;
+use super::change::adoption::adoptions;
 use super::change::takeover;
 use super::change::takeover::State;
 use super::change::verification::is_verifying;
@@ -70,9 +71,10 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     let mut plan = change::plan(&observed);
     let status = status(&observed, &plan);
     // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
-    if !observed.etcd.has_finalizer() {
+    let first = if observed.etcd.has_finalizer() { adoptions(&observed) } else { vec![Write::AddFinalizer] };
+    if !first.is_empty() {
         plan = Plan::default();
-        plan.write([Write::AddFinalizer]);
+        plan.write(first);
     }
     let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();

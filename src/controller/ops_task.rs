@@ -15,6 +15,8 @@ use crate::etcd::{GROUP, LastError, LastOperation, Operation, VERSION};
 /// Plural and group of the resource.
 pub(crate) const TASKS: &str = "etcdopstasks.druid.gardener.cloud";
 
+/// Annotation with the UID that a task had when the controller took it up. A backup tool restores a task without its status.
+pub(super) const HANDLED_AS: &str = "etcd-warden.dev/task-uid";
 /// How long a finished task is kept, in seconds, if it doesn't say so.
 const KEPT: u32 = 3600;
 /// The kinds of tasks that never expire.
@@ -52,6 +54,7 @@ pub struct OpsTask {
     pub(super) resource_version: String,
     pub(super) created: Timestamp,
     pub(super) is_terminating: bool,
+    handled_as: Option<String>,
     pub(super) spec: TaskSpec,
     status: TaskStatus,
 }
@@ -108,6 +111,7 @@ impl OpsTask {
             resource_version: metadata.resource_version.unwrap_or_default(),
             created: metadata.creation_timestamp.map(|created| created.0).unwrap_or_default(),
             is_terminating: metadata.deletion_timestamp.is_some(),
+            handled_as: metadata.annotations.and_then(|mut all| all.remove(HANDLED_AS)),
             spec: TaskSpec::deserialize(part("spec")).unwrap_or_default(),
             status: TaskStatus::deserialize(part("status")).unwrap_or_default(),
         }
@@ -133,6 +137,16 @@ impl OpsTask {
         !self.is_terminating && self.state().is_none_or(State::is_active)
     }
 
+    /// Whether it is a copy of a task that was taken up before. To carry it out again could take back all writes since then.
+    pub(super) fn is_copy(&self) -> bool {
+        self.handled_as.as_ref().is_some_and(|uid| *uid != self.uid)
+    }
+
+    /// Whether it was taken up, and a copy wouldn't show that yet.
+    pub(super) fn lacks_mark(&self) -> bool {
+        !self.is_terminating && self.state().is_some() && self.handled_as.is_none()
+    }
+
     /// Whether it waits for its record in the status of this Etcd.
     pub(crate) fn is_new_to(&self, etcd: &Etcd) -> bool {
         self.spec.etcd_name == etcd.name
@@ -154,6 +168,12 @@ impl OpsTask {
             let kept = self.spec.ttl_seconds_after_finished.unwrap_or(KEPT);
             return (now.duration_since(ended).as_secs() >= kept.into()).then_some(TaskStep::Delete);
         }
+        if self.is_copy() {
+            let message = format!(
+                "it is a copy of a task that was taken up before. To run it again, create it without the annotation {HANDLED_AS}"
+            );
+            return self.report(&self.unrecorded("ERR_COPIED_TASK", message), now);
+        }
         match operations {
             Some(operations) => {
                 self.report(operations.iter().find(|operation| operation.id == self.uid)?, now)
@@ -169,11 +189,16 @@ impl OpsTask {
         } else {
             format!("spec.etcdName: namespace {namespace} has no Etcd {name:?}, or it is being deleted")
         };
+        self.unrecorded("ERR_GET_ETCD", message)
+    }
+
+    /// Returns the end of a task that has no record in an Etcd.
+    fn unrecorded(&self, code: &str, message: String) -> Operation {
         let state = if self.state() == Some(State::InProgress) { State::Failed } else { State::Rejected };
         Operation {
             kind: self.spec.config.keys().next().cloned().unwrap_or_default(),
             state: state.name().to_owned(),
-            code: Some("ERR_GET_ETCD".to_owned()),
+            code: Some(code.to_owned()),
             started_at: self.status.started_at.clone(),
             message,
             ..Operation::default()

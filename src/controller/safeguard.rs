@@ -34,6 +34,10 @@ pub(super) enum Safeguard {
     ProveConnection,
     /// A report that isn't renewed doesn't count.
     ReportsExpire,
+    /// The objects of an earlier Etcd of this name are adopted.
+    Adopt,
+    /// A StatefulSet that is created again has the template of the deleted one.
+    RecreateAsItWas,
 }
 
 #[cfg(test)]

@@ -83,8 +83,13 @@ impl Collector<'_> {
             None => self.watches.pods.find(&Key::Etcd(etcd.key())),
         };
         let set = inputs.stateful_set().map(|set| set.uid.as_str());
+        let is_foreign = set.is_none() && inputs.object(Kind::StatefulSet, &etcd.name).is_some();
         let read = |whole| {
-            let mut pod = Pod::read(whole, etcd, set.unwrap_or_default())?;
+            let mut pod = if is_foreign || inputs.inventory.is_some() {
+                Pod::read(whole, etcd, set.unwrap_or_default())?
+            } else {
+                Pod::read_labelled(whole, etcd)?
+            };
             let is_outdated =
                 set.is_none() || inputs.revision().is_some_and(|revision| pod.revision != revision);
             // What is being deleted isn't updated.

@@ -15,7 +15,8 @@ use super::reconciler::{ReconcileError, Reconciler};
 use super::watches::ALL_TASKS;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
-use crate::controller::ops_task::{OpsTask, TASKS, TaskStep, ops_tasks};
+use crate::controller::ops_task::{HANDLED_AS, OpsTask, TASKS, TaskStep, ops_tasks};
+use crate::controller::plan::VersionedRef;
 use crate::controller::status::EtcdEvent;
 use crate::etcd::operation::State;
 
@@ -62,9 +63,24 @@ impl Reconciler {
             task.is_active().then(|| self.watches.etcds.get(&task.namespace, &task.spec.etcd_name)).flatten();
         let etcd = etcd.map(|etcd| Etcd::read(&etcd)).transpose()?;
         let operations = etcd.as_ref().map(|etcd| &etcd.status.operations[..]);
-        let Some(step) = task.next(operations, Timestamp::now()) else { return Ok(()) };
-        self.health.metrics.writes.inc();
         let api = Namespaced { client: &self.client, namespace: &task.namespace };
+        let Some(step) = task.next(operations, Timestamp::now()) else {
+            if task.lacks_mark() {
+                self.health.metrics.writes.inc();
+                let seen = VersionedRef {
+                    resource_version: task.resource_version.clone(),
+                    ..any_version(&task.name, &task.uid)
+                };
+                api.merge(
+                    Resource::Task,
+                    &seen,
+                    json!({"metadata": {"annotations": {HANDLED_AS: task.uid}}}),
+                )
+                .await?;
+            }
+            return Ok(());
+        };
+        self.health.metrics.writes.inc();
         match step {
             TaskStep::Report(status) => {
                 let version = json!({"uid": task.uid, "resourceVersion": task.resource_version});

@@ -50,9 +50,8 @@ impl Watches {
             return Some(RelatedEtcd { etcd, absences, ..RelatedEtcd::default() });
         };
         let set = current.set.map(|set| LiveObject::read(Kind::StatefulSet, set));
-        let owner = set.as_ref().map_or("", |set| &set.uid);
         let mut pods: Vec<Pod> =
-            current.pods.into_iter().filter_map(|pod| Pod::read(pod, &etcd, owner)).collect();
+            current.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
         }

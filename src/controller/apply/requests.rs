@@ -115,7 +115,7 @@ impl Namespaced<'_> {
             Write::RequestSnapshot(pod, request) => {
                 annotate(pod, json!({SNAPSHOT_REQUEST: request.as_ref().map(encode)})).await
             }
-            Write::StopSource(_, patch) | Write::HandOver(patch) => {
+            Write::StopSource(_, patch) | Write::HandOver(patch) | Write::Adopt(_, patch) => {
                 Namespaced { client: self.client, namespace: &patch.namespace }
                     .merge(patch.resource, &patch.object, patch.patch.clone())
                     .await

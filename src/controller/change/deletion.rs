@@ -9,7 +9,7 @@ use super::restart::{is_down, needs_repair, propose};
 use super::revocation::of_members;
 use super::template::KEPT;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{LiveObject, Observed, Pod, replacement};
+use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::plan::{DeletionStage, Plan, Priority, Progress, Write};
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
@@ -85,8 +85,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// Plans what comes next. Members that can leave do so in order, also if a loss of quorum is allowed: that only decides what
 /// becomes of the others.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
-    // Pods whose StatefulSet was being renewed would outlive the Etcd.
-    if replacement::of(&observed.etcd).is_some()
+    // Pods without a StatefulSet would outlive the Etcd.
+    if !observed.namespace_ends
         && observed.stateful_set().is_none()
         && observed.pods.iter().any(|pod| !pod.is_terminating)
         && let Some(plan) = create_pods(observed)
@@ -342,7 +342,7 @@ fn request_removal(observed: &Observed, plan: &mut Plan, staying: &[&Pod]) -> De
 
 /// Deletes the StatefulSet with its pods, then all other objects.
 fn delete_objects(observed: &Observed) -> DeletionPlan {
-    let own = observed.objects.iter().filter(|object| object.belongs_to(&observed.etcd.uid));
+    let own = observed.objects.iter().filter(|object| observed.owns(object));
     let (sets, others): (Vec<_>, Vec<_>) = own.partition(|object| object.kind == Kind::StatefulSet);
     let delete = |objects: Vec<&LiveObject>, which: &str| {
         let remaining: Vec<_> =

@@ -3,11 +3,13 @@
 //!
 //! | further file | what is in it |
 //! |---|---|
+//! | `adoption` | which objects of an earlier Etcd of this name become this one's |
 //! | `size` | how many pods are needed while members leave |
 //! | `record` | which cluster is recorded as the Etcd's |
 //! | `restart` | which pod restarts next, and what that costs |
 //! | `revocation` | which requests to members are of no use any more |
 
+pub(super) mod adoption;
 pub(super) mod autoscaling;
 pub(super) mod bootstrap;
 mod client_ca;

@@ -5,12 +5,13 @@ use serde_json::{Value, json};
 use super::template::keep_template;
 use crate::controller::diff::{Difference, differences, with_hash};
 use crate::controller::kind::Kind;
+use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::{Derived, LiveObject, Observed};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{
-    Hold, MANAGED_BY, MANAGER, PART_OF, POD_HASH, Rendered, Target, annotation, can_restore, members_service,
-    render_for, selector, source_endpoints,
+    Hold, POD_HASH, Rendered, Target, annotation, can_restore, members_service, render_for, selector,
+    source_endpoints,
 };
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::raw::at;
@@ -29,10 +30,14 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     if let Err(problem) = &observed.rendered {
         plan.lack(Need::Configuration, Some(&problem.message));
     }
+    let held = observed.explain_terminating_set();
+    if held.is_some() {
+        plan.lack(Need::Template, None);
+    }
     plan.problems.append(&mut problems);
     let hindering = plan.problems.iter().find(|problem| problem.code.hinders_others());
     let problem = hindering.map(|problem| problem.message.clone());
-    plan.is_applied = writes.is_empty() && problem.is_none() && observed.refusal.is_none();
+    plan.is_applied = writes.is_empty() && problem.is_none() && held.is_none() && observed.refusal.is_none();
     for write in writes {
         match need_of(observed, &write) {
             Some(need) => plan.provide(observed, need, [write]),
@@ -48,7 +53,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 
     // The ConfigMap also changes by itself, with the members' progress.
     let is_new = observed.etcd.status.observed_generation != Some(observed.etcd.generation);
-    match problem {
+    match problem.or(held) {
         Some(problem) => Progress::Stalled(problem),
         None if is_new && !plan.is_applied => Progress::Working("the objects are being applied".to_owned()),
         None => Progress::Done,
@@ -152,7 +157,7 @@ pub(super) fn apply(
     let mut writes = Vec::new();
     for wanted in observed.rendered.iter().flatten().filter(|wanted| is_selected(wanted)) {
         match observed.object(wanted.kind, &wanted.name) {
-            Some(live) if !live.belongs_to(&observed.etcd.uid) => problems.push(foreign(observed, live)),
+            Some(live) if !observed.owns(live) => problems.push(foreign(observed, live)),
             // The budget keeps its hold on evictions, which only the gate changes.
             Some(live) if wanted.kind == Kind::PodDisruptionBudget => {
                 let mut budget = wanted.clone();
@@ -170,13 +175,12 @@ pub(super) fn apply(
 
 fn foreign(observed: &Observed, live: &LiveObject) -> Problem {
     let (kind, name, namespace) = (live.kind, &live.name, &observed.etcd.namespace);
-    let labels = live.object.pointer("/metadata/labels");
-    let label = |key: &str| labels?.get(key)?.as_str();
-    let remedy = if (label(MANAGED_BY), label(PART_OF)) == (Some(MANAGER), Some(&observed.etcd.name)) {
+    let remedy = if was_created_for(&live.object, &observed.etcd) {
         format!(
-            "it belonged to an earlier Etcd of this name. Delete all that is left of that one; its PVCs, and so its data, \
-             stay: kubectl delete statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets \
-             -l {} -n {namespace}",
+            "it belongs to an earlier Etcd of this name, which had {}. Delete this Etcd and create it with that, and it goes on \
+             with that cluster. To give that cluster up instead: kubectl delete \
+             statefulsets,services,configmaps,serviceaccounts,roles,rolebindings,poddisruptionbudgets -l {} -n {namespace}",
+            observed.difference_from_namesake().unwrap_or_default(),
             selector(&observed.etcd.name)
         )
     } else {

@@ -4,16 +4,17 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use crate::controller::diff::with_hash;
+use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::{Inputs, Observed};
 use crate::controller::plan::{Plan, Progress, Write};
-use crate::controller::render::{BELONGS_TO, annotation, verification, verification_name};
+use crate::controller::render::{verification, verification_name};
 use crate::etcd::raw::at;
 
 /// The condition that an Etcd has for as long as it may have the `CronJob`.
 pub(in crate::controller) const VERIFICATION_SCHEDULED: &str = "VerificationScheduled";
 
 fn own_job(inputs: &Inputs) -> Option<&Value> {
-    inputs.verification.as_ref().filter(|job| annotation(job, BELONGS_TO) == Some(&inputs.etcd.uid))
+    inputs.verification.as_ref().filter(|job| was_created_for(job, &inputs.etcd))
 }
 
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {

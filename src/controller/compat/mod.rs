@@ -141,6 +141,7 @@ impl Reconciliation {
             // No release has shown these.
             Write::StopSource(..)
             | Write::HandOver(_)
+            | Write::Adopt(..)
             | Write::ApplyCertificate(_)
             | Write::ApplyJob(..)
             | Write::DeleteJob(_) => return,

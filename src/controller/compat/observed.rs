@@ -100,7 +100,11 @@ convert! {
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
     pub fn read(pod: &KubernetesPod, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
-        observe::Pod::read(json!(pod), etcd, stateful_set).map(Self::of)
+        let read = match observe::replacement::of(etcd) {
+            Some(_) => observe::Pod::read_labelled(json!(pod), etcd),
+            None => observe::Pod::read(json!(pod), etcd, stateful_set),
+        };
+        read.map(Self::of)
     }
 
     /// Returns the UID of its volume's claim.

@@ -3,6 +3,7 @@
 use std::ops::Deref;
 
 use super::inputs::{Inputs, SEE_STATUS};
+use super::namesake::was_created_for;
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::source_set::SourceSet;
@@ -56,8 +57,12 @@ impl Derived {
             record.is_some() || inputs.succession().is_some() || starts.has_any() || shows_members(&inputs);
         // A permit registers members with their peer URLs, before any of them has reported that.
         let frozen = frozen(&inputs, has_members || inputs.etcd.status.bootstrap_attempt.is_some());
-        let target =
-            Target { starts, frozen: frozen.clone().unwrap_or_default(), ..existing(&inputs, has_members) };
+        let registered = frozen.clone().unwrap_or_default();
+        let members_uid = match &registered {
+            Some(frozen) => Some(frozen.config.owner.uid.clone()),
+            None => inputs.reports().next().filter(|_| has_members).map(|report| report.etcd.clone()),
+        };
+        let target = Target { starts, members_uid, frozen: registered, ..existing(&inputs, has_members) };
         Self { inputs, target, record, is_new, has_members, unreadable_config: frozen.err() }
     }
 
@@ -150,11 +155,13 @@ fn former_accounts(inputs: &Inputs) -> Vec<String> {
 /// Reads what is recorded of the cluster.
 fn read_record(inputs: &Inputs) -> Option<Result<ClusterRecord, String>> {
     let found = inputs.cluster_record()?;
-    if !found.belongs_to(&inputs.etcd.uid) {
-        return Some(Err(format!(
-            "it isn't this Etcd's; if it can be lost: kubectl delete configmap {} -n {}",
-            found.name, inputs.etcd.namespace
-        )));
+    if !inputs.owns(found) {
+        let remedy = if was_created_for(&found.object, &inputs.etcd) {
+            "it is that of an earlier Etcd of this name".to_owned()
+        } else {
+            format!("if it can be lost: kubectl delete configmap {} -n {}", found.name, inputs.etcd.namespace)
+        };
+        return Some(Err(format!("it isn't this Etcd's; {remedy}")));
     }
     let data = found.object.get("data").cloned().and_then(|data| serde_json::from_value(data).ok());
     Some(ClusterRecord::read(data.as_ref()))
@@ -213,7 +220,8 @@ fn existing(inputs: &Inputs, has_members: bool) -> Target {
         related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
         // A running cluster isn't restarted for a new default.
-        spreads: pod.map_or(!has_members, |pod| is_spread(&etcd.name, pod)),
+        spreads: pod
+            .map_or(!has_members || Safeguard::RecreateAsItWas.is_on(), |pod| is_spread(&etcd.name, pod)),
         former_accounts: former_accounts(inputs),
         refused_store: inputs.refused_store.clone(),
         ..Target::of(etcd)

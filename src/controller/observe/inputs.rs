@@ -19,7 +19,8 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::ops_task::OpsTask;
 use crate::controller::problem::{Problem, ProblemCode};
-use crate::controller::render::{Installation, annotation, current_revision, image};
+use crate::controller::render::{ETCD_IMAGE, Installation, annotation, current_revision, image};
+use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
 use crate::etcd::raw::at;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
@@ -117,9 +118,13 @@ impl Inputs {
         Some(pod.revision.as_str()) == self.revision()
     }
 
-    /// Returns the image of etcd that the StatefulSet has now.
+    /// Returns the image of etcd that the StatefulSet has now, or had until it was deleted.
     pub(in crate::controller) fn present_image(&self) -> Option<&str> {
-        image(&self.stateful_set()?.object)
+        if let Some(set) = self.stateful_set() {
+            return image(&set.object);
+        }
+        let config = self.own_object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
+        annotation(&config.object, ETCD_IMAGE).filter(|_| Safeguard::RecreateAsItWas.is_on())
     }
 
     /// Whether a pod has another hash in this annotation than the template.
@@ -190,9 +195,9 @@ impl Inputs {
         self.objects.iter().find(|object| object.kind == kind && object.name == name)
     }
 
-    /// Finds an object that was created for this Etcd.
+    /// Finds an object of this Etcd.
     pub(in crate::controller) fn own_object(&self, kind: Kind, name: &str) -> Option<&LiveObject> {
-        self.object(kind, name).filter(|object| object.belongs_to(&self.etcd.uid))
+        self.object(kind, name).filter(|object| self.owns(object))
     }
 
     /// Returns the members' present configuration, if it can be read.

@@ -9,7 +9,7 @@
 //! | `absence`, `attendance` | who is unavailable or has an open request: in any Etcd, and in this one's cluster |
 //! | `security`, `secrets` | how far TLS and authentication are, and whether their Secrets can be used |
 //! | `resize` | whether a pod can get its CPU and memory while it runs |
-//! | `object` | an object of any kind |
+//! | `object`, `namesake` | an object of any kind, and whether it was left by an earlier Etcd of this name |
 //! | `condition` | the conditions of any object |
 //! | `volumes` | which PVCs have another class or size than the spec wants |
 //! | `deleted_claims` | which PVCs are deleted under running members, and whether their data is elsewhere |
@@ -27,6 +27,7 @@ mod derived;
 mod inputs;
 mod join;
 pub(super) mod membership;
+pub(super) mod namesake;
 pub(super) mod node;
 mod object;
 mod observed;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod as KubernetesPod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use kube::ResourceExt as _;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
@@ -12,7 +13,6 @@ use serde_json::Value;
 use super::node::{Placement, condition};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
-use crate::controller::observe::replacement;
 use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
@@ -120,16 +120,26 @@ impl ReportState {
 impl Pod {
     /// Reads a pod of a StatefulSet. Returns nothing for a pod of another owner.
     pub(crate) fn read(whole: Value, etcd: &Etcd, stateful_set: &str) -> Option<Self> {
+        Self::read_if(whole, etcd, |owner| owner.is_some_and(|owner| owner.uid == stateful_set))
+    }
+
+    /// Reads a pod with the controller's labels. While the StatefulSet is deleted and created again, its pods have the former
+    /// owner, none, or the next.
+    pub(in crate::controller) fn read_labelled(whole: Value, etcd: &Etcd) -> Option<Self> {
+        Self::read_if(whole, etcd, |owner| {
+            owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
+        })
+    }
+
+    fn read_if(
+        whole: Value,
+        etcd: &Etcd,
+        has_owner: impl Fn(Option<&OwnerReference>) -> bool,
+    ) -> Option<Self> {
         let pod = &KubernetesPod::deserialize(&whole).ok()?;
         let metadata = &pod.metadata;
-        let owner = metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true));
-        let is_own = owner.is_some_and(|owner| owner.uid == stateful_set);
-        // While the StatefulSet is renewed, its pods have the former owner, none, or the next.
-        let is_in_between = || {
-            owner.is_none_or(|owner| owner.kind == "StatefulSet" && owner.name == etcd.name)
-                && replacement::of(etcd).is_some()
-        };
-        if !is_own && !is_in_between() {
+        if !has_owner(metadata.owner_references.iter().flatten().find(|owner| owner.controller == Some(true)))
+        {
             return None;
         }
         let name = metadata.name.clone()?;
@@ -420,10 +430,6 @@ fn report_state(
     match report.started.parse::<Timestamp>() {
         Err(_) => ReportState::Invalid(format!("started {:?} is no time", report.started)),
         Ok(began) if began < started => ReportState::Stale,
-        Ok(_) if report.etcd != etcd.uid => ReportState::Invalid(format!(
-            "it is about an Etcd with UID {:?}, and this one's is {:?}",
-            report.etcd, etcd.uid
-        )),
         Ok(_) if report.name != etcd.member(ordinal) => ReportState::Invalid(format!(
             "it is about {:?}, and this is {:?}",
             report.name,

@@ -72,9 +72,24 @@ impl Inputs {
 
     /// Checks that the present template can give a member its next pod, once the one with this name is gone.
     pub(in crate::controller) fn check_successor(&self, pod: &str) -> Result<(), String> {
+        if let Some(why) = self.explain_terminating_set() {
+            return Err(why);
+        }
         let Some(template) = self.template() else { return Ok(()) };
         let gone: Vec<&Value> = self.pods.iter().filter(|it| it.name == pod).map(|it| &*it.whole).collect();
         self.check_pods(template, &gone, 1, &Demand::default())
+    }
+
+    /// Says that the StatefulSet is being deleted, if it is. It creates no pods then, and can't be replaced yet.
+    pub(in crate::controller) fn explain_terminating_set(&self) -> Option<String> {
+        let set = self.stateful_set().filter(|set| set.is_terminating)?;
+        let finalizers: Vec<&str> =
+            items_of(at(&set.object, "metadata.finalizers")).iter().filter_map(Value::as_str).collect();
+        Some(format!(
+            "the StatefulSet {} is being deleted, and is created again once it is gone. If that lasts, remove its finalizers: {}",
+            set.name,
+            finalizers.join(", ")
+        ))
     }
 
     /// Does the same for a pod that is about to be deleted.

@@ -89,6 +89,8 @@ pub(in crate::controller) enum Write {
     StopSource(String, MergePatch),
     /// Passes an object from etcd-druid to the controller, or back.
     HandOver(MergePatch),
+    /// Gives an object of an earlier Etcd of this name to this one.
+    Adopt(Kind, MergePatch),
     /// If it fails, no later one is written: a certificate must not be stored without its CA.
     PutSecret(Secret),
     /// Applies a Certificate of cert-manager.
@@ -146,7 +148,9 @@ impl Write {
     pub(in crate::controller) fn apply(inputs: &Inputs, wanted: &Rendered) -> Option<Self> {
         let live = inputs.object(wanted.kind, &wanted.name);
         let stays = live.is_some_and(|live| {
-            live.is_terminating || inputs.adjustments.is_applied(&wanted.object, &live.object)
+            // Any other object keeps its effect for as long as a finalizer holds it.
+            live.is_terminating && live.kind == Kind::StatefulSet
+                || inputs.adjustments.is_applied(&wanted.object, &live.object)
         });
         (!stays).then(|| Self::Apply {
             kind: wanted.kind,
@@ -169,6 +173,7 @@ impl Write {
             Self::Apply { kind, .. } => (Reversible, ProblemCode::Sync(*kind)),
             Self::Delete { kind: kind @ Kind::StatefulSet, .. } => (Disruptive, ProblemCode::Delete(*kind)),
             Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
+            Self::Adopt(kind, _) => (Irreversible, ProblemCode::Sync(*kind)),
             Self::RecordCluster(_) => (Irreversible, ProblemCode::RecordCluster),
             Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
             Self::ResizePod { .. } => (Disruptive, ProblemCode::ResizePod),
@@ -255,6 +260,7 @@ impl Write {
             | Self::RequestSnapshot(..)
             | Self::CreateOpsTask(_)
             | Self::HandOver(_)
+            | Self::Adopt(..)
             | Self::PutSecret(_)
             | Self::ApplyCertificate(_)
             | Self::ApplyJob(..)

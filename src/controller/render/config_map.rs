@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use super::pod::image;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
-use crate::controller::render::{Kind, Part, Render, RenderError, with};
+use crate::controller::render::{ETCD_IMAGE, Kind, Part, Render, RenderError, with};
 use crate::etcd::checks::Quantity;
 use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
@@ -29,7 +30,12 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let drain = render.installation.platform.drain_seconds;
     let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
-    Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content)
+    // An image that is held back must stay if the StatefulSet is deleted.
+    let annotations = image(render).into_iter().map(|image| (ETCD_IMAGE.to_owned(), image.into())).collect();
+    Part {
+        annotations,
+        ..Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content)
+    }
 }
 
 fn initial_cluster(config: &Config) -> String {
@@ -46,7 +52,7 @@ pub(in crate::controller) fn config(etcd: &Etcd, target: &Target) -> Result<Conf
         owner: Owner {
             name: etcd.name.clone(),
             namespace: etcd.namespace.clone(),
-            uid: etcd.uid.clone(),
+            uid: target.members_uid.clone().unwrap_or_else(|| etcd.uid.clone()),
             member_name_prefix: spec.member_name_prefix.clone(),
         },
         replicas: target.pods,

@@ -43,6 +43,8 @@ pub(crate) struct Target {
     pub(crate) storage_class: Option<String>,
     /// The settings that members are registered with. `None` while there are no members.
     pub(crate) frozen: Option<Frozen>,
+    /// The UID by which members and their volumes know the Etcd. After an adoption, it stays that of the earlier one.
+    pub(crate) members_uid: Option<String>,
     pub(crate) others: Others,
     /// Whether one of this Etcd's members has a vote.
     pub(crate) has_voter: bool,
@@ -78,6 +80,7 @@ impl Target {
             storage: None,
             storage_class: None,
             frozen: None,
+            members_uid: None,
             others: Others::default(),
             has_voter: false,
             is_joined: false,

@@ -432,21 +432,22 @@ fn a_foreign_change_is_fixed_by_uid() {
     );
 }
 
-/// For example a StatefulSet that is left because its Etcd was deleted with `--cascade=orphan`.
+/// For example those that are left because their Etcd was deleted without its finalizer.
 #[test]
-fn objects_left_by_an_earlier_etcd_are_reported() {
-    let mut world = World::new(&three());
+fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
+    let mut world = World::running(&three());
+    world.record("9");
+    world.etcd.uid = "later".to_owned();
     for object in &mut world.objects {
-        object.object["metadata"]["ownerReferences"] = json!([{"uid": "another"}]);
-        object.object["metadata"]["annotations"] = json!({});
+        object.object["metadata"]["labels"] = json!(crate::controller::render::common_labels("main"));
     }
-    let errors = world.decide().status.last_errors;
-    let message = errors.first().map(|error| error.description.clone()).unwrap_or_default();
-    assert!(
-        message.contains("earlier Etcd of this name")
-            && message.contains(
-                "-l app.kubernetes.io/managed-by=etcd-warden,app.kubernetes.io/part-of=main -n shop"
-            ),
-        "{message}"
-    );
+    let writes = world.decide().writes;
+    assert_eq!(writes.len(), world.objects.len());
+    assert!(writes.iter().all(|write| matches!(write, Write::Adopt(..))), "{writes:?}");
+
+    world.etcd.spec.volume_claim_template = Some("other".to_owned());
+    let Outcome { writes, status, .. } = world.decide();
+    assert_eq!(writes, []);
+    let errors: Vec<&str> = status.last_errors.iter().map(|error| error.description.as_str()).collect();
+    assert!(errors[0].contains(r#"which had spec.volumeClaimTemplate "main""#), "{errors:?}");
 }

@@ -41,7 +41,8 @@ impl Requested {
 /// Lists what is requested now, the oldest first.
 pub(super) fn requested(observed: &Observed) -> Vec<Requested> {
     let tasks = observed.requests().unwrap_or_default();
-    let mut all: Vec<Requested> = tasks.iter().filter(|task| task.is_active()).map(of_task).collect();
+    let mut all: Vec<Requested> =
+        tasks.iter().filter(|task| task.is_active() && !task.is_copy()).map(of_task).collect();
     if observed.target.pods > 0 && !observed.etcd.is_terminating {
         all.extend(annotated(&observed.etcd).filter(|requested| is_due(observed, requested)));
         if observed.cluster().is_some() {

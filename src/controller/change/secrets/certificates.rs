@@ -11,9 +11,10 @@ use crate::controller::change::client_ca::{ISSUER, is_of, issuer_title};
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::condition::Condition;
+use crate::controller::observe::namesake::was_created_for;
 use crate::controller::observe::secrets::{CERTIFICATE, KEY};
 use crate::controller::plan::Write;
-use crate::controller::render::{BELONGS_TO, annotation, common_labels, members_service, owner, with};
+use crate::controller::render::{BELONGS_TO, common_labels, members_service, owner, with};
 use crate::controller::secret::Data;
 use crate::etcd::desired::{CA_KEY, Holder, Issuer, Port};
 use crate::etcd::{MemberUrl, OwnedIssuedTls, OwnedIssuerRef};
@@ -178,7 +179,7 @@ impl Planner<'_> {
             "spec": with(spec, "commonName", common_name),
         });
         match live {
-            Some(live) if annotation(live, BELONGS_TO) != Some(&etcd.uid) => {
+            Some(live) if !was_created_for(live, etcd) => {
                 self.faults.push(format!("the Certificate {name} exists, and isn't this Etcd's: delete it"));
             }
             Some(live) if self.keeps_issuer(name) && !is_of(live, issuer) => {}

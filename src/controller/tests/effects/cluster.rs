@@ -146,6 +146,7 @@ impl Cluster {
             | Write::RequestSnapshot(..)
             | Write::StopSource(..)
             | Write::HandOver(_)
+            | Write::Adopt(..)
             | Write::ClearQuorumLossPermission
             | Write::RecordCluster(_) => {
                 panic!("no warning announces {step:?}")

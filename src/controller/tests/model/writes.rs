@@ -13,7 +13,7 @@ use crate::controller::change::record::record_object;
 use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::Write;
 use crate::controller::reconcile::WriteError;
-use crate::controller::{Etcd, Kind, VersionedRef};
+use crate::controller::{Etcd, Kind, LiveObject, VersionedRef};
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER};
 use crate::member::ClusterRecord;
 use crate::member::format::{decode, encode};
@@ -117,6 +117,13 @@ impl World {
             }
             Write::StopSource(_, patch) => self.scale_source(patch.patch["spec"]["replicas"].as_u64()?),
             Write::HandOver(patch) => site.hand_over(patch)?,
+            Write::Adopt(kind, patch) => {
+                let is_it = |live: &&mut LiveObject| live.kind == *kind && live.name == patch.object.name;
+                json_patch::merge(
+                    &mut Rc::make_mut(&mut site.objects).iter_mut().find(is_it)?.object,
+                    &patch.patch,
+                );
+            }
             Write::PutSecret(secret) => {
                 site.write_secret(secret).then_some(())?;
                 self.check_trust(at);

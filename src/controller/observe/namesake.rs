@@ -1,0 +1,45 @@
+//! The objects of an earlier Etcd of this name. A backup tool has restored them, or they have outlived their Etcd.
+
+use serde_json::Value;
+
+use super::inputs::Inputs;
+use super::object::LiveObject;
+use crate::controller::etcd::Etcd;
+use crate::controller::kind::Kind;
+use crate::controller::render::{BELONGS_TO, MANAGED_BY, MANAGER, PART_OF, annotation, claim_template};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::raw::{at, items_of};
+
+/// Whether the controller has created an object for an Etcd of this name, with any UID.
+pub(in crate::controller) fn was_created_for(object: &Value, etcd: &Etcd) -> bool {
+    let label = |key: &str| at(object, "metadata.labels").get(key).and_then(Value::as_str);
+    match annotation(object, BELONGS_TO) {
+        Some(uid) if uid == etcd.uid => true,
+        Some(_) => label(MANAGED_BY) == Some(MANAGER) && label(PART_OF) == Some(&etcd.name),
+        None => false,
+    }
+}
+
+impl Inputs {
+    /// Whether an object is this Etcd's, or is about to be adopted.
+    pub(in crate::controller) fn owns(&self, live: &LiveObject) -> bool {
+        live.belongs_to(&self.etcd.uid)
+            || was_created_for(&live.object, &self.etcd)
+                && self.difference_from_namesake().is_none()
+                && Safeguard::Adopt.is_on()
+    }
+
+    /// Names a field that can't be changed, and in which the earlier Etcd has differed. With this spec, its members would be
+    /// others, or have other volumes.
+    pub(in crate::controller) fn difference_from_namesake(&self) -> Option<String> {
+        let prefix = self.config().map(|config| config.owner.member_name_prefix);
+        if let Some(prefix) = prefix.filter(|prefix| *prefix != self.etcd.spec.member_name_prefix) {
+            let named = |prefix| format!("spec.memberNamePrefix {prefix:?}");
+            return Some(prefix.map_or_else(|| "no spec.memberNamePrefix".to_owned(), named));
+        }
+        let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
+        let template =
+            at(items_of(at(&set.object, "spec.volumeClaimTemplates")).first()?, "metadata.name").as_str()?;
+        (template != claim_template(&self.etcd)).then(|| format!("spec.volumeClaimTemplate {template:?}"))
+    }
+}
