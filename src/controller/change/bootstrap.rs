@@ -5,11 +5,16 @@
 //! notes on its volume that it uses a permit before it does so. So an empty volume of that very claim was never started,
 //! whatever became of pods, writes and controllers in between.
 
+use jiff::SignedDuration;
+
 use super::record::record_write;
 use crate::controller::observe::{HeldPermit, Observed, Pod, clusters};
 use crate::controller::plan::{Need, Plan, Progress, Write};
 use crate::controller::render::{restore_request, selector};
 use crate::member::{BootstrapPermit, Config, Report, RestoreRequest, Volume, WaitReason, quorum};
+
+/// How long the other members may take to start after the first one.
+const FOLLOWS_WITHIN: SignedDuration = SignedDuration::from_secs(10);
 
 /// Whether, and how, a cluster is bootstrapped.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,7 +35,9 @@ enum BootstrapPlan<'a> {
 
 /// Grants permits, and records the cluster. It is done once a quorum, or the complete join, is proved.
 pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
-    let config = observed.next_config().filter(|_| plan.unmet(&Need::ALL).is_none());
+    // The first start of a member changes the ConfigMap. That must not delay the permits of the others.
+    let needs = Need::ALL.into_iter().filter(|need| *need != Need::Configuration || !has_begun(observed));
+    let config = observed.next_config().filter(|_| plan.unmet(&needs.collect::<Vec<_>>()).is_none());
     let mut message = "no cluster is formed yet".to_owned();
     match config.map_or(BootstrapPlan::Waits(Vec::new()), |config| decide(observed, &config)) {
         BootstrapPlan::NotNeeded => "no member has an id yet".clone_into(&mut message),
@@ -57,7 +64,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
                 .unwrap_or_else(|| "the bootstrap has started, and the members are starting".to_owned());
         }
     }
-    plan.provide(observed, Need::Configuration, record_write(observed));
+    plan.provide(observed, Need::Configuration, record_write(observed).filter(|_| !awaits_founder(observed)));
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if observed.target.pods == 0 || is_formed {
         Progress::Done
@@ -66,6 +73,17 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     } else {
         Progress::Working(message)
     }
+}
+
+/// Whether a member is about to start by its permit. Once the cluster is recorded, it would have to be replaced instead.
+fn awaits_founder(observed: &Observed) -> bool {
+    let is_late =
+        |pod: &Pod| has_its_volume(observed, pod) && !pod.is_terminating && pod.report().is_some_and(is_idle);
+    let mut members = observed.etcd.status.members.iter();
+    may_bootstrap(observed)
+        && observed.succession().is_none()
+        && observed.pods.iter().any(is_late)
+        && !members.any(|member| observed.is_older(&member.last_transition_time, FOLLOWS_WITHIN))
 }
 
 /// Plans it. Nothing here depends on the order of anything but the attempts, which only rise.
@@ -162,8 +180,14 @@ fn begun(observed: &Observed, config: &Config) -> Option<BootstrapPermit> {
 
 /// Whether a member has no permit, and was never started on one of the volumes that the attempt is for.
 fn has_missed(observed: &Observed, pod: &Pod) -> bool {
-    let has_its_volume = pod.claim.is_some() && pod.claim_uid() == volume_of(observed, pod);
-    pod.permit.is_none() && !pod.is_terminating && has_its_volume && pod.report().is_some_and(is_idle)
+    pod.permit.is_none()
+        && !pod.is_terminating
+        && has_its_volume(observed, pod)
+        && pod.report().is_some_and(is_idle)
+}
+
+fn has_its_volume(observed: &Observed, pod: &Pod) -> bool {
+    pod.claim.is_some() && pod.claim_uid() == volume_of(observed, pod)
 }
 
 /// Returns the volume that the attempt is for in this pod. Another pod's volume proves nothing: this member may have started
