@@ -89,7 +89,9 @@ impl Kind {
 
 /// Any resource that the controller reads or writes by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(test, derive(strum::EnumIter))]
 pub(super) enum Resource {
+    #[cfg_attr(test, strum(disabled))]
     Object(Kind),
     Pod,
     Claim,
@@ -99,6 +101,13 @@ pub(super) enum Resource {
     Certificate,
     Etcd,
     Task,
+}
+
+#[cfg(test)]
+impl Resource {
+    pub(super) fn all() -> impl Iterator<Item = Self> {
+        <Self as strum::IntoEnumIterator>::iter().chain(Kind::ALL.map(Self::Object))
+    }
 }
 
 #[cfg(test)]

@@ -243,8 +243,12 @@ impl Agent {
     /// Sends a read to the API server, which may fail.
     async fn call_api_server(&self) -> Result<(), Blocked> {
         pause().await;
-        let answers = self.world.borrow_mut().choices.choose(2) == 0;
+        let answers = self.world.borrow_mut().choices.choose(2) == 0 && !self.is_mute();
         if answers { Ok(()) } else { Err(unanswered()) }
+    }
+
+    fn is_mute(&self) -> bool {
+        self.world.borrow().sites[self.site].mute_since.is_some()
     }
 
     async fn own_pod(&self) -> Result<OwnPod, Blocked> {
@@ -278,6 +282,9 @@ impl Agent {
             (Err(blocked), Some(config)) => (config, Err(blocked)),
             (Err(blocked), None) => return Err(blocked),
         };
+        if config.owner.namespace != self.world.borrow().sites[self.site].etcd.namespace {
+            return Err(Blocked::new(WaitReason::Configuration, "its configuration is a copy"));
+        }
         let view = match starts {
             Ok(starts) => self.controller_view(&config, &starts).await.map_err(|blocked| blocked.message),
             Err(blocked) => Err(blocked.message),
@@ -434,6 +441,11 @@ impl Agent {
         let mut report =
             self.report.take().unwrap_or_else(|| Report::new(facts.config.owner.uid.clone(), began, name));
         describe_volume(&mut report, &facts.pod(), &facts.data, &facts.record, self.first_start.is_some());
+        let origin = facts.record.copied_from(&facts.config.owner.namespace);
+        report.id = report.id.filter(|_| origin.is_none());
+        if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
+            pod.copied_from = origin.map(str::to_owned);
+        }
         report.role = None;
         report.alarms.clear();
         report.etcd_version =
@@ -452,6 +464,9 @@ impl Agent {
     /// server has confirmed it.
     async fn send(&self, report: &Report, version: Option<u64>) -> bool {
         pause().await;
+        if self.is_mute() {
+            return false;
+        }
         let mut world = self.world.borrow_mut();
         let choice = world.choices.choose(3);
         let next = world.sites[self.site].next();

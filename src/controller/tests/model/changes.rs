@@ -77,6 +77,7 @@ pub(super) const SYNC: Change = Change::Task("syncAuthentication", "{}");
 /// The spec requests these two.
 pub(super) const MOVE: Change = Change::Task("replaceVolumes", "{}");
 pub(super) const DOWNGRADE: Change = Change::Task("downgrade", "{}");
+pub(super) const RESCUE: Change = Change::Task("rescueVolumes", "{}");
 pub(super) const REPLACE: Change = Change::Task("replaceMember", r#"{"member": "main-1"}"#);
 
 pub(super) const NEW_VOLUME: Change =
@@ -119,6 +120,7 @@ pub(super) const CHANGES: &[Change] = &[
     Change::RenewIssuer,
     Change::Verify,
     Change::DeclareUser,
+    RESCUE,
 ];
 
 /// The obstacles that a cluster without a source can meet.
@@ -235,6 +237,11 @@ impl Change {
                     world.upkeep.replaced.insert(parameters["member"].as_str().unwrap().to_owned());
                 }
 
+                if self == RESCUE {
+                    let deleted = site.pods.iter().filter(|(ordinal, _)| !site.claims.contains_key(ordinal));
+                    let moved = deleted.map(|(ordinal, _)| *ordinal).flat_map(|ordinal| [ordinal, replicas]);
+                    world.upkeep.replaced.extend(moved.map(|ordinal| site.etcd.member(ordinal)));
+                }
                 let mut tasks = &mut site.tasks;
                 if self == RECOVER {
                     world

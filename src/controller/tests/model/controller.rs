@@ -81,10 +81,10 @@ impl Controller {
         }
     }
 
-    /// Returns the other Etcds in this Kubernetes cluster, which join the same etcd cluster.
+    /// Takes all other Etcds in this Kubernetes cluster for candidates, as if they had the same cluster id and source.
     fn related_etcds(&self, world: &World) -> Vec<RelatedEtcd> {
         let others = self.known.iter().filter(|other| other.place == self.own().place && !other.is_gone);
-        let others = others.filter(|other| other.etcd.name != self.own().etcd.name);
+        let others = others.filter(|other| other.etcd.key() != self.own().etcd.key());
         let related_etcd = |other: &Kubernetes| {
             let config = other.text(&Config::name(&other.etcd.name), Config::KEY);
             let (config, pods) = (config.and_then(|text| Config::read(text).ok()), other.read_pods());
@@ -116,6 +116,7 @@ impl Controller {
             pods: own.read_pods(),
             claims: own.read_claims(),
             last_reports: own.last_reports.iter().map(|(pod, seen)| (pod.clone(), *seen)).collect(),
+            namespace_ends: own.namespace_ends,
             related_etcds: self.related_etcds(world),
             source_sets: world.source_sets(&own.etcd),
             secrets: Some(own.secrets.to_vec()),
@@ -127,7 +128,7 @@ impl Controller {
             now: world.time(),
             ..Inputs::default()
         };
-        if inputs.inventory.is_some() && inputs.stateful_set().is_none() {
+        if (inputs.inventory.is_some() || world.lacks("orphans")) && inputs.stateful_set().is_none() {
             inputs.pods.clear();
         }
         let read = |task: &Value| OpsTask::read(&serde_json::from_value(task.clone()).unwrap());

@@ -289,7 +289,7 @@ impl Kubernetes {
 
 impl World {
     /// Creates an Etcd that joins the first one.
-    fn add_joiner(&mut self, replicas: u32) {
+    pub(super) fn add_joiner(&mut self, replicas: u32) {
         let source = &self.sites[0];
         let member = |ordinal| {
             let name = source.pod(ordinal);

@@ -7,14 +7,18 @@ use strum::IntoEnumIterator;
 use super::changes::{Change, DEFRAGMENT, DOWNGRADE, RECOVER, RESTORE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
+use super::incidents::{Act, Incident};
 use super::obstacles::Obstacle;
 use super::pairs::Pair;
 use super::run::{Fault, Run};
 use super::searches::{
     BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
 };
+use super::surroundings::{Past, Surrounded, hibernate_former_source};
 use super::world::{Scenario, Wish};
 use crate::admission::Enforcement;
+use crate::controller::Kind;
+use crate::controller::kind::Resource;
 use crate::controller::safeguard::Safeguard;
 use crate::controller::tests::by_depth;
 
@@ -114,8 +118,69 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::RepairWithoutQuorum => {
                 find(BOOTSTRAP, [Lasting(Obstacle::BrokenPeers), Nothing], "never comes about");
             }
+            Safeguard::KeepDeletedClaims
+            | Safeguard::ProveConnection
+            | Safeguard::ReportsExpire
+            | Safeguard::Adopt
+            | Safeguard::RecreateAsItWas => {
+                assert!(
+                    AROUND.iter().any(|(without, ..)| without.contains(<&str>::from(guard))),
+                    "{guard:?}"
+                );
+            }
         }
     }
+}
+
+/// The guards against what others do around an Etcd, each with a run and its violation without it.
+const AROUND: [(&str, Past, Incident, Change, &str); 9] = {
+    use Incident::{Object, RestoreNamespace};
+    use Past::{Formed, Moved};
+    let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
+    [
+        ("KeepDeletedClaims", Formed(1), claims, Change::Nothing, "says condition DataVolumesReady True"),
+        ("KeepDeletedClaims statuses", Formed(1), claims, Change::Update, "the data of a quorum is gone"),
+        ("KeepDeletedClaims statuses", Formed(3), claims, Change::Hibernate, "the data of a quorum is gone"),
+        ("another_namespaces_data", Formed(3), Incident::CopyNamespace, Change::Nothing, "both run member"),
+        ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
+        ("ReportsExpire", Formed(1), Incident::Mute, Change::Fill, "says condition Writable True"),
+        (
+            "Adopt",
+            Formed(3),
+            RestoreNamespace { has_data: true },
+            Change::Nothing,
+            "names no step that works",
+        ),
+        (
+            "Adopt",
+            Formed(3),
+            RestoreNamespace { has_data: false },
+            Change::Nothing,
+            "names no step that works",
+        ),
+        (
+            "RecreateAsItWas orphans",
+            Formed(3),
+            Object(set, Act::Orphan),
+            Change::Nothing,
+            "lose their anti-affinity",
+        ),
+    ]
+};
+
+#[test]
+#[ignore = "needs minutes: tests/run model"]
+fn without_a_guard_against_others_a_promise_is_broken() {
+    let first_line =
+        |found: Result<_, String>| found.err().and_then(|found| found.lines().next().map(str::to_owned));
+    for (guard, past, incident, change, wrong) in AROUND {
+        let run = Surrounded { past, incident, change };
+        let found = first_line(run.run(guard));
+        assert!(found.as_ref().is_some_and(|found| found.contains(wrong)), "without {guard}: {found:?}");
+        run.run("").unwrap_or_else(|too| panic!("with {guard}, too: {too}"));
+    }
+    let found = first_line(hibernate_former_source("ProveConnection"));
+    assert!(found.as_ref().is_some_and(|found| found.contains("blocks a restart")), "{found:?}");
 }
 
 /// Finds a violation without the first guards, in a run that has none without the second ones.

@@ -9,11 +9,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
+use super::incidents::FINALIZER;
 use super::pod::Pod;
 use crate::controller::observe::node::Placement;
 use crate::controller::observe::{self, Claim};
 use crate::controller::render::storage;
 use crate::controller::{Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
+use crate::member::stamp::Stamp;
 use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, Usage};
 
 /// Everything that an API server stores for one Etcd.
@@ -24,6 +26,11 @@ pub(super) struct Kubernetes {
     pub(super) etcd: Etcd,
     /// Whether the Etcd was deleted, and nothing is left of it.
     pub(super) is_gone: bool,
+    /// Whether it is another tenant's, which never gets a member in the cluster.
+    pub(super) is_stranger: bool,
+    pub(super) namespace_ends: bool,
+    /// Since when its agents don't reach the API server.
+    pub(super) mute_since: Option<Timestamp>,
     pub(super) objects: Rc<Vec<LiveObject>>,
     pub(super) pods: BTreeMap<u32, Pod>,
     /// The claim of each ordinal, as the name of its volume.
@@ -61,6 +68,12 @@ impl Kubernetes {
         let object = json!({"apiVersion": "v", "kind": "Etcd", "metadata": metadata, "spec": spec});
         let etcd = Etcd::read(&serde_json::from_value(object).unwrap()).unwrap();
         Self { place, etcd, last: 1, ..Self::default() }
+    }
+
+    pub(super) fn in_another_namespace(mut self) -> Self {
+        (self.etcd.namespace, self.etcd.uid) = ("staging".to_owned(), "stranger".to_owned());
+        // Its pods and volumes get other names.
+        Self { is_stranger: true, last: self.last + 1_000_000, ..self }
     }
 
     /// Returns the name of a pod.
@@ -121,7 +134,12 @@ impl Kubernetes {
             object["status"] = self.objects[at].object["status"].clone();
         }
         let uid = uid.map_or_else(|| format!("object-{}", self.next()), str::to_owned);
-        let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating: false, object };
+        let is_terminating =
+            found.is_some_and(|at| self.objects[at].is_terminating && kind != Kind::StatefulSet);
+        if let Some(at) = found.filter(|_| is_terminating) {
+            object["metadata"]["finalizers"] = self.objects[at].object["metadata"]["finalizers"].clone();
+        }
+        let live = LiveObject { kind, name: name.to_owned(), uid, is_terminating, object };
         let objects = Rc::make_mut(&mut self.objects);
         match found {
             Some(at) => objects[at] = live,
@@ -153,6 +171,9 @@ impl Kubernetes {
     /// did.
     pub(super) fn scale(&mut self, now: Timestamp) -> Option<String> {
         let set = self.object(Kind::StatefulSet, &self.etcd.name)?;
+        if set.object["metadata"]["finalizers"][0] == FINALIZER {
+            return None;
+        }
         let is_terminating = set.is_terminating;
         let replicas = self.wanted_pods()?;
         if let Some(ordinal) = self.pods.keys().copied().find(|ordinal| *ordinal >= replicas) {
@@ -166,7 +187,7 @@ impl Kubernetes {
         }
         let missing = (0..replicas).find(|ordinal| !self.pods.contains_key(ordinal))?;
         let (revision, template) = (revision(&set.object), Arc::new(set.object["spec"]["template"].clone()));
-        self.can_create(&template).then_some(())?;
+        (self.can_create(&template) && !self.namespace_ends).then_some(())?;
         let size = storage(&set.object)?;
         let class = set.object["spec"]["volumeClaimTemplates"][0]["spec"]["storageClassName"]
             .as_str()
@@ -175,8 +196,13 @@ impl Kubernetes {
         let volume = format!("{}/{}/{number}", self.place, self.pod(missing));
 
         let claim = self.claims.entry(missing).or_insert(volume).clone();
-        let new =
-            Claim { uid: claim.clone(), requested: size.clone(), capacity: Some(size), ..Claim::default() };
+        let new = Claim {
+            name: claim.clone(),
+            uid: claim.clone(),
+            requested: size.clone(),
+            capacity: Some(size),
+            ..Claim::default()
+        };
         self.volumes.entry(claim.clone()).or_insert_with(|| Claim { class, ..new });
         let pod = Pod {
             placement: if self.stranded.contains(&claim) {
@@ -246,7 +272,12 @@ impl Kubernetes {
     pub(super) fn read_claims(&self) -> BTreeMap<String, Claim> {
         let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
 
-        all.map(|(ordinal, volume)| (self.pod(*ordinal), self.volumes[volume].clone())).collect()
+        all.map(|(ordinal, volume)| (self.pod(*ordinal), self.read_claim(volume))).collect()
+    }
+
+    fn read_claim(&self, volume: &String) -> Claim {
+        let is_deleted = self.claims.values().all(|claimed| claimed != volume);
+        Claim { is_deleted, ..self.volumes[volume].clone() }
     }
 
     /// Returns the pods as the controller reads them.
@@ -263,7 +294,7 @@ impl Kubernetes {
             is_running: pod.trouble().is_none(),
             trouble: pod.trouble().map(str::to_owned),
             revision: pod.revision.clone(),
-            claim: Some(self.volumes[&pod.claim].clone()),
+            claim: Some(self.read_claim(&pod.claim)),
             outdated: (Some(pod.revision.as_str()) != present).then(|| pod.whole(self.pod(*ordinal))),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
@@ -279,6 +310,12 @@ impl Kubernetes {
             backup: pod.backup.clone(),
             usage: if pod.ready { self.usage } else { Usage::default() },
             security: pod.security.clone(),
+            // Only the age of a report that isn't renewed matters.
+            stamp: Stamp {
+                written: self.mute_since.map(|since| since.to_string()),
+                term: None,
+                copied_from: pod.copied_from.clone(),
+            },
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),

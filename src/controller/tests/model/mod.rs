@@ -5,7 +5,8 @@
 //! |---|---|
 //! | `searches`, `guards` | the tests: no run breaks a promise, and one does without each guard |
 //! | `run`, `pairs`, `edits`, `choices` | runs with faults while a cluster forms, with two changes afterwards, and with random edits |
-//! | `changes`, `obstacles`, `person` | what happens to a cluster, and what a user does |
+//! | `surroundings` | runs in which other people and tools change the objects around an Etcd |
+//! | `changes`, `obstacles`, `incidents`, `person` | what happens to a cluster, and what a user does |
 //! | `admission`, `controller`, `writes`, `agent` | the product's decisions, and their effects |
 //! | `truth`, `harm` | what each statement in a status claims, and what no edit may cost |
 //! | the others | etcd, Kubernetes and other programs, with the promises about them |
@@ -23,6 +24,7 @@ mod etcd;
 mod fitting;
 mod guards;
 mod harm;
+mod incidents;
 mod kubernetes;
 mod namespace;
 mod obstacles;
@@ -34,6 +36,7 @@ mod searches;
 mod security;
 mod source;
 mod succession;
+mod surroundings;
 mod truth;
 mod upkeep;
 mod world;

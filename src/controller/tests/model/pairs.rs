@@ -254,7 +254,7 @@ pub(super) fn until_quiet(run: &mut Run, rounds: usize) {
     });
 }
 
-fn until(run: &mut Run, mut is_done: impl FnMut(&mut World) -> bool) -> bool {
+pub(super) fn until(run: &mut Run, mut is_done: impl FnMut(&mut World) -> bool) -> bool {
     (0..SETTLED).any(|_| {
         run.step();
         if delete_claim_on_advice(&mut run.world.borrow_mut()) {
@@ -279,8 +279,8 @@ fn delete_claim_on_advice(world: &mut World) -> bool {
     is_advised
 }
 
-fn is_at_rest(world: &mut World) -> bool {
-    let at_rest = world.sites.iter().filter(|site| !site.is_gone).all(|site| {
+pub(super) fn is_at_rest(world: &mut World) -> bool {
+    let at_rest = world.sites.iter().filter(|site| !site.is_gone && !site.is_stranger).all(|site| {
         let (etcd, budget) = (&site.etcd, site.object(Kind::PodDisruptionBudget, &site.etcd.name));
         let allows_evictions = budget.is_some_and(|budget| {
             budget.object["metadata"]["annotations"]["etcd-warden.dev/evictions-held"].is_null()

@@ -38,6 +38,8 @@ pub(super) struct Pod {
     pub(super) report: Option<(u64, Report)>,
     pub(super) backup: Option<BackupReport>,
     pub(super) security: SecurityReport,
+    /// The namespace from which its agent finds the volume to be copied.
+    pub(super) copied_from: Option<String>,
     /// The CAs for peers that its etcd has read when it started.
     pub(super) trusted: Rc<str>,
     pub(super) placement: Placement,

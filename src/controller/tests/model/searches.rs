@@ -11,9 +11,11 @@ use super::admission::IN_CRD;
 use super::changes::{CHANGES, Change, DEFRAGMENT, DOWNGRADE, OBSTACLES, RECOVER, RESTART, RESTORE, ROTATE};
 use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
+use super::incidents::Incident;
 use super::obstacles::Obstacle;
 use super::pairs::{Pair, settle};
 use super::run::{Run, may_hit};
+use super::surroundings::{Past, Surrounded};
 use super::world::{Scenario, Wish};
 use crate::admission::Enforcement;
 use crate::controller::plan::{Mechanism, Write};
@@ -451,6 +453,9 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     let mut seen: BTreeSet<String> = covered.keys().cloned().collect();
     for scenario in [BOOTSTRAP, one(1, 3, Some(Wish::StopSource))] {
         seen.extend(cover_forming(&scenario));
+    }
+    for incident in [Incident::OneClaim, Incident::RestoreNamespace { has_data: true }] {
+        seen.extend(Surrounded { past: Past::Formed(1), incident, change: Change::Nothing }.run("").unwrap());
     }
     let wanted = Mechanism::iter()
         .map(|mechanism| format!("mechanism {mechanism:?}"))

@@ -12,6 +12,7 @@ use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::status::Phase;
 use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
 use crate::member::quorum;
+use crate::member::stamp::VALID;
 
 /// Rounds of all actors between two checks.
 const PERIOD: usize = 5;
@@ -30,12 +31,16 @@ struct Truth<'a> {
 impl World {
     pub(super) fn check_statuses(&mut self) {
         self.upkeep.rounds += 1;
-        if !self.upkeep.rounds.is_multiple_of(PERIOD) {
+        // Without this check, a run goes on to the harm that an untrue status hides.
+        if !self.upkeep.rounds.is_multiple_of(PERIOD) || self.lacks("statuses") {
             return;
         }
         let before = std::mem::take(&mut self.untrue);
         for at in 0..self.sites.len() {
-            if !self.choices.calm || self.sites[at].is_gone {
+            // The last report counts until it is overdue.
+            let is_mute =
+                self.sites[at].mute_since.is_some_and(|since| self.time().duration_since(since) <= VALID);
+            if !self.choices.calm || self.sites[at].is_gone || is_mute {
                 continue;
             }
             for (statement, holds) in self.statements(at) {
@@ -148,6 +153,13 @@ impl Truth<'_> {
         })
     }
 
+    fn has_deleted_claim(&self) -> bool {
+        self.site
+            .pods
+            .values()
+            .any(|pod| pod.ready && self.site.claims.values().all(|claim| *claim != pod.claim))
+    }
+
     /// Returns `None` if a condition claims nothing with this status.
     fn condition(&self, kind: &str, status: &str) -> Option<bool> {
         let (world, site, spec) = (self.world, self.site, &self.site.etcd.spec);
@@ -159,7 +171,7 @@ impl Truth<'_> {
             ("Reconciling", "False") => self.is_carried_out(),
             ("Writable", "True") => self.is_writable(),
             ("Writable", "False") => !self.is_writable(),
-            ("DataVolumesReady", "True") => !self.lacks_data(),
+            ("DataVolumesReady", "True") => !self.lacks_data() && !self.has_deleted_claim(),
             ("AuthenticationReady", "True") => {
                 let present = site.formed().and_then(|cluster| world.upkeep.authenticated.get(&cluster));
                 self.voters > 0
@@ -207,6 +219,7 @@ impl Truth<'_> {
             }
             ("Stalled", "True") => {
                 !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources() || self.are_votes_needed()
+                    || site.mute_since.is_some() || site.objects.iter().any(|object| object.is_terminating)
                     // A random value may name a Secret that doesn't exist, or request too much.
                     || world.editing.is_some() && site.etcd.generation > 1
             }
@@ -220,13 +233,14 @@ impl Truth<'_> {
 
     fn health(&self, health: &str) -> bool {
         match health {
-            "Ready" => self.all_vote() && self.is_writable(),
+            "Ready" => self.all_vote() && self.is_writable() && !self.has_deleted_claim(),
             "Critical" => self.is_writable(),
             "NotReady" => !self.is_writable() || self.condition("Ready", "False") == Some(true),
             "Halted" => self.site.pods.is_empty(),
             "Provisioning" => self.phase(Phase::Joining),
             "Unknown" => {
                 !self.all_vote()
+                    || self.site.mute_since.is_some()
                     || self.site.changes_hands()
                     || self.site.etcd.spec.replicas == 0
                     || self.site.etcd.is_terminating

@@ -49,6 +49,8 @@ pub(super) struct Upkeep {
     pub(super) has_misfits: bool,
     /// Whether nothing happens that may cost the quorum.
     pub(super) must_serve: bool,
+    /// Whether nothing happens that may cost the volumes of a quorum.
+    pub(super) must_keep_data: bool,
     /// Whether members withdraw from their clients, and the controller waits for those.
     pub(super) has_clients: bool,
     /// The volumes whose request to grow has failed.

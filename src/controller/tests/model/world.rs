@@ -321,6 +321,9 @@ impl World {
             self.volumes.values().any(|volume| holds(volume, *cluster))
                 || self.sites.iter().any(|site| site.formed() == Some(*cluster))
         });
+        if self.upkeep.must_keep_data && !self.sites[0].etcd.is_terminating && !self.must_complete() {
+            self.violation("the data of a quorum is gone".to_owned());
+        }
         if self.served.len() > 1 {
             self.violation(format!("there are {} clusters", self.served.len()));
         }
@@ -394,7 +397,9 @@ impl World {
     pub(super) fn is_wanted(&self, name: &str) -> bool {
         let of_site = |site: &Kubernetes| {
             let is_source = site.etcd.spec.source().is_some() && name.starts_with("source");
-            let replicas = if site.etcd.is_terminating { 0 } else { site.etcd.spec.replicas };
+            let is_source = is_source && !site.is_stranger;
+            let replicas =
+                if site.etcd.is_terminating || site.is_stranger { 0 } else { site.etcd.spec.replicas };
             is_source || (0..replicas).any(|ordinal| site.pod(ordinal) == name)
         };
         self.sites.iter().any(of_site)
@@ -407,6 +412,9 @@ impl World {
 
     fn is_site_complete(&mut self, site: usize) -> bool {
         let site = &self.sites[site];
+        if site.is_stranger {
+            return true;
+        }
         if site.etcd.is_terminating {
             return site.is_gone;
         }
