@@ -42,7 +42,7 @@ fn copy_from_another_namespace_never_starts() {
     let mut facts = facts();
     facts.data = log_of_own();
     let original = facts.next_record(MembershipState::Running { id: OWN, cluster: CLUSTER });
-    facts.record = crate::agent::decide::record::RecordState::Record(Box::new(original));
+    facts.record = RecordState::Record(Box::new(original));
     decides(&facts, "own_data", &Step::Start);
     facts.config.owner.namespace = "staging".to_owned();
     let words = ["namespace shop", "etcd-warden recover main -n staging"];

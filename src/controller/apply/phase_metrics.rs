@@ -49,11 +49,6 @@ const COUNTS: [Row; 8] = [
         |etcd| has_condition(etcd, "AllMembersReady", "False"),
     ),
     (
-        "etcd_warden_etcds_with_deleted_pvc",
-        "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
-        has_deleted_claim,
-    ),
-    (
         "etcd_warden_etcds_not_backed_up",
         "Etcds whose condition BackupReady is False: their newest moments can't be recovered",
         |etcd| has_condition(etcd, "BackupReady", "False"),
@@ -72,6 +67,11 @@ const COUNTS: [Row; 8] = [
         "etcd_warden_etcds_upgrade_stalled",
         "Etcds with a member that hasn't returned from an upgrade of etcd-warden, for which all others wait",
         super::upgrades::is_stalled,
+    ),
+    (
+        "etcd_warden_etcds_with_deleted_pvc",
+        "Etcds with a PVC that is deleted under a running member: its data is lost when the pod ends",
+        has_deleted_claim,
     ),
 ];
 

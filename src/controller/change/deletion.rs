@@ -9,7 +9,7 @@ use super::restart::{is_down, needs_repair, propose};
 use super::revocation::of_members;
 use super::template::KEPT;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{LiveObject, Observed, Pod};
+use crate::controller::observe::{LiveObject, Observed, Pod, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Priority, Progress, Write};
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
@@ -86,7 +86,9 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
 /// becomes of the others.
 fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
     // Pods without a StatefulSet would outlive the Etcd.
+    let is_ending = observed.etcd.status.is_true("Left") && replacement::of(&observed.etcd).is_none();
     if !observed.namespace_ends
+        && !is_ending
         && observed.stateful_set().is_none()
         && observed.pods.iter().any(|pod| !pod.is_terminating)
         && let Some(plan) = create_pods(observed)

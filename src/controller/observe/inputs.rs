@@ -118,7 +118,7 @@ impl Inputs {
         Some(pod.revision.as_str()) == self.revision()
     }
 
-    /// Returns the image of etcd that the StatefulSet has now, or had until it was deleted.
+    /// Returns the image of etcd that the StatefulSet has now. If that was deleted, returns the one that was held back.
     pub(in crate::controller) fn present_image(&self) -> Option<&str> {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);

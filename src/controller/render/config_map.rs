@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::pod::image;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
@@ -31,7 +30,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});
     // An image that is held back must stay if the StatefulSet is deleted.
-    let annotations = image(render).into_iter().map(|image| (ETCD_IMAGE.to_owned(), image.into())).collect();
+    let annotations = render.target.image.iter().map(|image| (ETCD_IMAGE.to_owned(), json!(image))).collect();
     Part {
         annotations,
         ..Part::new(Kind::ConfigMap, Config::name(&render.etcd.name), "etcd-configmap", content)

@@ -149,7 +149,10 @@ fn permit_is_granted_again_to_members_that_missed_it() {
     }
     let steps = world.settle();
     assert_eq!(given(&steps), ["main-1", "main-2"].map(|pod| (pod.to_owned(), permit.token.clone())));
-    assert!(matches!(&steps[0], Write::GrantBootstrap(_, again) if *again == permit));
+    // They don't wait for the ConfigMap, which gets the first member's start in the same reconciliation.
+    assert!(
+        matches!(&steps[..2], [Write::Apply { kind: Kind::ConfigMap, .. }, Write::GrantBootstrap(_, again)] if *again == permit)
+    );
     // The controller grants it again although the pod that held it is gone and another pod is new: their volumes are
     // the same.
     world.pods[0].permit = None;

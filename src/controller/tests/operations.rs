@@ -263,3 +263,23 @@ fn failed_defragmentation_of_a_full_database_is_repeated_once() {
         world.etcd.status.operations.iter().map(|operation| operation.state.as_str()).collect();
     assert_eq!(states, ["Failed"; 2]);
 }
+
+#[test]
+fn member_without_room_to_return_is_not_removed() {
+    let mut world = world();
+    world.pods[1].usage.lacks_room = true;
+    world.request("a", &json!({"replaceMember": {"member": "main-1"}}));
+    assert_eq!(world.settle(), []);
+    let operation = &world.etcd.status.operations[0];
+    assert_eq!(operation.code.as_deref(), Some("ERR_NO_SPACE"));
+    assert!(operation.message.ends_with("main main-1 -n shop --delete-volume"), "{operation:?}");
+}
+
+#[test]
+fn leader_of_an_earlier_term_is_shown_as_a_voter() {
+    let mut pods = [voter(0), voter(1)];
+    for (pod, term) in pods.iter_mut().zip([7, 8]) {
+        (of(pod).role, pod.stamp.term) = (Some(Role::Leader), Some(term));
+    }
+    assert_eq!(pods.each_ref().map(|pod| pod.role_among(&pods)), [Some(Role::Voter), Some(Role::Leader)]);
+}

@@ -240,6 +240,9 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
         assert!(status == "False" && message.contains(expected), "{expected}: {message}");
         assert!(message.ends_with("until then etcd:v3.6.4 stays"), "{message}");
     }
+    world.objects.retain(|object| object.kind != Kind::StatefulSet);
+    world.make();
+    assert_eq!(image(&world), "etcd:v3.6.4", "also in a StatefulSet that is created again");
     // A hibernated Etcd keeps its image too, so that it doesn't wake up with the new one.
     let awake = std::mem::take(&mut world.pods);
     world.hibernate();
@@ -249,7 +252,11 @@ fn image_is_kept_until_next_one_can_read_all_logs() {
     (world.etcd.spec.replicas, world.pods) = (3, awake);
     world.make();
     report_v2_entries(&mut world.pods, [Some(false); 3]);
-    assert!(matches!(&world.decide().writes[..], [Write::Apply { kind: Kind::StatefulSet, .. }]));
+    let writes = world.decide().writes;
+    assert!(matches!(
+        &writes[..],
+        [Write::Apply { kind: Kind::ConfigMap, .. }, Write::Apply { kind: Kind::StatefulSet, .. }]
+    ));
     world.make();
     assert_eq!(image(&world), "etcd:v3.7.3");
     world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());

@@ -13,7 +13,7 @@ use super::choices::Choices;
 use super::edits::{Cluster, Edit, Edits};
 use super::incidents::Incident;
 use super::obstacles::Obstacle;
-use super::pairs::{Pair, settle};
+use super::pairs::{Pair, settle, until};
 use super::run::{Run, may_hit};
 use super::surroundings::{Past, Surrounded};
 use super::world::{Scenario, Wish};
@@ -365,6 +365,21 @@ fn operation_that_a_quota_hinders_is_shown_as_stalled() {
             |operation| Pair { scenario: BOOTSTRAP, changes: [Change::Lasting(quota), operation], seed: 0 };
         run_all(&[RESTART, RESTORE].map(pair));
     }
+}
+
+#[test]
+fn write_that_keeps_failing_blocks_no_drain() {
+    let mut run = Run::new(&BOOTSTRAP, Choices::given([].into()), "");
+    run.world.borrow_mut().choices.calm = true;
+    assert!(settle(&mut run), "no cluster is formed");
+    for change in [Change::Lasting(Obstacle::Rejected("write ReplacePod")), Change::Update] {
+        change.happen(&mut run.world.borrow_mut(), 0);
+    }
+    assert!(until(&mut run, |world| world.seen.contains("write ReplacePod")));
+    Change::Drain.happen(&mut run.world.borrow_mut(), 0);
+    assert!(until(&mut run, |world| world.upkeep.drained.is_empty()), "the drain never ends");
+    assert!(until(&mut run, |world| world.sites[0].etcd.status.is_true("Stalled")), "no stall is shown");
+    assert_eq!(run.world.borrow().violations, [""; 0]);
 }
 
 #[test]

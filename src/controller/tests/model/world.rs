@@ -321,7 +321,13 @@ impl World {
             self.volumes.values().any(|volume| holds(volume, *cluster))
                 || self.sites.iter().any(|site| site.formed() == Some(*cluster))
         });
-        if self.upkeep.must_keep_data && !self.sites[0].etcd.is_terminating && !self.must_complete() {
+        // Once a successor is recorded, the members set the former data aside.
+        let is_present = self.sites[0].formed().is_none_or(|formed| self.served.contains(&formed));
+        if self.upkeep.must_keep_data
+            && is_present
+            && !self.sites[0].etcd.is_terminating
+            && !self.must_complete()
+        {
             self.violation("the data of a quorum is gone".to_owned());
         }
         if self.served.len() > 1 {
