@@ -97,6 +97,11 @@ impl<'a> Etcd<'a> {
         Self { shop, name: name.to_owned(), api: shop.bed.api(), flags: Vec::new() }
     }
 
+    /// Returns its namesake in another namespace.
+    pub fn in_namespace(&self, shop: &'a Namespace<'a>) -> Self {
+        Self { flags: self.flags.clone(), ..Self::named(shop, &self.name) }
+    }
+
     fn path(&self, resource: &str, name: &str) -> String {
         let group =
             if resource.starts_with("etcds") { format!("{ETCDS}/v1alpha1") } else { "/api/v1".to_owned() };
@@ -183,6 +188,16 @@ impl<'a> Etcd<'a> {
         // Kubernetes deletes the claim once its pod is gone.
         self.api.delete(&self.path("persistentvolumeclaims", &self.claim(ordinal))).ok();
         self.replace_pods(&[ordinal]);
+    }
+
+    /// Asks whether a pod could be evicted now.
+    pub fn may_evict(&self, ordinal: u32) -> Result<String, String> {
+        let pod = self.pod_name(ordinal);
+        let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
+        let path = self.path("pods", &format!("{pod}/eviction?dryRun=All"));
+        self.shop
+            .kubectl_with(&["create", "--raw", &path, "--filename", "-"], &eviction.to_string())
+            .attempt()
     }
 
     /// Returns what `etcd-warden status` prints about it.

@@ -1,4 +1,4 @@
-//! Runs the commands of the pages on installation, migration and troubleshooting, on a machine that resolves the names in a bed.
+//! Runs the commands of the pages on installation, migration, recovery and troubleshooting, on a machine that resolves the names in a bed.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -11,6 +11,7 @@ use super::{Namespace, Output, spec};
 const PAGES: &str = concat!(
     include_str!("../../../docs/install.md"),
     include_str!("../../../docs/migrate.md"),
+    include_str!("../../../docs/recover.md"),
     include_str!("../../../docs/troubleshooting.md")
 );
 

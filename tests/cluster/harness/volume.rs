@@ -52,6 +52,15 @@ impl<'a> Volume<'a> {
         self.run(r#"rm -rf "$1.before" && mv "$1" "$1.before" && mv "$1.aside" "$1""#, "");
     }
 
+    /// Replaces the content by a copy of another volume's, as a clone has it.
+    #[track_caller]
+    pub fn clone_from_volume(&self, original: &Self) {
+        // The WAL is copied again last, so that it isn't older than the database.
+        let script = r#"find "$1" -mindepth 1 -delete
+            for part in . new.etcd/member/wal; do cp -a --sparse=always "$2/$part/." "$1/$part"; done"#;
+        self.run(script, &original.path);
+    }
+
     /// Changes owner and group of all files in the volume.
     #[track_caller]
     pub fn give_to(&self, owner: &str) {

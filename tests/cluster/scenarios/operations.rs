@@ -120,12 +120,7 @@ fn no_pod_is_evicted_while_a_member_has_a_task() {
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
-    let evict = |ordinal: u32| {
-        let pod = main.pod_name(ordinal);
-        let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
-        let path = format!("/api/v1/namespaces/{}/pods/{pod}/eviction?dryRun=All", shop.name);
-        shop.kubectl_with(&["create", "--raw", &path, "--filename", "-"], &eviction.to_string()).attempt()
-    };
+    let evict = |ordinal: u32| main.may_evict(ordinal);
     let request =
         |ordinal| main.pod(ordinal)["metadata"]["annotations"]["etcd-warden.dev/task-request"].clone();
     eventually(SOON, "a pod can be evicted", || evict(0));
