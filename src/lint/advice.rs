@@ -113,6 +113,22 @@ mod tests {
     use super::*;
 
     #[test]
+    fn typo_is_merged_with_the_missing_field_unless_dotted() {
+        use crate::diagnostics::Source;
+        use crate::lint::{Lint, Stored};
+
+        for (key, rules) in [("etcdd", &["required"][..]), ("etcd.image", &["required", "unknown-field"])] {
+            let text = format!(
+                "apiVersion: druid.gardener.cloud/v1alpha1\nkind: Etcd\nmetadata: {{name: a}}\n\
+                 spec: {{replicas: 3, labels: {{}}, backup: {{}}, {key}: x}}"
+            );
+            let findings = Lint::default().text(Source::new("a", text), &Stored::default()).report.findings;
+            let errors = findings.iter().filter(|finding| finding.level == Level::Error);
+            assert_eq!(errors.map(|error| error.rule.as_str()).collect::<Vec<_>>(), rules, "{key}");
+        }
+    }
+
+    #[test]
     fn offered_label_is_valid() {
         for (name, offered) in [
             ("orders_db", Some("orders-db")),

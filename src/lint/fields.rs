@@ -122,7 +122,8 @@ fn finding(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownFie
 fn mistyped(part: Part<'_>, name: &str, path: &str, known: &[&str]) -> UnknownField {
     let meant = nearest(name, known.iter().copied());
     let finding = unknown_field(part, name, path, meant.map(|known| format!("write \"{known}\"")));
-    let meant = meant.filter(|_| finding.rule == UNKNOWN_FIELD);
+    // A name with a dot stands for nested fields, and is no typo.
+    let meant = meant.filter(|_| finding.rule == UNKNOWN_FIELD && !name.contains('.'));
     UnknownField {
         finding,
         typo: meant.map(|known| Typo { name: name.to_owned(), meant: join(path, known) }),
