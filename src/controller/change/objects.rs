@@ -117,7 +117,8 @@ pub(super) fn render(observed: &Derived, target: &Target) -> Result<Vec<Rendered
         render_for(&observed.installation, &observed.etcd, target)
             .map_err(|error| Problem::new(ProblemCode::Render, error.to_string()))
     };
-    let Some(live) = observed.stateful_set().map(|set| &set.object) else { return rendered(target) };
+    let last = observed.last_set();
+    let Some(live) = last.as_deref() else { return rendered(target) };
     // The backup that a cluster has begun with, and a source whose members have left, are of no use any more. That alone is no
     // reason to restart the members: they keep the access until they change for another reason.
     let present = Target {

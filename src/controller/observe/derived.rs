@@ -207,15 +207,18 @@ fn starts(inputs: &Inputs) -> Starts {
 /// Returns the spec's target, with what existing objects and members have to keep.
 fn existing(inputs: &Inputs, has_members: bool) -> Target {
     let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
-    let pod = inputs.template().or_else(|| inputs.pods.first()?.outdated.as_ref());
+    let last = inputs.last_set();
+    let pod = last.as_deref().map(|set| at(set, "spec.template"));
+    // A restored Etcd has no status that would show its move.
+    let may_have_moved = has_members && etcd.spec.source().is_none() && !inputs.is_joined();
     Target {
         is_joined: inputs.is_joined(),
         storage: set.and_then(storage),
         storage_class: set.map(|set| storage_class(set).unwrap_or_default().to_owned()),
-        source_endpoints: if etcd.status.is_true(SOURCES_LEFT) {
+        source_endpoints: if etcd.status.is_true(SOURCES_LEFT) || may_have_moved {
             Some(Vec::new())
         } else {
-            set.filter(|_| inputs.is_joined()).and_then(source_endpoints)
+            last.as_deref().filter(|_| inputs.is_joined()).and_then(source_endpoints)
         },
         related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),

@@ -1,9 +1,10 @@
 //! The input of a decision: an Etcd, the objects that exist for it, and its members' pods.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::claim::Claim;
 use super::node::Placement;
@@ -106,6 +107,12 @@ impl Inputs {
     /// Returns the pod template of the Etcd's StatefulSet.
     pub(in crate::controller) fn template(&self) -> Option<&Value> {
         Some(at(&self.stateful_set()?.object, "spec.template"))
+    }
+
+    /// Returns the StatefulSet. While there is none, returns one with the first pod as its template.
+    pub(in crate::controller) fn last_set(&self) -> Option<Cow<'_, Value>> {
+        let of_pod = || Some(json!({"spec": {"template": self.pods.first()?.outdated.as_ref()?}}));
+        self.stateful_set().map(|set| Cow::Borrowed(&set.object)).or_else(|| of_pod().map(Cow::Owned))
     }
 
     /// Returns the revision of that template, once the StatefulSet's controller has seen it.

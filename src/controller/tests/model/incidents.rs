@@ -59,8 +59,8 @@ impl Incident {
         matches!(
             self,
             Self::RestoreNamespace { .. }
-                | Self::Object(Resource::Pod | Resource::Object(Kind::StatefulSet), Act::Delete)
-                | Self::Object(Resource::Pod, Act::Orphan | Act::Recreate | Act::Hold)
+                | Self::Object(Resource::Pod | Resource::Object(Kind::StatefulSet), Act::Delete | Act::Hold)
+                | Self::Object(Resource::Pod, Act::Orphan | Act::Recreate)
         )
     }
 
