@@ -136,9 +136,12 @@ fn differs(member: &Member, listed: &[String]) -> Option<String> {
     }
 }
 
-/// Returns the free space that a join needs, in bytes: for the snapshot that it receives, and for a defragmentation.
+/// etcd allocates its WAL file and the next one in advance.
+const WAL_BYTES: u64 = 2 * 64_000_000;
+
+/// Returns the free space that a join needs, in bytes: for the WAL, for the snapshot that it receives, and for a defragmentation.
 pub(in crate::agent) const fn room_to_join(database: u64) -> u64 {
-    database.saturating_mul(2)
+    database.saturating_mul(2).saturating_add(WAL_BYTES)
 }
 
 /// Checks the quota and the volume's free space. A member with too little of either raises an alarm for the whole
@@ -273,5 +276,7 @@ mod tests {
         assert_eq!(rejected(&config, &live, "3.6.16", large, &["quota"]), WaitReason::Space);
         let full = Room { database: 1 << 30, free: 1 << 30 };
         assert_eq!(rejected(&config, &live, "3.6.16", full, &["enlarge"]), WaitReason::Space);
+        let without_wal = Room { database: 1 << 20, free: 100 << 20 };
+        assert_eq!(rejected(&config, &live, "3.6.16", without_wal, &["enlarge"]), WaitReason::Space);
     }
 }

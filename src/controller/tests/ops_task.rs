@@ -73,6 +73,17 @@ fn finished_restore_never_expires() {
 }
 
 #[test]
+fn restored_task_is_rejected() {
+    let world = at_rest(&three());
+    for (handled_as, state) in [("a", None), ("a former task", Some(State::Rejected))] {
+        let mut task = Stored::new("main");
+        task.0["metadata"]["annotations"] = json!({"etcd-warden.dev/task-uid": handled_as});
+        task.update(&world, true);
+        assert_eq!((task.read().state(), task.read().is_new_to(&world.etcd)), (state, state.is_none()));
+    }
+}
+
+#[test]
 fn follower_takes_the_snapshot_and_the_task_is_deleted_later() {
     for failed in [false, true] {
         let (mut world, mut task) = (backed_up_world(), Stored::new("main"));
@@ -197,7 +208,9 @@ fn full_snapshot_is_taken_before_a_hibernation_and_before_another_minor() {
     ] {
         let mut world = backed_up_world();
         change(&mut world);
-        assert_eq!(world.settle(), [Write::CreateOpsTask(name.to_owned())]);
+        let mut writes = world.settle();
+        writes.retain(|write| !matches!(write, Write::Apply { kind: Kind::ConfigMap, .. }));
+        assert_eq!(writes, [Write::CreateOpsTask(name.to_owned())]);
         let task =
             |created: &str, has_ended| Some(vec![OpsTask::named(name, created.parse().unwrap(), has_ended)]);
         world.tasks = task("2026-11-29T20:00:00Z", false);

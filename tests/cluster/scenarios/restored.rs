@@ -126,6 +126,7 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     installed
         .kubectl(&["wait", "pods", "--selector=app.kubernetes.io/component=controller", "--for=delete"])
         .ok();
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/allow-quorum-loss=true"]).ok();
     shop.kubectl(&["patch", "etcd", "main", "--type=merge", r#"--patch={"metadata":{"finalizers":null}}"#])
         .ok();
     shop.kubectl(&["delete", "etcd", "main", "--cascade=orphan"]).ok();

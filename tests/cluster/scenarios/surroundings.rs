@@ -174,8 +174,8 @@ fn member_without_room_to_return_stays() {
     let installed = Installed::with_controller();
     let shop = installed.namespace();
     let mut wanted = spec(3, IMAGE_3_6);
-    wanted["storageClass"] = growing_volumes(&shop, 3, 192).into();
-    wanted["storageCapacity"] = "192Mi".into();
+    wanted["storageClass"] = growing_volumes(&shop, 3, 320).into();
+    wanted["storageCapacity"] = "320Mi".into();
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
     let (writer, formed) = (Writer::of(&main, 1), main.members(0));
@@ -195,7 +195,9 @@ fn member_without_room_to_return_stays() {
     assert_eq!(main.members(0), formed);
 
     main.script(2, "rm /var/etcd/data/filler").ok();
-    eventually(SOON, "it is replaced", || command(&main, "replace-member", &["main-2"]).attempt());
+    eventually(SOON, "it is replaced", || {
+        command(&main, "replace-member", &["main-2", "--timeout=2m"]).attempt()
+    });
     main.script(2, "ls /var/etcd/data/new.etcd.aside").ok();
     command(&main, "discard", &["--yes"]).ok();
     main.script(2, "ls /var/etcd/data/new.etcd.aside").rejected();

@@ -210,7 +210,7 @@ fn writable(observed: &Observed, plan: &Plan) -> Option<Finding> {
     } else if has_quorum(observed) {
         finding(Reason::NoAlarm, "no alarm is raised, and a quorum answers")
     } else {
-        finding(Reason::NotQuorate, "no member answers linearizable reads")
+        finding(Reason::NotQuorate, "no member reports that it answers linearizable reads")
     })
 }
 

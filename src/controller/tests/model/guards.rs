@@ -144,13 +144,15 @@ const AROUND: [(&str, Past, Incident, Change, &str); 9] = {
         ("another_namespaces_data", Formed(3), Incident::CopyNamespace, Change::Nothing, "both run member"),
         ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
         ("ReportsExpire", Formed(1), Incident::Mute, Change::Fill, "says condition Writable True"),
-        ("Adopt statuses",
+        (
+            "Adopt statuses",
             Formed(3),
             RestoreNamespace { has_data: true },
             Change::Nothing,
             "names no step that works",
         ),
-        ("Adopt statuses",
+        (
+            "Adopt statuses",
             Formed(3),
             RestoreNamespace { has_data: false },
             Change::Nothing,
