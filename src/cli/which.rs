@@ -66,6 +66,10 @@ pub(super) fn etcd_name(text: &str) -> Result<String, String> {
         Some(("etcd" | "etcds" | "Etcd", name)) => {
             Err(format!("write only {name}, and its namespace after -n"))
         }
+        Some((start, _)) if start.is_empty() || start.contains(['.', ':', '~']) => {
+            Err("write the name of an Etcd. For a store or a file, use a command of backup, such as etcd-warden backup restore"
+                .to_owned())
+        }
         Some((namespace, name)) => Err(format!("write the namespace as a flag: {name} -n {namespace}")),
         None if text.is_empty() => Err("name an Etcd: etcd-warden status -A lists them".to_owned()),
         None => Ok(text.to_owned()),
@@ -144,5 +148,12 @@ mod tests {
             assert!(etcd_name(&format!("{kind}/main")).unwrap_err().starts_with("write only main"));
         }
         assert!(etcd_name("shop/main").unwrap_err().ends_with("main -n shop"));
+    }
+
+    #[test]
+    fn store_is_not_taken_for_a_namespace() {
+        for store in ["./backups", "../backups", "/backups", "~/backups", "s3://backups/main"] {
+            assert!(etcd_name(store).unwrap_err().ends_with("backup restore"), "{store}");
+        }
     }
 }

@@ -280,6 +280,15 @@ async fn closed_standard_output_is_no_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn slips_are_understood_or_named() {
+    let log = log().await;
+    let run = |arguments: &[&str]| said(log.command(arguments).output().unwrap());
+    assert_eq!(run(&["list", "-A", "audit.log"]).out.lines().count(), 22);
+    let without_uid = run(&["show", "audit.log"]);
+    assert!(without_uid.status == 2 && without_uid.err.contains("the uid is missing"), "{}", without_uid.err);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn log_can_be_named_by_the_servers_variable() {
     let log = log().await;
     let with =

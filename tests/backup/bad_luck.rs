@@ -209,7 +209,7 @@ async fn deleted_keys_are_found_and_recovered() {
     cluster.ask(0, "/v3/kv/deleterange", &all).unwrap();
     put_and_wait(&cluster, &store, "later").await;
     backup.stop();
-    let found = succeed(&cluster, &["log", &text, "--around", "0s", "--key", "/registry/secrets/"]);
+    let found = succeed(&cluster, &["log", &text, "--key", "/registry/secrets/"]);
     let line =
         found.lines().find(|line| line.ends_with("delete all keys")).unwrap_or_else(|| panic!("{found}"));
     assert!(found.contains("put /registry/secrets/shop/important") && !found.contains("later"), "{found}");

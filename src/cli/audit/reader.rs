@@ -20,6 +20,10 @@ pub(super) struct Logs {
 }
 
 impl Logs {
+    pub(super) fn is_empty(&self) -> bool {
+        self.logs.is_empty()
+    }
+
     /// Returns the paths of the logs, quoted for a shell.
     pub(super) fn in_shell(&self) -> String {
         self.logs.iter().map(|log| in_shell(&log.to_string_lossy())).collect::<Vec<_>>().join(" ")

@@ -34,6 +34,9 @@ pub(super) struct Selection {
     /// Namespace of the object. In this flag and the next three, * means any text
     #[arg(long, short, value_name = "NAMESPACE", help_heading = WHICH, value_delimiter = ',')]
     namespace: Vec<String>,
+    /// All namespaces, which is the default
+    #[arg(long, short = 'A', conflicts_with = "namespace", hide = true)]
+    all_namespaces: bool,
     /// Name of the object
     #[arg(long, value_name = "NAME", help_heading = WHICH, value_delimiter = ',')]
     name: Vec<String>,
@@ -103,7 +106,7 @@ impl Selection {
             since: self.since,
             until: self.until,
             decisions: Vec::new(),
-            namespaces: patterns(&self.namespace),
+            namespaces: if self.all_namespaces { Vec::new() } else { patterns(&self.namespace) },
             names: patterns(&self.name),
             users: self.user.iter().flat_map(|user| whole_and_parts(user)).map(Pattern::from).collect(),
             warnings: rules.iter().flat_map(warnings).collect(),

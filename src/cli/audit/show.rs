@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 use std::io::{self, Write};
+use std::path::Path;
 
 use clap::ValueEnum;
 
@@ -13,7 +14,7 @@ use crate::cli::{Failure, usage};
 use crate::diagnostics::text::{Style, annotated};
 use crate::diagnostics::{Finding, Level, Source};
 use crate::manifest;
-use crate::text::{counted, escaped, quoted};
+use crate::text::{counted, escaped, in_shell, quoted};
 
 use super::list::{document, stage};
 use super::reader::Logs;
@@ -53,6 +54,12 @@ enum Output {
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     if args.uid.is_empty() {
         return Err(usage("UID is empty: write the beginning of a review's uid, as audit list shows it"));
+    }
+    if args.logs.is_empty() && (args.uid == "-" || Path::new(&args.uid).is_file()) {
+        let log = in_shell(&args.uid);
+        return Err(usage(format!(
+            "the uid is missing: write audit show UID {log}. audit list {log} shows the uids"
+        )));
     }
     let filter = Filter { uids: vec![args.uid.clone()], ..Filter::default() };
     let mut reader = args.logs.open(filter, false)?;

@@ -41,9 +41,9 @@ pub(super) struct Args {
     store: StoreArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
-    /// The time: 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z
+    /// The time: 14:05 (UTC), 2h (ago) or 2026-11-29T16:00:00Z [default: now]
     #[arg(long, value_name = "TIME", value_parser = time, help_heading = REQUESTS)]
-    around: Timestamp,
+    around: Option<Timestamp>,
     /// How long before and after it
     #[arg(long, value_name = "DURATION", default_value = "1m", value_parser = duration, help_heading = REQUESTS)]
     within: Duration,
@@ -56,8 +56,9 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
     let store = args.store.open_existing().await?;
     let catalog = Catalog::read(&store).await.map_err(failed)?;
     let within = SignedDuration::try_from(args.within).unwrap_or(SignedDuration::MAX);
-    let from = args.around.saturating_sub(within).unwrap_or(Timestamp::MIN);
-    let window = Period { from, until: args.around.saturating_add(within).unwrap_or(Timestamp::MAX) };
+    let around = args.around.unwrap_or_else(Timestamp::now);
+    let from = around.saturating_sub(within).unwrap_or(Timestamp::MIN);
+    let window = Period { from, until: around.saturating_add(within).unwrap_or(Timestamp::MAX) };
     let histories = catalog.select(args.cluster.id());
     let which =
         args.cluster.cluster.map_or_else(|| " with a WAL".to_owned(), |id| format!(" of cluster {id}"));
@@ -106,7 +107,7 @@ pub(super) async fn log(args: Args) -> Result<(), Failure> {
             "the log has no request{key} from {from} to {until} (UTC){why}"
         )));
     }
-    if end < args.around {
+    if end < around {
         warn(&ends);
     }
     print_as_is(sections.join("\n").as_bytes())
