@@ -27,7 +27,7 @@ spec:
     - apiGroups: [""]
       apiVersions: [v1]
       operations: [DELETE]
-      resources: [configmaps, endpoints, persistentvolumeclaims, pods, serviceaccounts, services]
+      resources: [configmaps, endpoints, persistentvolumeclaims, pods, secrets, serviceaccounts, services]
       scope: Namespaced
     - apiGroups: [apps]
       apiVersions: [v1]

@@ -9,6 +9,7 @@ resources:
 - availability.yaml
 - registration.yaml
 - deletion.yaml
+- data-deletion.yaml
 labels:
 - pairs:
     app.kubernetes.io/part-of: etcd-warden

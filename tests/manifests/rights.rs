@@ -253,6 +253,8 @@ fn server_and_policies_name_the_controllers_account() {
     assert!(
         text(&words["expression"]).contains(&format!("'{user}'")) && text(&words["message"]).contains(&user)
     );
+    let data = &object("base/data-deletion.yaml", "List")["items"][0];
+    assert!(data["spec"]["matchConditions"].to_string().contains(&format!("'{user}'")));
     for bound in policies.iter().filter(|object| object["kind"] == "ValidatingAdmissionPolicy") {
         let binds = |object: &&Value| object["spec"]["policyName"] == bound["metadata"]["name"];
         let binding = policies

@@ -70,6 +70,15 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
       {{- with $selector }}{{ $_ := set $webhook $field . }}{{ end -}}
     {{- end -}}
   {{- end -}}
+{{- else if and (eq $object.kind "ValidatingAdmissionPolicy") (hasPrefix "etcd-warden-data-" $object.metadata.name) -}}
+  {{- /* The API server evaluates these policies itself, and can't see the server's flags. */ -}}
+  {{- $switches := dict
+    "isEnforced" (ne (dig "enforcement" "value" "" .server.settings) "warn")
+    "isProtectedByDefault" (regexMatch `(?i)^(true|yes|on|[ty1])$` (dig "deletion-protection" "value" "" .server.settings))
+  -}}
+  {{- range $variable := $object.spec.variables -}}
+    {{- if hasKey $switches .name }}{{ $_ := set $variable "expression" (get $switches .name | toString) }}{{ end -}}
+  {{- end -}}
 {{- else if and $values.docsUrl (eq $object.kind "PrometheusRule") -}}
   {{- range $group := $object.spec.groups -}}
     {{- range $rule := $group.rules -}}

@@ -26,3 +26,8 @@ patches:
     webhooks:
     - name: validate.etcd-warden.dev
       failurePolicy: Ignore
+# The API server evaluates these policies itself, and can't see the server's flags.
+- target: {kind: ValidatingAdmissionPolicy, name: etcd-warden-data-.*}
+  patch: |-
+    - {op: test, path: /spec/variables/0/name, value: isEnforced}
+    - {op: replace, path: /spec/variables/0/expression, value: "false"}

@@ -63,6 +63,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         (&["certManager=true"], "standalone", &["cert-manager"]),
         (&["openshift=true"], "standalone", &["openshift"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
+        (&["server.flags.deletion-protection=true"], "standalone", &["deletion-protection"]),
         (&["monitoring=true", "networkPolicy=true"], "standalone", &["monitoring", "network-policy"]),
     ] {
         let mut made = rendered(&chart, values);

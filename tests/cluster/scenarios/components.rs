@@ -2,7 +2,8 @@
 
 use crate::harness::chart::{kustomized, objects};
 
-const COMPONENTS: [&str; 5] = ["cert-manager", "monitoring", "network-policy", "openshift", "warn-only"];
+const COMPONENTS: [&str; 6] =
+    ["cert-manager", "deletion-protection", "monitoring", "network-policy", "openshift", "warn-only"];
 
 #[test]
 #[ignore = "needs kubectl and Helm: tests/run smoke"]

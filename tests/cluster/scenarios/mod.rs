@@ -46,6 +46,7 @@ mod page;
 mod passwords;
 mod platform;
 mod production;
+mod protection;
 mod quick_start;
 mod quorum;
 mod recorded;

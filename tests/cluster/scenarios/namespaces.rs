@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use crate::harness::{Etcd, IMAGE_3_6, Installed, Namespace, Source, Writer, eventually, joining, spec};
+use crate::harness::{
+    Etcd, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually, joining, secure, spec,
+};
 
 const SOON: Duration = Duration::from_mins(2);
 
@@ -85,6 +87,27 @@ fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
     other.delete();
     other.until_gone();
     shop.kubectl(&["annotate", "--overwrite", "etcd", "kept", "etcd-warden.dev/deletion-protection=false"])
+        .ok();
+    until_gone(&shop);
+}
+
+/// The manual's way out of a deleted namespace needs the Etcd's certificates.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_protected_secure_cluster_is_saved_from_its_namespace() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
+    main.until_ready();
+    shop.kubectl(&["annotate", "etcd", "main", "etcd-warden.dev/deletion-protection=true"]).ok();
+    let secrets = || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].metadata.uid}"]).ok();
+    let before = secrets();
+
+    delete(&shop);
+    until_held(&shop, &["main"]);
+    assert_eq!(secrets(), before);
+    Shell::new(&shop, IMAGE_3_6).run("etcd-warden backup save main main.db -n shop; test -s main.db").ok();
+
+    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", "etcd-warden.dev/deletion-protection=false"])
         .ok();
     until_gone(&shop);
 }

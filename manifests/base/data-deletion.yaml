@@ -1,0 +1,165 @@
+# Deleting a PVC or a Secret can't be undone. The first policy rejects it if a protected Etcd needs the object, and the second
+# warns of it if the Etcd isn't protected. They are a List in order to share their variables.
+#
+# PVCs and Secrets that people create have no label of ours, so the policies see all of them, and find theirs by name. That is
+# why failures are ignored: without the CRD of Etcds, for example, no other deletion may fail. No server of ours is asked.
+apiVersion: v1
+kind: List
+items:
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicy
+  metadata:
+    name: etcd-warden-data-deletion
+  spec:
+    failurePolicy: Ignore
+    # Each Etcd of the namespace is a parameter in turn.
+    paramKind: &etcds
+      apiVersion: druid.gardener.cloud/v1alpha1
+      kind: Etcd
+    matchConstraints: &deletions
+      matchPolicy: Equivalent
+      # Matches every namespace that exists. Without it, nobody could delete what a namespace leaves behind whose finalizer was
+      # removed: the API server then fails to read the namespace, whatever the failurePolicy.
+      namespaceSelector:
+        matchExpressions:
+        - {key: kubernetes.io/metadata.name, operator: Exists}
+      resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [DELETE]
+        resources: [persistentvolumeclaims, secrets]
+        scope: Namespaced
+    matchConditions: &exceptions
+    - name: not-deleted-yet
+      expression: "!oldObject.metadata.?deletionTimestamp.hasValue()"
+    # It deletes a PVC only on request, and after its member has left the cluster.
+    - name: not-by-the-controller
+      expression: "request.userInfo.username != 'system:serviceaccount:etcd-warden:etcd-warden-controller'"
+    variables: &variables
+    # These two repeat the server's --enforcement and --deletion-protection. The components and the chart set them.
+    - name: isEnforced
+      expression: "true"
+    - name: isProtectedByDefault
+      expression: "false"
+    - name: isProtected
+      expression: >-
+        variables.isEnforced && params.metadata.?annotations[?'etcd-warden.dev/deletion-protection']
+        .orValue(variables.isProtectedByDefault ? 'true' : 'false') != 'false'
+    - name: etcd
+      expression: "string(params.metadata.name)"
+    - name: name
+      expression: "string(oldObject.metadata.name)"
+    - name: isSecret
+      expression: "request.resource.resource == 'secrets'"
+
+    - name: claimPrefix
+      expression: "string(params.?spec.?volumeClaimTemplate.orValue(variables.etcd)) + '-' + variables.etcd + '-'"
+    - name: ordinal
+      expression: "variables.name.startsWith(variables.claimPrefix) ? variables.name.substring(size(variables.claimPrefix)) : ''"
+    # A PVC that isn't bound has no data.
+    - name: isMembersClaim
+      expression: >-
+        !variables.isSecret && variables.ordinal.matches('^[0-9]+$') && dyn(oldObject).?spec.?volumeName.orValue('') != ''
+    - name: members
+      expression: "params.?status.?members.orValue([])"
+    - name: conditions
+      expression: "params.?status.?conditions.orValue([])"
+    - name: isReady
+      expression: >-
+        variables.members.exists(member,
+        member.?name.orValue('').endsWith('-' + variables.ordinal) && member.?status.orValue('') == 'Ready')
+    - name: otherVoters
+      expression: >-
+        variables.members.filter(member, !member.?name.orValue('').endsWith('-' + variables.ordinal)
+        && member.?role.orValue('') != 'Learner' && member.?reason.orValue('') != 'Removed')
+    - name: othersHaveQuorum
+      expression: >-
+        variables.conditions.exists(condition, condition.?type.orValue('') == 'Ready' && condition.?status.orValue('') == 'True')
+        && 2 * size(variables.otherVoters.filter(member, member.?status.orValue('') == 'Ready')) > size(variables.otherVoters)
+
+    - name: namedSecrets
+      expression: >-
+        [params.?spec.?etcd.?authSecretRef.?name, params.?spec.?backup.?store.?secretRef.?name, params.?spec.?security.?tls.?caSecretName]
+        .map(name, name.orValue(''))
+    - name: isNamedForTls
+      expression: >-
+        [params.?spec.?etcd.?clientUrlTls, params.?spec.?etcd.?peerUrlTls, params.?spec.?backup.?tls].exists(tls,
+        ['tlsCASecretRef', 'serverTLSSecretRef', 'clientTLSSecretRef'].exists(field, tls[?field].?name.orValue('') == variables.name))
+    - name: isOfCertManager
+      expression: >-
+        params.?spec.?security.?tls.hasValue()
+        && ['peer', 'server', 'agent'].exists(holder, variables.name == variables.etcd + '-' + holder + '-cert')
+    - name: isOfController
+      expression: >-
+        oldObject.metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') == 'etcd-warden'
+        && oldObject.metadata.?labels[?'app.kubernetes.io/part-of'].orValue('') == variables.etcd
+    # People delete the key to revoke all tokens, and the binding of a user that they have removed.
+    - name: isDisposable
+      expression: >-
+        variables.name == variables.etcd + '-token-key'
+        || variables.name.startsWith(variables.etcd + '-binding-') && !params.?spec.?security.?authentication.?users.orValue([])
+        .exists(user, variables.name == variables.etcd + '-binding-' + user.?name.orValue(''))
+    - name: isNeededSecret
+      expression: >-
+        variables.isSecret && (variables.name in variables.namedSecrets || variables.isNamedForTls || variables.isOfCertManager
+        || variables.isOfController && !variables.isDisposable)
+
+    # What the deletion would cost, or ''. One command can delete all PVCs before the status changes, and each of them would see
+    # enough other copies. So the PVC of a ready member is always needed.
+    - name: loss
+      expression: >-
+        params.metadata.?deletionTimestamp.hasValue() ? ''
+        : variables.isNeededSecret ? 'the Etcd ' + variables.etcd + ' needs the Secret ' + variables.name
+        : !variables.isMembersClaim ? ''
+        : variables.isReady ? 'the PVC ' + variables.name + ' has the data of a ready member of the Etcd ' + variables.etcd
+        : !variables.othersHaveQuorum
+        ? 'the PVC ' + variables.name + ' may have the only copy of the data of the Etcd ' + variables.etcd
+        + ', whose other members are no ready quorum'
+        : variables.conditions.exists(condition, condition.?reason.orValue('') == 'ClaimDeleted')
+        ? 'the PVC ' + variables.name + ' may have data that the Etcd ' + variables.etcd + ' needs, since another PVC of it is being deleted'
+        : ''
+    validations:
+    # The policy etcd-warden-namespace-deletion only sees what has our labels.
+    - expression: >-
+        !namespaceObject.metadata.?deletionTimestamp.hasValue() || !variables.isNeededSecret && !variables.isMembersClaim
+      messageExpression: "'belongs to the Etcd ' + variables.etcd + ' and is kept until that is gone'"
+      reason: Forbidden
+    - expression: "variables.loss == '' || !variables.isProtected"
+      messageExpression: >-
+        variables.loss + '. That Etcd is protected from deletion. If this is no mistake, annotate it with
+        etcd-warden.dev/deletion-protection=false first'
+      reason: Forbidden
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicyBinding
+  metadata:
+    name: etcd-warden-data-deletion
+  spec:
+    policyName: etcd-warden-data-deletion
+    paramRef: &all
+      selector: {}
+      parameterNotFoundAction: Allow
+    validationActions: [Deny]
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicy
+  metadata:
+    name: etcd-warden-data-warning
+  spec:
+    failurePolicy: Ignore
+    paramKind: *etcds
+    matchConstraints: *deletions
+    matchConditions: *exceptions
+    variables: *variables
+    validations:
+    - expression: "variables.loss == '' || variables.isProtected"
+      messageExpression: >-
+        variables.loss + (variables.isSecret ? '. If this is a mistake, see etcd-warden status '
+        : '. Kubernetes deletes it once no pod uses it. If this is a mistake, keep its pod, save the data, and see etcd-warden status ')
+        + variables.etcd + ' -n ' + request.namespace
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicyBinding
+  metadata:
+    name: etcd-warden-data-warning
+  spec:
+    policyName: etcd-warden-data-warning
+    paramRef: *all
+    validationActions: [Warn]

@@ -1,0 +1,254 @@
+//! The policies about the deletion of PVCs and Secrets. Only an API server runs, so the tests write the status.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use crate::harness::chart::{kustomized, objects};
+use crate::harness::{Bed, Etcd, IMAGE_3_6, Installed, Namespace, Output, eventually, secure};
+
+/// The API server looks for the CRD of a policy's parameters every 30 s.
+const SOON: Duration = Duration::from_mins(2);
+const PROTECTION: &str = "etcd-warden.dev/deletion-protection";
+const TIME: &str = "2026-12-20T10:00:00Z";
+const READY: [&str; 3] = ["Votes"; 3];
+
+/// What the API server says to a deletion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Allowed,
+    Warned,
+    Rejected,
+}
+use Verdict::{Allowed, Rejected, Warned};
+
+/// The arguments of `report`, and the verdicts for the PVCs with these ordinals.
+type Row<'a> = (&'a [&'a str], bool, &'a str, &'a [(u32, Verdict)]);
+
+/// Applies the policies of an installation with these components, and nothing else of it.
+fn install(bed: &Bed, components: &[&str]) {
+    let all = objects(&kustomized("standalone", components));
+    let policies = all.iter().filter(|(name, _)| name.starts_with("ValidatingAdmissionPolicy"));
+    let items: Vec<&Value> = policies.map(|(_, object)| object).collect();
+    bed.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+}
+
+/// Waits for a verdict, since the API server reads policies and Etcds from caches.
+#[track_caller]
+fn expect(shop: &Namespace<'_>, arguments: &str, expected: Verdict) {
+    let command: Vec<&str> = ["delete", "--dry-run=server"].into_iter().chain(arguments.split(' ')).collect();
+    eventually(SOON, &format!("{arguments} is {expected:?}"), || {
+        let output = shop.kubectl(&command);
+        let verdict = match (output.status.success(), output.stderr.contains("Warning: ")) {
+            (true, false) => Some(Allowed),
+            (true, true) => Some(Warned),
+            (false, _) => output.stderr.contains("the Etcd main").then_some(Rejected),
+        };
+        if verdict == Some(expected) { Ok(()) } else { Err(output.stderr) }
+    });
+}
+
+fn protect(shop: &Namespace<'_>, value: &str) {
+    shop.kubectl(&["annotate", "--overwrite", "etcd", "main", &format!("{PROTECTION}={value}")]).ok();
+}
+
+/// Writes a status from the reason of each member, and that of `DataVolumesReady`.
+fn report(shop: &Namespace<'_>, reasons: &[&str], has_quorum: bool, volumes: &str) {
+    let member = |(ordinal, reason): (usize, &&str)| {
+        let status = if *reason == "Votes" { "Ready" } else { "NotReady" };
+        json!({"name": format!("p-main-{ordinal}"), "status": status, "reason": reason, "lastTransitionTime": TIME})
+    };
+    let condition = |kind: &str, holds: bool, reason: &str| {
+        let status = if holds { "True" } else { "False" };
+        json!({"type": kind, "status": status, "reason": reason, "message": "", "lastTransitionTime": TIME, "lastUpdateTime": TIME})
+    };
+    let members: Vec<Value> = reasons.iter().enumerate().map(member).collect();
+    let conditions = [condition("Ready", has_quorum, "Any"), condition("DataVolumesReady", false, volumes)];
+    let patch = json!({"status": {"members": members, "conditions": conditions}}).to_string();
+    shop.kubectl(&["patch", "etcd", "main", "--subresource=status", "--type=merge", "--patch", &patch]).ok();
+}
+
+/// Creates a PVC without labels, as a person does for a restored volume.
+fn create_claim(shop: &Namespace<'_>, name: &str, is_bound: bool) {
+    let spec = json!({
+        "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "volumeName": is_bound.then_some(name),
+    });
+    let claim = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec});
+    shop.apply(&claim.to_string());
+}
+
+/// Creates a Secret. With an Etcd, it has the labels of the controller.
+fn create_secret(shop: &Namespace<'_>, name: &str, etcd: Option<&str>) {
+    let labels = etcd.map(
+        |etcd| json!({"app.kubernetes.io/managed-by": "etcd-warden", "app.kubernetes.io/part-of": etcd}),
+    );
+    shop.apply(
+        &json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "labels": labels}})
+            .to_string(),
+    );
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run smoke"]
+fn policies_guard_the_data_and_nothing_else() {
+    for minor in ["1.30", "1.36"] {
+        let installed = Installed::on(Bed::control_plane(minor), "");
+        let shop = installed.bed.namespace();
+        install(&installed.bed, &[]);
+        others_are_deleted_without_the_definition(&shop);
+        installed.apply_definition();
+        let named = |name: &str| json!({"name": name});
+        let spec = json!({
+            "replicas": 3, "memberNamePrefix": "p", "volumeClaimTemplate": "data",
+            "security": {"tls": {"caSecretName": "old-ca"}, "authentication": {"users": [{"name": "orders", "read": ["/"]}]}},
+            "etcd": {"authSecretRef": named("old-root"), "peerUrlTls": {"tlsCASecretRef": named("ca"), "serverTLSSecretRef": named("peers")}},
+            "backup": {"store": {"provider": "aws", "container": "backups", "prefix": "main", "secretRef": named("store")}},
+        });
+        Etcd::create(&shop, "main", &spec);
+        protect(&shop, "true");
+        claims_go_only_with_a_quorum_of_others(&shop);
+        needed_secrets_stay(&shop);
+        components_decide_who_is_protected(&shop);
+        a_deleted_namespace_keeps_them_until_the_etcd_is_gone(&shop);
+    }
+}
+
+fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
+    create_claim(shop, "other-0", true);
+    create_secret(shop, "other", None);
+    eventually(SOON, "the policies are heeded", || {
+        let create = "create secret generic probe --dry-run=server --as=system:serviceaccount:etcd-warden:etcd-warden-controller --as-group=system:masters";
+        shop.kubectl(&create.split(' ').collect::<Vec<_>>()).stderr.contains("ValidatingAdmissionPolicy")
+    });
+    expect(shop, "pvc/other-0 secret/other", Allowed);
+}
+
+fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {
+    for name in ["data-main-0", "data-main-1", "data-main-2", "data-main-3", "data-main-0-scratch"] {
+        create_claim(shop, name, true);
+    }
+    create_claim(shop, "data-main-4", false);
+    // Without a status, nothing shows another copy.
+    expect(shop, "pvc/data-main-0", Rejected);
+    expect(shop, "pvc/other-0 pvc/data-main-0-scratch pvc/data-main-4", Allowed);
+    let controller =
+        "--as=system:serviceaccount:etcd-warden:etcd-warden-controller --as-group=system:masters";
+    expect(shop, &format!("pvc/data-main-0 {controller}"), Allowed);
+
+    // Each row changes its first verdict, which shows that the API server has seen the status.
+    let rows: [Row<'_>; 9] = [
+        (&READY, true, "Any", &[(3, Allowed), (0, Rejected), (1, Rejected), (2, Rejected)]),
+        (&["Hibernated"; 3], false, "Any", &[(3, Rejected), (0, Rejected)]),
+        (&["Votes", "Votes", "DataLost"], true, "Any", &[(2, Allowed), (0, Rejected), (1, Rejected)]),
+        (&["Votes", "Votes", "DataLost"], true, "ClaimDeleted", &[(2, Rejected)]),
+        (&["Votes", "Removed", "Removed"], true, "Any", &[(2, Allowed), (1, Allowed), (0, Rejected)]),
+        (&["Votes", "NoPod", "DataLost"], true, "Any", &[(2, Rejected), (1, Rejected)]),
+        (&["Votes", "Votes", "NoPod", "NoPod", "Votes"], true, "Any", &[(2, Allowed), (3, Allowed)]),
+        (&["Votes", "Votes", "DataLost"], false, "Any", &[(2, Rejected)]),
+        (&["Votes"], true, "Any", &[(1, Allowed), (0, Rejected)]),
+    ];
+    for (members, has_quorum, volumes, verdicts) in rows {
+        report(shop, members, has_quorum, volumes);
+        for (ordinal, verdict) in verdicts {
+            expect(shop, &format!("pvc/data-main-{ordinal}"), *verdict);
+        }
+    }
+
+    report(shop, &READY, true, "Any");
+    expect(shop, "pvc/data-main-2", Rejected);
+    shop.kubectl(&["delete", "pvc", "--all", "--wait=false"]).rejected();
+    let collection = format!("/api/v1/namespaces/{}/persistentvolumeclaims", shop.name);
+    assert!(!shop.bed.api().delete(&collection).is_ok());
+    let deleted = "--output=jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}";
+    assert_eq!(
+        shop.kubectl(&["get", "pvc", deleted]).ok(),
+        "data-main-0-scratch data-main-3 data-main-4 other-0"
+    );
+}
+
+fn needed_secrets_stay(shop: &Namespace<'_>) {
+    for (name, etcd, verdict) in [
+        ("main-agent-tls", Some("main"), Rejected),
+        ("main-binding", Some("main"), Rejected),
+        ("main-binding-orders", Some("main"), Rejected),
+        ("old-ca", Some("old"), Rejected),
+        ("old-root", Some("old"), Rejected),
+        ("ca", None, Rejected),
+        ("peers", None, Rejected),
+        ("store", None, Rejected),
+        ("main-agent-cert", None, Rejected),
+        ("main-binding-removed", Some("main"), Allowed),
+        ("main-token-key", Some("main"), Allowed),
+        ("old-agent-tls", Some("old"), Allowed),
+        ("data-main-0", None, Allowed),
+    ] {
+        create_secret(shop, name, etcd);
+        expect(shop, &format!("secret/{name}"), verdict);
+    }
+}
+
+fn components_decide_who_is_protected(shop: &Namespace<'_>) {
+    let both = |verdict| ["pvc/data-main-0", "secret/store"].map(|object| expect(shop, object, verdict));
+    install(shop.bed, &["warn-only"]);
+    both(Warned);
+    install(shop.bed, &[]);
+    both(Rejected);
+    shop.kubectl(&["annotate", "etcd", "main", &format!("{PROTECTION}-")]).ok();
+    both(Warned);
+    expect(shop, "secret/other", Allowed);
+    install(shop.bed, &["deletion-protection"]);
+    both(Rejected);
+    protect(shop, "false");
+    both(Warned);
+}
+
+fn a_deleted_namespace_keeps_them_until_the_etcd_is_gone(shop: &Namespace<'_>) {
+    let kept = ["pvc/data-main-0", "secret/store", "secret/old-ca", "secret/main-token-key"];
+    shop.bed.kubectl(&["delete", "namespace", &shop.name, "--wait=false"]).ok();
+    for object in kept {
+        expect(shop, object, Rejected);
+    }
+    expect(shop, "secret/other", Allowed);
+    shop.kubectl(&["delete", "etcd", "main"]).ok();
+    expect(shop, &kept.join(" "), Allowed);
+}
+
+/// The policies read the status that the controller really writes.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn a_protected_cluster_keeps_its_volumes_and_is_repaired() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
+    main.until_ready();
+    protect(&shop, "true");
+    expect(&shop, "pvc/main-main-0", Rejected);
+    let all = ["delete", "pvc", "--selector=app.kubernetes.io/part-of=main", "--wait=false"];
+    assert_eq!(shop.kubectl(&all).rejected().matches("of a ready member").count(), 3);
+    expect(&shop, "secret/main-ca", Rejected);
+
+    let replace = |arguments: &[&str]| {
+        Output::of(
+            &mut main.program(&[&["replace-member", "main", "-n", &shop.name], arguments].concat()),
+            "",
+        )
+        .ok()
+    };
+    replace(&["main-1", "--delete-volume", "--yes"]);
+    main.until_ready();
+    replace(&["main-2", "--new-volume", "--no-wait"]);
+    eventually(SOON, "the member is out", || {
+        main.object()["status"]["operations"].to_string().contains("kubectl delete pvc")
+    });
+    expect(&shop, "pvc/main-main-2", Allowed);
+    shop.kubectl(&["delete", "pvc/main-main-2", "pod/main-2"]).ok();
+    eventually(SOON, "it votes again", || main.voters(0).len() == 3);
+    main.until_ready();
+
+    main.change(&json!({"replicas": 0}));
+    main.until("Ready", "Unknown", "hibernated");
+    assert_eq!(shop.kubectl(&all).rejected().matches("the only copy").count(), 3);
+    protect(&shop, "false");
+    main.delete();
+    main.until_gone();
+    expect(&shop, "pvc,secrets --all", Allowed);
+}
