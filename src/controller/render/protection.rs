@@ -90,7 +90,9 @@ pub(in crate::controller) fn wanted_root_password(etcd: &Etcd) -> Option<Passwor
 /// During a change, those of a pod differ from those of the spec.
 pub(crate) fn client_secrets(etcd: &Etcd, pod: &Value) -> Option<[PasswordRef; 3]> {
     let wanted = Protection::wanted(etcd);
-    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod);
+    // etcd-druid's pods mount the whole Secret of the CA, and read the key that the spec names.
+    let ca_key = wanted.clients.secrets().map_or(CA_KEY, |names| &names.ca_key);
+    let mounted = Side::of_pods(Scheme::Https, TlsFiles::CLIENT, pod, ca_key);
     let names = mounted.secrets().or_else(|| wanted.clients.secrets())?;
     let own = names.client.as_ref().unwrap_or(&names.server);
     Some(
@@ -127,8 +129,8 @@ impl Side {
         Scheme::with_tls(self.level.max(self.before) == Level::Tls)
     }
 
-    /// Reads the Secrets of a port from pods of a release that stored no protection.
-    fn of_pods(scheme: Scheme, files: TlsFiles, pod: &Value) -> Self {
+    /// Reads the Secrets of a port from a pod. The CA is in `ca_key`, unless its volume selects a key.
+    fn of_pods(scheme: Scheme, files: TlsFiles, pod: &Value, ca_key: &str) -> Self {
         // Finds a Secret by its mount path, since the name of its volume can differ.
         let secret = |path: &str| {
             let mount = items_of(&etcd_container(pod)["volumeMounts"])
@@ -141,7 +143,7 @@ impl Side {
             ca,
             ca_key: secret(files.ca)
                 .and_then(|ca| ca.pointer("/items/0/key")?.as_str())
-                .unwrap_or(CA_KEY)
+                .unwrap_or(ca_key)
                 .to_owned(),
             server,
             client: name(files.client).filter(|_| files.client != files.server),
@@ -179,12 +181,13 @@ impl Protection {
         if let Some(text) = config_map.get("data").and_then(|data| data.get(Self::KEY)?.as_str()) {
             return format::decode(text).map_err(|error| format!("{}: {error}", Self::KEY));
         }
+        // Early releases stored no protection.
         let pod = stateful_set.map_or(&Value::Null, |set| at(set, "spec.template"));
-        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod);
+        let mut peers = Side::of_pods(config.endpoints.peer_scheme, TlsFiles::PEER, pod, CA_KEY);
         if let Some(Certificates::Secrets(names)) = &mut peers.certificates {
             names.skips_san_verification = config.endpoints.skip_client_san_verification;
         }
-        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, pod);
+        let clients = Side::of_pods(config.endpoints.client_scheme, TlsFiles::CLIENT, pod, CA_KEY);
         Ok(Self { peers, clients, ..Self::default() })
     }
 

@@ -15,6 +15,23 @@ const FINALIZER: &str = "druid.gardener.cloud/etcd-druid";
 const ROLE: &str = "druid.gardener.cloud:etcd:main";
 const WRAPPER: &str = "registry.example/etcd-wrapper:v0.6.2";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
+/// The key of the CAs in Gardener's Secrets.
+const BUNDLE: &str = "bundle.crt";
+
+/// The Secret volumes of etcd-druid's pods: the name, the reference in the spec, the mount path, and the containers.
+const SECRET_VOLUMES: [(&str, &str, &str, &[&str]); 9] = [
+    ("etcd-ca", "/etcd/clientUrlTls/tlsCASecretRef", "/var/etcd/ssl/ca", &[ETCD, SIDECAR]),
+    ("etcd-server-tls", "/etcd/clientUrlTls/serverTLSSecretRef", "/var/etcd/ssl/server", &[ETCD]),
+    ("etcd-client-tls", "/etcd/clientUrlTls/clientTLSSecretRef", "/var/etcd/ssl/client", &[ETCD, SIDECAR]),
+    ("etcd-peer-ca", "/etcd/peerUrlTls/tlsCASecretRef", "/var/etcd/ssl/peer/ca", &[ETCD]),
+    ("etcd-peer-server-tls", "/etcd/peerUrlTls/serverTLSSecretRef", "/var/etcd/ssl/peer/server", &[ETCD]),
+    ("backup-restore-ca", "/backup/tls/tlsCASecretRef", "/var/etcdbr/ssl/ca", &[ETCD]),
+    ("backup-restore-server-tls", "/backup/tls/serverTLSSecretRef", "/var/etcdbr/ssl/server", &[SIDECAR]),
+    ("backup-restore-client-tls", "/backup/tls/clientTLSSecretRef", "/var/etcdbr/ssl/client", &[]),
+    ("etcd-backup-secret", "/backup/store/secretRef", "/var/etcd-backup", &[SIDECAR]),
+];
+const ETCD: &str = "etcd";
+const SIDECAR: &str = "backup-restore";
 
 /// etcd-druid, for an Etcd `main`.
 struct Druid<'a> {
@@ -34,7 +51,7 @@ impl<'a> Druid<'a> {
         for (prefix, folder) in [("", "/var/etcd/ssl"), ("peer-", "/var/etcd/ssl/peer")] {
             tls.extend(self.has_tls().then(|| {
                 format!(
-                    "--{prefix}client-cert-auth --{prefix}trusted-ca-file={folder}/ca/ca.crt \
+                    "--{prefix}client-cert-auth --{prefix}trusted-ca-file={folder}/ca/{BUNDLE} \
                      --{prefix}cert-file={folder}/server/tls.crt --{prefix}key-file={folder}/server/tls.key"
                 )
             }));
@@ -58,15 +75,19 @@ impl<'a> Druid<'a> {
         let config =
             json!({"name": "main-config", "items": [{"key": "etcd.conf.yaml", "path": "etcd.conf.yaml"}]});
         let mut volumes = vec![json!({"name": "etcd-config-file", "configMap": config})];
-        let mut mounts =
-            vec![data.clone(), json!({"name": "etcd-config-file", "mountPath": "/var/etcd/config"})];
-        for path in
-            ["ca", "server", "client", "peer/ca", "peer/server"].into_iter().filter(|_| self.has_tls())
-        {
-            let (name, secret) = (path.replace('/', "-"), path.trim_start_matches("peer/"));
-            volumes.push(json!({"name": name, "secret": {"secretName": secret, "defaultMode": 0o640}}));
-            mounts.push(json!({"name": name, "mountPath": format!("/var/etcd/ssl/{path}")}));
+        let mut secrets = Vec::new();
+        for (name, reference, path, containers) in SECRET_VOLUMES {
+            let Some(secret) = self.spec.pointer(reference) else { continue };
+            // Without `items`: its programs get the CA's key as an argument.
+            volumes
+                .push(json!({"name": name, "secret": {"secretName": secret["name"], "defaultMode": 0o640}}));
+            secrets.push((containers, json!({"name": name, "mountPath": path})));
         }
+        let mounts = |container: &str| -> Vec<Value> {
+            let secrets = secrets.iter().filter(|(containers, _)| containers.contains(&container));
+            let config = json!({"name": "etcd-config-file", "mountPath": "/var/etcd/config"});
+            [data.clone(), config].into_iter().chain(secrets.map(|(_, mount)| mount.clone())).collect()
+        };
         json!({
             "serviceAccountName": "main", "enableServiceLinks": false, "volumes": volumes,
             "securityContext": {"runAsUser": user, "runAsGroup": user, "fsGroup": user},
@@ -76,8 +97,11 @@ impl<'a> Druid<'a> {
                 "securityContext": {"runAsUser": 0}, "volumeMounts": [data],
             }],
             "containers": [{
-                "name": "etcd", "image": IMAGE_3_5, "command": ["sh", "/var/etcd/config/etcd.conf.yaml"], "volumeMounts": mounts,
+                "name": ETCD, "image": IMAGE_3_5, "command": ["sh", "/var/etcd/config/etcd.conf.yaml"], "volumeMounts": mounts(ETCD),
                 "readinessProbe": {"httpGet": {"path": "/health", "port": 9095}, "periodSeconds": 2},
+            }, {
+                "name": SIDECAR, "image": IMAGE_3_5, "command": ["sh", "-c", "trap exit TERM; busybox sleep 86400 & wait"],
+                "volumeMounts": mounts(SIDECAR),
             }],
         })
     }
@@ -151,12 +175,12 @@ impl<'a> Druid<'a> {
             });
         }
         eventually(SOON, "etcd-druid's pods are ready", || {
-            let template = r"--output=jsonpath={range .items[*]}{.spec.initContainers[0].name} {.status.containerStatuses[0].ready};{end}";
+            let template = r"--output=jsonpath={range .items[*]}{.spec.initContainers[0].name} {.status.containerStatuses[*].ready};{end}";
             let found = self
                 .shop
                 .kubectl(&["get", "pods", "--selector=app.kubernetes.io/part-of=main", template])
                 .ok();
-            if found == "change-permissions true;".repeat(3) { Ok(()) } else { Err(found) }
+            if found == "change-permissions true true;".repeat(3) { Ok(()) } else { Err(found) }
         });
         let status = json!({"status": {"conditions": [{
             "type": "BackupReady", "status": "True", "reason": "BackupSucceeded", "message": "",
@@ -186,7 +210,7 @@ impl<'a> Druid<'a> {
         self.shop.apply(&json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": metadata, "spec": spec}).to_string());
         self.reconcile();
         let mut main = Etcd::named(self.shop, "main");
-        let files = [("cacert", "ca/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
+        let files = [("cacert", "client/ca.crt"), ("cert", "client/tls.crt"), ("key", "client/tls.key")];
         main.flags = files
             .iter()
             .filter(|_| self.has_tls())
@@ -279,7 +303,13 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
     let shop = installed.namespace();
     let authority = Authority::new("CA");
     secrets(&shop, "main", &authority);
+    let only_bundle = json!({"data": {"ca.crt": null}, "stringData": {BUNDLE: authority.pem}});
+    shop.kubectl(&["patch", "secret", "ca", "--type=merge", "--patch", &only_bundle.to_string()]).ok();
     let mut wanted = with_tls(backed_up(&shop));
+    for port in ["clientUrlTls", "peerUrlTls"] {
+        wanted["etcd"][port]["tlsCASecretRef"]["dataKey"] = BUNDLE.into();
+    }
+    wanted["backup"]["tls"] = wanted["etcd"]["clientUrlTls"].clone();
     wanted.as_object_mut().unwrap().retain(|field, _| field != "security" && field != "runAsRoot");
     shop.kubectl(&[
         "patch",
@@ -326,7 +356,8 @@ fn a_takeover_with_tls_outlives_kills_and_leads_back() {
             controllers("--replicas=0");
             shop.kill("main-2", "etcd").ok();
             eventually(SOON, "the old pod is back", || {
-                let status = main.pod(2)["status"]["containerStatuses"][0].take();
+                // The kubelet sorts the containers by name.
+                let status = main.pod(2)["status"]["containerStatuses"][1].take();
                 status["restartCount"] == 1 && status["ready"] == true
             });
             let account = format!("--as=system:serviceaccount:{}:main", shop.name);

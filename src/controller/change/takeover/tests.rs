@@ -1,7 +1,7 @@
 //! What keeps a takeover or the way back from beginning.
 
 use super::*;
-use crate::controller::render::BELONGS_TO;
+use crate::controller::render::{BELONGS_TO, client_secrets};
 use crate::etcd::LEAVE_FINALIZER;
 
 type Change = fn(&mut Etcd, &mut All);
@@ -99,6 +99,26 @@ fn etcd_of_druid_loses_the_finalizer_of_an_earlier_release() {
         decide(|_, all| all.objects.clear()).is_none(),
         "a restored manifest without objects is a new Etcd"
     );
+}
+
+#[test]
+fn commands_find_the_ca_in_the_pods_of_both_managers() {
+    let tls = json!({"tlsCASecretRef": {"name": "ca", "dataKey": "bundle.crt"}, "serverTLSSecretRef": {"name": "server"}});
+    let spec = json!({"replicas": 1, "etcd": {"clientUrlTls": tls}});
+    let etcd = json!({"apiVersion": "v", "kind": "Etcd", "metadata": {"name": "main", "namespace": "shop", "uid": "u"}, "spec": spec});
+    let etcd = Etcd::read(&serde_json::from_value(etcd).unwrap()).unwrap();
+    for (items, expected) in [(Value::Null, "bundle.crt"), (json!([{"key": "former.crt"}]), "former.crt")] {
+        let mounts =
+            ["ca", "server"].map(|name| json!({"name": name, "mountPath": format!("/var/etcd/ssl/{name}")}));
+        let volumes = [
+            json!({"name": "ca", "secret": {"secretName": "ca", "items": items}}),
+            json!({"name": "server", "secret": {"secretName": "server"}}),
+        ];
+        let pod =
+            json!({"spec": {"containers": [{"name": "etcd", "volumeMounts": mounts}], "volumes": volumes}});
+        let [ca, ..] = client_secrets(&etcd, &pod).unwrap();
+        assert_eq!(ca.key, expected);
+    }
 }
 
 #[test]
