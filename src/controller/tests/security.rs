@@ -51,6 +51,30 @@ fn a_secret_of_another_owner_is_named_and_never_written() {
 }
 
 #[test]
+fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
+    let mut source = secured(&json!({"tls": {"caSecretName": "old-ca"}}));
+    write_secrets(&mut source);
+    let mut spec = super::joining();
+    spec["security"] = json!({"tls": {"caSecretName": "odl-ca"}});
+    let mut world = World::new(&spec);
+    (world.objects, world.pods) = Default::default();
+    world.secrets = Some(source.secrets.into_iter().flatten().filter(|it| it.name == "old-ca").collect());
+    assert_eq!(write_secrets(&mut world), ["main-binding"]);
+    assert!(!creates_pods(&world));
+    for kind in ["TLSReady", "Stalled"] {
+        let (_, _, message) = world.condition(kind);
+        assert!(message.contains("odl-ca doesn't exist") && message.contains("caSecretName"), "{message}");
+    }
+    world.etcd.spec.security = serde_json::from_value(json!({"tls": {"caSecretName": "old-ca"}})).unwrap();
+    assert_eq!(write_secrets(&mut world), LEAVES);
+    assert!(creates_pods(&world));
+}
+
+fn creates_pods(world: &World) -> bool {
+    world.decide().writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. }))
+}
+
+#[test]
 fn each_field_changes_the_objects_or_the_secrets() {
     let issuer = |issuer: Value| json!({"tls": {"issuerRef": issuer}});
     let pairs = [

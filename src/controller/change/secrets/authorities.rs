@@ -24,6 +24,13 @@ impl Planner<'_> {
     pub(super) fn authorities(&mut self) -> [Option<Authority>; 2] {
         let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
+        if stored.is_none() && self.needs_ca_of_source() {
+            self.faults.push(format!(
+                "the Secret {name} doesn't exist, and the source cluster wouldn't trust a new CA: correct \
+                 spec.security.tls.caSecretName, or copy that Secret from the source's namespace, with its labels"
+            ));
+            return [None, None];
+        }
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
         let all = Port::ALL.map(|port| {
             let next = self.next_authority(port, stored.and_then(|secret| authority(secret, port)))?;
@@ -43,6 +50,13 @@ impl Planner<'_> {
         }
         // Nothing is signed by a CA that isn't stored.
         all.map(|authority| authority.filter(|_| self.faults.len() == faults))
+    }
+
+    /// Whether the CAs must be those that the source cluster has.
+    fn needs_ca_of_source(&self) -> bool {
+        let desired = self.observed.etcd.desired();
+        let is_named = desired.spec.security.tls.as_ref().is_some_and(|tls| tls.ca_secret_name.is_some());
+        self.observed.is_joining() && is_named && Port::ALL.into_iter().any(|port| desired.has_own_ca(port))
     }
 
     fn next_authority(
