@@ -154,6 +154,11 @@ impl OpsTask {
             && etcd.status.operations.iter().all(|operation| operation.id != self.uid)
     }
 
+    /// Whether it requests this kind of operation, with these parameters.
+    pub(crate) fn requests(&self, kind: &str, parameters: &Value) -> bool {
+        self.spec.config.get(kind) == Some(parameters)
+    }
+
     /// Decides what is written about it, given the operations of its Etcd. They are `None` if there is no such Etcd.
     pub(super) fn next(&self, operations: Option<&[Operation]>, now: Timestamp) -> Option<TaskStep> {
         if self.is_terminating {

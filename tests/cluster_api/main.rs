@@ -10,6 +10,8 @@ mod certificates;
 #[cfg(test)]
 mod kubeconfigs;
 #[cfg(test)]
+mod operations;
+#[cfg(test)]
 mod program;
 #[cfg(test)]
 mod reconcile;

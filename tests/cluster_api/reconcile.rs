@@ -26,7 +26,7 @@ pub struct Bed {
 }
 
 impl Bed {
-    fn start(prepare: impl FnOnce(&Api)) -> Self {
+    pub fn start(prepare: impl FnOnce(&Api)) -> Self {
         let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
         let kubeconfig = kubeconfig(directory.path(), port.address());
         let api = port.listen();
@@ -142,7 +142,7 @@ pub fn pod_path(ordinal: u32) -> String {
     format!("/api/v1/namespaces/shop/pods/main-{ordinal}")
 }
 
-fn etcd(replicas: u32) -> Value {
+pub fn etcd(replicas: u32) -> Value {
     json!({
         "apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd",
         "metadata": {"name": "main", "namespace": "shop", "generation": 1},

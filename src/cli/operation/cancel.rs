@@ -21,7 +21,7 @@ pub(super) async fn cancel(etcd: &EtcdArgs, which: Option<&str>, wait: &WaitArgs
     if !new.is_empty() {
         return Err(Failure::Failed(escaped(&format!(
             "no controller has taken a request yet: to take it back, run kubectl delete etcdopstasks {} -n {}",
-            new.join(" "),
+            new.into_iter().map(|task| task.name).collect::<Vec<_>>().join(" "),
             named.namespace
         ))));
     }

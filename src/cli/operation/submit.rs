@@ -82,34 +82,51 @@ pub(super) async fn submit(
         wait.conclude(named, task, state.name(), &message)?;
         if state == State::Succeeded { Ok(()) } else { Err(Failure::Failed(format!("{title}: {message}"))) }
     };
-    if let Some(first) = same_operation(named, request).await? {
-        let title = escaped(&first.title());
-        wait.say(&format!("{title} is under way already, and isn't requested again\n"))?;
-        if common.dry_run || wait.no_wait {
-            return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
+    let submitted = match earlier_request(named, request).await? {
+        Some(Earlier::Operation(first)) => {
+            let title = escaped(&first.title());
+            wait.say(&format!("{title} is under way already, and isn't requested again\n"))?;
+            if common.dry_run || wait.no_wait {
+                return wait.conclude(named, first.task.as_deref(), &first.state, &first.message);
+            }
+            let ended = watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
+            return end(&title, first.task.as_deref(), ended);
         }
-        let ended = watch(named, etcd, |operation| operation.id == first.id, None, wait).await?;
-        return end(&title, first.task.as_deref(), ended);
-    }
-    let submitted = store(named, request, common.dry_run).await?;
-    if common.dry_run {
-        wait.say(&dry_run(etcd, request, &effect))?;
-        return wait.conclude(named, None, DRY_RUN, &effect);
-    }
-    wait.say(&format!("{submitted}: {}\n", escaped(&effect)))?;
-    if wait.no_wait {
+        Some(Earlier::Task(task)) => {
+            let first = Submitted::Task(task);
+            wait.say(&format!("{first} waits for the controller, and isn't requested again\n"))?;
+            first
+        }
+        None => {
+            let submitted = store(named, request, common.dry_run).await?;
+            if common.dry_run {
+                wait.say(&dry_run(etcd, request, &effect))?;
+                return wait.conclude(named, None, DRY_RUN, &effect);
+            }
+            wait.say(&format!("{submitted}: {}\n", escaped(&effect)))?;
+            submitted
+        }
+    };
+    if common.dry_run || wait.no_wait {
         return wait.conclude(named, submitted.task(), State::Pending.name(), &effect);
     }
     let ended = watch(named, etcd, |operation| submitted.is(operation), Some(&submitted), wait).await?;
     end(&submitted.to_string(), submitted.task(), ended)
 }
 
-/// Finds the operation that a command has requested before it was interrupted, for the kinds that give data up each time.
-async fn same_operation(named: &Named, request: &Request) -> Result<Option<Operation>, Failure> {
+/// An equal request that hasn't ended.
+enum Earlier {
+    Operation(Box<Operation>),
+    /// No controller has recorded it yet.
+    Task(Box<OpsTask>),
+}
+
+/// Finds what a command has requested before it was interrupted, for the kinds that give data up each time.
+async fn earlier_request(named: &Named, request: &Request) -> Result<Option<Earlier>, Failure> {
     if !["recover", "replaceMember", "restore", "revert"].contains(&request.kind.as_str()) {
         return Ok(None);
     }
-    let (etcd, _) = with_all_operations(named).await?;
+    let (etcd, new) = with_all_operations(named).await?;
     // A new cluster that has lost its quorum again needs another one.
     let is_lost = |operation: &Operation| {
         operation.cluster_id.is_some() && operation.is_at(&[Stage::Join]) && !etcd.status.is_true("Ready")
@@ -119,7 +136,11 @@ async fn same_operation(named: &Named, request: &Request) -> Result<Option<Opera
             && serde_json::from_str::<Value>(&operation.parameters).is_ok_and(|all| all == request.parameters)
     };
     let active = etcd.status.operations.iter().filter(|operation| operation.is_active());
-    Ok(active.filter(|operation| !is_lost(operation)).find(is_same).cloned())
+    if let Some(operation) = active.filter(|operation| !is_lost(operation)).find(is_same) {
+        return Ok(Some(Earlier::Operation(Box::new(operation.clone()))));
+    }
+    let task = new.into_iter().find(|task| task.requests(&request.kind, &request.parameters));
+    Ok(task.map(|task| Earlier::Task(Box::new(task))))
 }
 
 fn dry_run(etcd: &Etcd, request: &Request, effect: &str) -> String {

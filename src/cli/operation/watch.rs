@@ -58,8 +58,8 @@ impl fmt::Display for Submitted {
     }
 }
 
-/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also names the tasks that it still lacks.
-pub(super) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<String>), Failure> {
+/// Reads the Etcd once its status has all requested operations, or after a few seconds. Also returns the tasks that it still lacks.
+pub(super) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<OpsTask>), Failure> {
     const PATIENCE: Duration = Duration::from_secs(10);
     let began = Instant::now();
     loop {
@@ -67,7 +67,7 @@ pub(super) async fn with_all_operations(named: &Named) -> Result<(Etcd, Vec<Stri
         // A user may have no permission to list tasks.
         let tasks = Target::all("list", TASKS).call(named.tasks().list(&ListParams::default())).await;
         let tasks = tasks.into_iter().flatten().map(|task| OpsTask::read(&task));
-        let new: Vec<String> = tasks.filter(|task| task.is_new_to(&etcd)).map(|task| task.name).collect();
+        let new: Vec<OpsTask> = tasks.filter(|task| task.is_new_to(&etcd)).collect();
         if new.is_empty() || began.elapsed() > PATIENCE {
             return Ok((etcd, new));
         }
