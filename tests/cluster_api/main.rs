@@ -8,6 +8,8 @@ mod backup;
 #[cfg(test)]
 mod certificates;
 #[cfg(test)]
+mod joining;
+#[cfg(test)]
 mod kubeconfigs;
 #[cfg(test)]
 mod operations;

@@ -13,6 +13,7 @@ use super::client::Namespaced;
 use super::related_etcds::Current;
 use super::watches::{WITH_HOST_PATH, Watches};
 use crate::controller::change::takeover::may_concern;
+use crate::controller::change::tls::why_not_joinable;
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
@@ -41,6 +42,7 @@ impl Collector<'_> {
         self.pods(&mut inputs).await?;
         self.claims(&mut inputs).await?;
         self.others(&mut inputs).await?;
+        inputs.awaited_source = self.awaited_source(&inputs).await?;
         self.secrets(&mut inputs).await?;
         self.platform(&mut inputs).await?;
         let (etcd, tasks) = (&inputs.etcd, &self.watches.ops_tasks);
@@ -147,6 +149,21 @@ impl Collector<'_> {
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
+    }
+
+    /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need its members for a quorum.
+    async fn awaited_source(&self, inputs: &Inputs) -> Result<Option<String>, CallError> {
+        let etcd = &inputs.etcd;
+        let source = etcd.spec.source().filter(|_| inputs.stateful_set().is_none());
+        let mut places = source.into_iter().flat_map(|source| &source.members).filter_map(place);
+        let why = places.find_map(|(namespace, name, _)| {
+            let source = Etcd::read(&self.watches.etcds.get(&namespace, &name)?).ok()?;
+            // etcd-druid enables no authentication.
+            why_not_joinable(&source).filter(|_| !may_concern(&source))
+        });
+        let Some(why) = why else { return Ok(None) };
+        let claim = self.api.get(Resource::Claim, &claim_name(etcd, &etcd.pod_name(0))).await?;
+        Ok(claim.is_none().then_some(why))
     }
 
     async fn current(&self, (namespace, name): &Name) -> Result<Current, CallError> {

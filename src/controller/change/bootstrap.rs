@@ -68,6 +68,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let is_formed = observed.has_members && (observed.record.is_some() || observed.is_joined());
     if observed.target.pods == 0 || is_formed {
         Progress::Done
+    } else if let Some(why) = &observed.awaited_source {
+        Progress::Stalled(why.clone())
     } else if observed.security.is_pending {
         Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
     } else {

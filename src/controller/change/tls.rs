@@ -4,6 +4,7 @@
 use std::cmp::Ordering;
 
 use super::client_ca;
+use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_lost_quorum;
 use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
@@ -34,6 +35,22 @@ pub(super) fn next(observed: &Observed) -> Progress {
         (Some(port), None) => Progress::Waits(format!("TLS for {} is being changed", port.name())),
         (None, _) => Progress::Done,
     }
+}
+
+/// Says why no Etcd may join this one yet: authentication can't be enabled once the cluster has members of others.
+pub(in crate::controller) fn why_not_joinable(source: &Etcd) -> Option<String> {
+    let Etcd { name, namespace, status, .. } = source;
+    let is_to_enable = match status.condition("AuthenticationReady") {
+        Some(_) => status.authentication_revision.is_none(),
+        None => status.observed_generation != Some(source.generation),
+    };
+    let can_enable = status.other_voters.is_empty();
+    (source.desired().root_password().is_some() && is_to_enable && can_enable).then(|| {
+        format!(
+            "no member joins before the Etcd {namespace}/{name} has enabled authentication: if it lasts, check \
+             etcd-warden status {name} -n {namespace}"
+        )
+    })
 }
 
 /// Whether a restart gives a member other TLS settings, or other CAs.
@@ -140,6 +157,12 @@ impl Security {
             wanted,
             authentication: reported_authentication(observed),
             is_shared: observed.target.others.all > 0 || observed.sharing_etcd().is_some(),
+            shares_users: observed.target.others.all > 0
+                || observed
+                    .related_etcds
+                    .iter()
+                    .any(|related| !related.is_out && !related.members.is_empty()),
+            is_pending: observed.awaited_source.is_some(),
             ..Self::default()
         };
         let was_rolled_out = stored.is_some_and(|stored| is_rolled_out(observed, stored));

@@ -56,6 +56,8 @@ pub(in crate::controller) struct Inputs {
     pub(in crate::controller) related_etcds: Vec<RelatedEtcd>,
     /// The `StatefulSets` that run source members which have to leave.
     pub(in crate::controller) source_sets: Vec<SourceSet>,
+    /// Why a new Etcd doesn't join its source yet.
+    pub(in crate::controller) awaited_source: Option<String>,
     /// The Secrets that the Etcd names or gets, as far as they exist. `None` if they can't be read.
     pub(in crate::controller) secrets: Option<Vec<Secret>>,
     /// Its Certificates of cert-manager, by name.

@@ -23,7 +23,7 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) hazard: Option<String>,
     /// Whether peers keep their scheme, since members of others would have to follow.
     pub(in crate::controller) keeps_peer_scheme: bool,
-    /// Whether a Secret is yet to be created, without which no pod can start.
+    /// Whether no pod may start yet: a Secret is yet to be created, or the source to enable authentication.
     pub(in crate::controller) is_pending: bool,
     /// Identifies the cluster and the wanted passwords, or says why they can't be used. `None` if none are wanted, or known.
     pub(in crate::controller) passwords: Option<Result<String, String>>,
@@ -33,6 +33,8 @@ pub(in crate::controller) struct Security {
     pub(in crate::controller) logins: Option<Logins>,
     /// Whether the cluster has members of others, or is about to.
     pub(in crate::controller) is_shared: bool,
+    /// Whether it has them already, so that its users aren't this Etcd's to change.
+    pub(in crate::controller) shares_users: bool,
     pub(in crate::controller) changeover: Option<Changeover>,
 }
 

@@ -151,6 +151,24 @@ fn shared_cluster_says_that_authentication_is_off() {
 }
 
 #[test]
+fn only_an_etcd_with_members_keeps_authentication_off() {
+    for (members, is_enabled) in [([].into(), true), ([("next-0".to_owned(), Vec::new())].into(), false)] {
+        let mut world = World::running(&json!({"replicas": 3, "security": {"authentication": {}}}));
+        world.record("9");
+        world.secrets = Some(Vec::new());
+        write_secrets(&mut world);
+        for pod in &mut world.pods {
+            pod.security.authentication = Some(Authentication::Disabled);
+            super::of(pod).members = super::list(&["main-0", "main-1", "main-2"]);
+        }
+        world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
+        let status = world.decide().status;
+        assert_eq!(status.operations.iter().any(|it| it.kind == "syncAuthentication"), is_enabled);
+        assert_eq!(status.condition("AuthenticationReady").unwrap().reason != "SharedCluster", is_enabled);
+    }
+}
+
+#[test]
 fn only_new_clusters_get_the_default_spread() {
     let affinity = |world: &World| {
         let set = world.objects.iter().find(|object| object.kind == Kind::StatefulSet).unwrap();

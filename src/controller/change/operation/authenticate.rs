@@ -48,7 +48,7 @@ fn logins(pod: &Pod) -> Option<&Logins> {
 /// Identifies what the cluster has yet to get. The owner of a shared cluster decides about its users.
 pub(in crate::controller) fn pending_authentication(observed: &Observed) -> Option<&str> {
     let (security, applied) = (&observed.security, observed.etcd.status.authentication_revision.as_ref());
-    if security.is_shared || security.next.authentication.is_none() {
+    if security.shares_users || security.next.authentication.is_none() {
         return None;
     }
     match (&security.wanted.authentication, &security.passwords) {

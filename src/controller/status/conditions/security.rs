@@ -96,7 +96,7 @@ pub(super) fn authentication_ready(observed: &Observed, plan: &Plan) -> Option<F
         ),
         _ if observed.pods.is_empty() => finding(Reason::NotReported, "no member runs"),
         _ if !has_quorum(observed) => finding(Reason::NotReported, "no quorum shows that it works"),
-        _ if security.is_shared => match (security.authentication, &security.wanted.authentication) {
+        _ if security.shares_users => match (security.authentication, &security.wanted.authentication) {
             (Some(Authentication::Enabled), Some(_)) => by_logins(observed),
             (Some(Authentication::Disabled), Some(_)) => finding(
                 Reason::SharedCluster,
@@ -135,7 +135,7 @@ fn by_logins(observed: &Observed) -> Finding {
         (Some(applied), Some(Ok(wanted))) => applied != wanted,
         _ => !etcd.desired().users().is_empty(),
     };
-    match (rejected, security.is_shared) {
+    match (rejected, security.shares_users) {
         (Some(rejected), true) => finding(Reason::SharedCluster, format!("{rejected}: {FROZEN}")),
         (Some(rejected), false) => finding(
             Reason::LoginFailed,
