@@ -5,6 +5,8 @@ use std::time::Duration;
 use super::{Planner, data};
 use crate::controller::change::operation::Rotation;
 use crate::controller::observe::secrets::{authority, authority_keys};
+use crate::controller::render::protection::Level;
+use crate::controller::render::selector;
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
 use crate::pki::cluster::Authority;
@@ -24,11 +26,10 @@ impl Planner<'_> {
     pub(super) fn authorities(&mut self) -> [Option<Authority>; 2] {
         let name = self.observed.etcd.desired().ca_secret();
         let stored = self.secrets.find(&name);
-        if stored.is_none() && self.needs_ca_of_source() {
-            self.faults.push(format!(
-                "the Secret {name} doesn't exist, and the source cluster wouldn't trust a new CA: correct \
-                 spec.security.tls.caSecretName, or copy that Secret from the source's namespace, with its labels"
-            ));
+        if stored.is_none()
+            && let Some(why) = self.why_no_new_ca()
+        {
+            self.faults.push(format!("the Secret {name} doesn't exist, and {why}"));
             return [None, None];
         }
         let mut values = stored.map(|secret| secret.data.clone()).unwrap_or_default();
@@ -50,6 +51,42 @@ impl Planner<'_> {
         }
         // Nothing is signed by a CA that isn't stored.
         all.map(|authority| authority.filter(|_| self.faults.len() == faults))
+    }
+
+    /// Says who wouldn't trust a CA that is created now, and what to do.
+    fn why_no_new_ca(&self) -> Option<String> {
+        let etcd = &self.observed.etcd;
+        if self.needs_ca_of_source() {
+            Some(
+                "the source cluster wouldn't trust a new CA: correct spec.security.tls.caSecretName, or copy that Secret \
+                 from the source's namespace, with its labels"
+                    .to_owned(),
+            )
+        } else if !self.runs_with_lost_ca() {
+            None
+        } else if self.observed.security.is_shared {
+            Some("the cluster's other members wouldn't trust a new CA: restore that Secret".to_owned())
+        } else {
+            Some(format!(
+                "running members wouldn't trust a new CA: restore that Secret, or interrupt the cluster with kubectl delete \
+                 pods -n {} -l {}",
+                etcd.namespace,
+                selector(&etcd.name)
+            ))
+        }
+    }
+
+    /// Whether running peers trust only a CA that no Secret has any more. One that restarts with a new CA couldn't return.
+    fn runs_with_lost_ca(&self) -> bool {
+        let security = &self.observed.security;
+        let present = security.next.peers.secrets().filter(|_| security.next.peers.before > Level::Plain);
+        let is_lost = present.is_some_and(|names| self.secrets.find(&names.ca).is_none());
+        let pods = &self.observed.pods;
+        is_lost
+            && self.observed.etcd.desired().has_own_ca(Port::Peers)
+            && security.next.peers.certificates == security.wanted.peers.certificates
+            && (pods.len() > 1 || security.is_shared)
+            && pods.iter().any(|pod| pod.is_ready)
     }
 
     /// Whether the CAs must be those that the source cluster has.

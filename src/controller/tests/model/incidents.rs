@@ -119,7 +119,7 @@ impl Incident {
 }
 
 impl Kubernetes {
-    fn delete_pods(&mut self) {
+    pub(super) fn delete_pods(&mut self) {
         for ordinal in self.pods.keys().copied().collect::<Vec<_>>() {
             self.delete_pod(ordinal);
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT};
+use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE};
 use super::choices::Choices;
 use super::harm::Editing;
 use super::incidents::{Act, FINALIZER, Incident};
@@ -178,6 +178,8 @@ fn follow(world: &mut World) -> bool {
         RESCUE.happen(world, 0);
     } else if message.contains("reaches the API server") {
         site.mute_since = None;
+    } else if message.contains("kubectl delete pods -n shop") {
+        site.delete_pods();
     } else if message.contains(FINALIZER) {
         site.release_objects();
     } else if message.contains("restore a backup") {
@@ -252,6 +254,12 @@ fn no_change_after_an_incident_breaks_a_promise() {
         Err(_) => all = all.into_iter().skip(first).step_by(share).collect(),
     }
     try_all(&all);
+}
+
+#[test]
+fn no_member_restarts_with_a_ca_that_the_others_distrust() {
+    let incident = Incident::Object(Resource::Secret, Act::Delete);
+    try_all(&[1, 3].map(|members| Surrounded { past: Past::Formed(members), incident, change: ROTATE }));
 }
 
 /// The changes that end pods, after the incidents that make that dangerous.
