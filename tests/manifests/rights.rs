@@ -121,7 +121,7 @@ fn controller_may_manage_the_objects_of_an_etcd() {
         ("cluster", druid, "etcds", None, &["get", "list", "watch", "patch"]),
         ("cluster", druid, "etcds/status", None, &["patch"]),
         ("cluster", druid, "etcds/finalizers", None, &["update"]),
-        ("cluster", druid, "etcdopstasks", None, &["list", "watch", "create", "delete"]),
+        ("cluster", druid, "etcdopstasks", None, &["list", "watch", "create", "patch", "delete"]),
         ("cluster", druid, "etcdopstasks/status", None, &["patch"]),
         ("cluster", "", "pods", None, &["get", "list", "watch", "create", "patch", "delete"]),
         ("cluster", "", "resourcequotas", None, &["list"]),

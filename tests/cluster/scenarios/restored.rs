@@ -27,6 +27,11 @@ fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
     });
     for object in &mut all {
         json_patch::merge(object, &unkept);
+        if object["kind"] == "PersistentVolumeClaim" {
+            // With these, Kubernetes would take a new PVC for one that has lost its volume.
+            let bound = json!({"pv.kubernetes.io/bind-completed": null, "pv.kubernetes.io/bound-by-controller": null});
+            json_patch::merge(object, &json!({"metadata": {"annotations": bound}}));
+        }
         if object["kind"] == "Service" && object["spec"]["clusterIP"] != "None" {
             json_patch::merge(object, &json!({"spec": {"clusterIP": null, "clusterIPs": null}}));
         }

@@ -54,6 +54,11 @@ impl Kubernetes {
         pod.peer_secret().and_then(|name| self.secrets.iter().find(|secret| secret.name == name))
     }
 
+    /// Whether a member runs with a CA, and the Secret that it came from is gone.
+    pub(super) fn lacks_trusted_ca(&self) -> bool {
+        self.pods.values().any(|pod| !pod.trusted.is_empty() && self.peer_secret(pod).is_none())
+    }
+
     /// Stores a Secret with a certificate for both ports, of the present CA of cert-manager.
     pub(super) fn sign(&mut self, name: &str) {
         let hosts = (0..7)
