@@ -141,6 +141,7 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     assert_eq!((pod_uids(&main, 1), rejected), (pods, String::new()));
 
     lose_namespace(&shop, &backup);
+    shop.bed.kubectl(&["delete", "pv", "--all"]).ok();
     restore(&shop, &without_volumes(&backup));
     main.until("DataVolumesReady", "False", "every member of this Etcd has lost its data: restore a backup");
     assert_eq!(
@@ -175,10 +176,11 @@ fn copy_stays_apart(wanted: &Value, has_objects: bool) {
     }
     copy.until("DataVolumesReady", "False", &format!("is a copy from the namespace {}", shop.name));
     copy.until("Ready", "False", "etcd-warden recover main");
-    assert!(
-        !staging.kubectl(&["logs", "main-0", "--container=etcd"]).ok().contains("raft"),
-        "etcd has started"
-    );
+    let log = eventually(SOON, "the agent of main-0 waits", || {
+        let log = staging.kubectl(&["logs", "main-0", "--container=etcd"]).attempt()?;
+        if log.contains("is a copy") { Ok(log) } else { Err(log) }
+    });
+    assert!(!log.contains("raft"), "etcd has started");
 
     let mut shell = Shell::new(&staging, IMAGE_3_6);
     shell.variables.push(("CONFIRM", "--yes".to_owned()));
