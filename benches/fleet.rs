@@ -1,8 +1,8 @@
 //! One controller brings up 200 and 2,000 Etcds of three members, on a real API server. A script takes the place of the
 //! StatefulSet controller, the kubelets and the agents.
 //!
-//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, that memory after a restart, and the admission
-//! server's. `ETCDS=20,200` sets the sizes. It needs root and `tests/cluster/bed build`.
+//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, what it costs that all agents renew their
+//! reports, the memory after a restart, and the admission server's. `ETCDS=20,200` sets the sizes. It needs root and `tests/cluster/bed build`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -62,7 +62,7 @@ fn measure(count: u32) -> (f64, u32) {
         )
     };
     let (controller, began) = (start(), Instant::now());
-    for step in [create, start_pods, form, until_ready] {
+    let for_all = |step: fn(&Api, &str)| {
         std::thread::scope(|threads| {
             for first in 0..THREADS {
                 let api = bed.api();
@@ -74,9 +74,23 @@ fn measure(count: u32) -> (f64, u32) {
                 });
             }
         });
+    };
+    for step in [create, start_pods, form, until_ready] {
+        for_all(step);
     }
-    let (cpu, memory) = (cpu_seconds(&controller), peak(&controller));
-    println!("{count} Etcds are ready after {:.0?}: {cpu:.1} CPU seconds, {memory} MiB", began.elapsed());
+    let (cpu, took) = (cpu_seconds(&controller), began.elapsed());
+    println!("{count} Etcds are ready after {took:.0?}: {cpu:.1} CPU seconds, {} MiB", peak(&controller));
+
+    let versions =
+        || bed.kubectl(&["get", "etcds", "--output=jsonpath={.items[*].metadata.resourceVersion}"]).ok();
+    let (before, cpu_before, began) = (versions(), cpu_seconds(&controller), Instant::now());
+    for_all(renew);
+    let (renewal, took) = (cpu_seconds(&controller) - cpu_before, began.elapsed());
+    let written = before.split(' ').zip(versions().split(' ')).filter(|(old, new)| old != new).count();
+    let memory = peak(&controller);
+    println!(
+        "  all reports are renewed in {took:.0?}: {renewal:.1} CPU seconds, {written} Etcds written, {memory} MiB"
+    );
     drop(controller);
 
     let controller = start();
@@ -185,6 +199,20 @@ fn form(api: &Api, name: &str) {
         let volume = json!({"data": {"member": permit.member(pod), "cluster": cluster, "starts": 1}});
         let voter = json!({"volume": volume, "id": permit.member(pod), "cluster": cluster, "role": role, "members": members, "took": permit.token});
         report(api, pod, &etcd, voter);
+    }
+}
+
+/// Renews the members' reports. The first ones have no time, since this script is too slow to keep them valid.
+fn renew(api: &Api, name: &str) {
+    for ordinal in 0..3 {
+        let path = format!("{CORE}/pods/{name}-{ordinal}");
+        let pod = api.get(&path).body;
+        let mut report: Value =
+            serde_json::from_str(pod["metadata"]["annotations"][MEMBER_REPORT].as_str().unwrap()).unwrap();
+        report["stamp"] =
+            json!({"written": jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()});
+        let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}});
+        api.merge(&format!("{path}/status"), &change).ok();
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench forming` prints for both, counted from the moment when all pods are there, when their etcd
 //! containers ran and when every member said that it is healthy, and the ratio of the whole. It does the same with TLS and
-//! authentication. It needs what the scenarios on
+//! authentication. With `ALONE=30`, it forms only the Etcd, that often, and compares the slowest run with the median. It needs what the scenarios on
 //! clusters need: root, `tests/cluster/bed build`, and the image that `manifests/image/build` makes.
 #![allow(
     missing_docs,
@@ -33,6 +33,8 @@ const SOON: Duration = Duration::from_mins(2);
 /// How much longer an Etcd may take: the agent comes first, and then the word is waited for.
 const RATIO_MAX: f64 = 1.3;
 const WORD_MAX: f64 = 2.0;
+/// How much longer than the median the slowest run may take.
+const SPREAD_MAX: f64 = 2.0;
 
 /// Seconds since the pods were there.
 #[derive(Clone, Copy)]
@@ -46,6 +48,9 @@ fn main() {
     // The images' first start is nobody's.
     plain(&installed.namespace());
     by_etcd(&installed.namespace(), spec);
+    if let Ok(count) = std::env::var("ALONE") {
+        return spread(&installed, count.parse().unwrap());
+    }
     let mut protected = Vec::new();
     let mut runs: Vec<(f64, f64)> = (1..=RUNS)
         .map(|run| {
@@ -66,6 +71,19 @@ fn main() {
     println!("median: secure ÷ plain {:.2}", protected[RUNS / 2]);
     assert!(protected[RUNS / 2] <= RATIO_MAX, "TLS and authentication take too long");
     assert!(beyond <= WORD_MAX, "that is more than the {WORD_MAX} s that the word may take");
+}
+
+fn spread(installed: &Installed, count: usize) {
+    let once = |run: usize| {
+        let (times, _) = undisturbed(installed, |shop| by_etcd(shop, spec));
+        println!("run {run}: Etcd {}", shown(times));
+        times.healthy
+    };
+    let mut seconds: Vec<f64> = (1..=count).map(once).collect();
+    seconds.sort_by(f64::total_cmp);
+    let (median, slowest) = (seconds[count / 2], seconds[count - 1]);
+    println!("median {median:.1} s; slowest ÷ median {:.2}", slowest / median);
+    assert!(slowest <= SPREAD_MAX * median, "a cluster has formed slowly");
 }
 
 /// Repeats a measurement in which the kubelet got a pod before its claim was bound. The kubelet then waits up to
