@@ -208,6 +208,11 @@ impl Pod {
         }
     }
 
+    /// Whether it is ready, and its report doesn't count. The cluster may well have a quorum then.
+    pub(in crate::controller) const fn serves_without_report(&self) -> bool {
+        self.is_ready && matches!(self.report_state, ReportState::Invalid(_))
+    }
+
     /// Forgets what a pod on a lost node has said about the cluster. Its etcd may still run there.
     pub(in crate::controller) fn lose_node(&mut self, node: &str) {
         self.trouble = Some(format!("is on the node {node}, which doesn't answer"));

@@ -114,6 +114,22 @@ fn quorum_is_lost_if_too_few_voters_are_available() {
 }
 
 #[test]
+fn expired_reports_prove_no_loss_of_quorum() {
+    for expired in [&[1, 2][..], &[0, 1, 2]] {
+        for is_first_ready in [true, false] {
+            let mut world = at_rest(&three());
+            world.pods[0].is_ready = is_first_ready;
+            for ordinal in expired {
+                world.pods[*ordinal].stamp.written = Some(world.now.to_string());
+            }
+            world.pass(400);
+            assert_ne!(world.condition("Ready").0, "False", "{expired:?} {is_first_ready}");
+            assert_eq!(world.condition("AllMembersReady").0, "False");
+        }
+    }
+}
+
+#[test]
 fn other_voters_are_kept_until_member_list_changes() {
     let mut world = World::running(&three());
     let others = |world: &World| world.decide().status.other_voters;

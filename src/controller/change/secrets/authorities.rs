@@ -66,6 +66,8 @@ impl Planner<'_> {
             None
         } else if self.observed.security.is_shared {
             Some("the cluster's other members wouldn't trust a new CA: restore that Secret".to_owned())
+        } else if self.observed.on_deleted_claims().next().is_some() {
+            Some("running members wouldn't trust a new CA: restore that Secret. Delete no pod, since a PVC is deleted".to_owned())
         } else {
             Some(format!(
                 "running members wouldn't trust a new CA: restore that Secret, or interrupt the cluster with kubectl delete \

@@ -150,10 +150,12 @@ fn ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         // A quorum that never was can't be lost.
         let why = incomplete_bootstrap(observed).unwrap_or_else(|| waits(observed));
         finding(Reason::NotQuorateYet, format!("no member answers linearizable reads yet; {why}"))
-    } else if observed.reports().next().is_some() {
-        finding(Reason::QuorumLost, format!("no member answers linearizable reads; {}", waits(observed)))
-    } else {
+    } else if observed.reports().next().is_none() {
         finding(Reason::NotReported, format!("no member reports; {}", waits(observed)))
+    } else if observed.pods.iter().any(Pod::serves_without_report) {
+        finding(Reason::NotReported, format!("the members that are ready don't report; {}", waits(observed)))
+    } else {
+        finding(Reason::QuorumLost, format!("no member answers linearizable reads; {}", waits(observed)))
     })
 }
 
