@@ -45,6 +45,9 @@ impl Cluster {
             is_downgraded: false,
             has_lost_volumes: false,
         };
+        // No pod starts before its Secrets exist.
+        let writes = cluster.world.reconcile_once().writes.into_iter();
+        writes.filter(|write| matches!(write, Write::PutSecret(_))).for_each(|write| cluster.take(write));
         cluster.run();
         cluster
     }

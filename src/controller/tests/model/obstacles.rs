@@ -93,6 +93,7 @@ impl Obstacle {
             }
             Self::WrongCertificate | Self::BrokenPeers => {
                 world.upkeep.has_misfits = true;
+                world.upkeep.had_broken_peers |= self == Self::BrokenPeers;
                 name_certificate(site, MISFIT);
             }
             Self::TooMuchData => Change::Fill.happen(world, 0),

@@ -144,7 +144,9 @@ impl World {
     /// Checks that each member which depends on TLS accepts the CA of each other one.
     pub(super) fn check_trust(&mut self, site: usize) {
         let site = &self.sites[site];
-        let pods = || site.pods.values().filter(|pod| !pod.trusted.is_empty());
+        // Members that all reject each other have no trust to lose while they are repaired.
+        let is_broken = |pod: &Pod| self.upkeep.had_broken_peers && pod.peer_secret() == Some(MISFIT);
+        let pods = || site.pods.values().filter(|pod| !pod.trusted.is_empty() && !is_broken(pod));
         let distrusts = |pod: &Pod, secret: &Secret| {
             let [certificate, key] = ["tls.crt", "tls.key"].map(|key| secret.text(key).as_bytes());
             Pair { certificate, key, authorities: pod.trusted.as_bytes() }.check_client(self.time())
