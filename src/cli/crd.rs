@@ -11,7 +11,7 @@ use clap::ValueEnum;
     after_help = "Examples:\n  etcd-warden crd --validation structural | kubectl apply --server-side -f -\n  etcd-warden crd --validation full | kubectl diff -f -\n  etcd-warden crd --json-schema > etcd_v1alpha1.json"
 )]
 pub(super) struct Args {
-    /// Which rules the resource definition contains
+    /// Which rules the CRD contains
     #[arg(long, value_name = "HOW", default_value = "full")]
     validation: Validation,
     /// Leaves out the CEL rules. API servers before 1.31 need this

@@ -1,7 +1,8 @@
 //! Parses the pages in `docs/rules/` that explain the rules. Supports only the part of Markdown that they use.
 //!
-//! A page begins with the rule's id as its title, and has the sections *Example*, *Fix*, *Why*, *What happens without it*,
-//! *Affected versions* and *Related*. Code after *Example* and *Fix* is YAML that is merged into a small Etcd. The second
+//! A page begins with the rule's id as its title, and has the sections *Example*, *Fix*, *Why* and *Related*. If there is
+//! something to say, it also has *What happens without it* (for a warning: *If you ignore it*) and *Applies to*.
+//! Code after *Example* and *Fix* is YAML that is merged into a small Etcd. The second
 //! word after the opening fence is the purpose of the code: `create`, `stored`, `update`, `status` or `delete`.
 
 use std::fmt;

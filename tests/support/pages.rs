@@ -10,8 +10,8 @@ use etcd_warden::rules::{Block, Entry, Group, Kind, Page};
 use super::examples::{answer, base};
 use super::generated::{blesses, check_part, path};
 
-const SECTIONS: [&str; 6] =
-    ["Example", "Fix", "Why", "What happens without it", "Affected versions", "Related"];
+const SECTIONS: [&str; 7] =
+    ["Example", "Fix", "Why", "What happens without it", "If you ignore it", "Applies to", "Related"];
 /// Pages that belong to no rule or warning.
 const OTHER_PAGES: [&str; 1] = ["crd"];
 /// Rules and warnings that a small manifest can't show.
@@ -101,7 +101,12 @@ fn pages_have_the_same_sections() {
             id if WITHOUT_FIX.contains(&id) => &["Fix"],
             _ => &[],
         };
-        let expected = SECTIONS.into_iter().filter(|title| !without.contains(title));
+        let expected = SECTIONS.into_iter().filter(|title| match *title {
+            "What happens without it" => entry.kind == Kind::Rule && titles.contains(title),
+            "If you ignore it" => entry.kind == Kind::Warning && titles.contains(title),
+            "Applies to" => titles.contains(title),
+            _ => !without.contains(title),
+        });
         assert_eq!(titles, [entry.id].into_iter().chain(expected).collect::<Vec<_>>(), "{}", entry.id);
         for section in &page.sections {
             assert!(!section.blocks.is_empty(), "{}: nothing below {}", entry.id, section.title);

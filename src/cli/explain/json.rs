@@ -81,8 +81,13 @@ pub(super) fn one(entry: &Entry) -> Value {
         listed: entry.into(),
         crd: Crd { schema: by.schema, cel: by.cel, structural: by.structural, not_seen: entry.beyond_crd },
         why: text("Why"),
-        without: text("What happens without it"),
-        since: text("Affected versions"),
+        without: text(match entry.kind {
+            Kind::Rule => "What happens without it",
+            Kind::Warning => "If you ignore it",
+        }),
+        since: page
+            .section("Applies to")
+            .map_or_else(|| "Every supported version.".to_owned(), Section::markdown),
         example: example(&page, "Example"),
         fixed: example(&page, "Fix"),
         related: page.section("Related").map(Section::named).unwrap_or_default(),
@@ -146,9 +151,13 @@ mod tests {
         for entry in entries() {
             let value: Value = one(&entry);
             assert_eq!(keys(&value), named);
-            for field in ["why", "without", "since"] {
+            for field in ["why", "since"] {
                 assert!(!value[field].as_str().unwrap().is_empty(), "{}: {field}", entry.id);
             }
+            let page = entry.page();
+            let has_effect =
+                ["What happens without it", "If you ignore it"].iter().any(|it| page.section(it).is_some());
+            assert_eq!(value["without"] != "", has_effect, "{}", entry.id);
             if let Some(answer) = value["example"]["answer"].as_str() {
                 assert!(answer.lines().all(|line| line.ends_with(']')), "{answer}");
             }
