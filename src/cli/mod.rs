@@ -110,7 +110,7 @@ enum Command {
     Operation(operation::Command),
     /// Print the CRD
     Crd(crd::Args),
-    /// Explain a rule, or the reason of a condition
+    /// Explain a rule or a reason, or print a page of the manual
     Explain(explain::Args),
     /// Print completions for your shell
     Completions(completions::Args),

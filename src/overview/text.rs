@@ -14,8 +14,11 @@ use crate::text::{counted, escaped, shortened, size};
 /// Maximum length of untrusted text in a line, in characters.
 const TEXT_MAX: usize = 600;
 
-/// The recommendations that come before all else, each with its section of `docs/troubleshooting.md`.
-const DISASTERS: [(&str, &str); 2] = [("QuorumLost", "two-nodes-are-lost"), ("NodeLost", "one-node-is-lost")];
+/// The recommendations that come before all else, each with its section of the manual.
+const DISASTERS: [(&str, &str); 2] = [
+    ("QuorumLost", "docs/troubleshooting.md#two-nodes-are-lost"),
+    ("NodeLost", "docs/troubleshooting.md#one-node-is-lost"),
+];
 
 /// One line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -249,7 +252,7 @@ fn steps(summary: &Summary) -> impl Iterator<Item = Line> {
                 it.id == condition.reason && it.conditions.contains(&condition.kind.as_str())
             })
         })
-        .filter_map(|it| Some(line(Mark::Plain, format!("  {}: {}", it.id, it.steps?))))
+        .filter_map(|it| Some(line(Mark::Plain, format!("  {}: etcd-warden explain {}", it.id, it.steps?))))
 }
 
 fn errors(summary: &Summary, ages: Ages) -> Vec<Line> {
@@ -269,7 +272,7 @@ fn advice(summary: &Summary, about_disaster: bool) -> Vec<Line> {
         if disaster.is_some() == about_disaster {
             lines.push(line(Mark::Waiting, format!("  {}", clean(text))));
             let command = parts.map(|it| format!("    {}", escaped(&it.command)));
-            let steps = disaster.map(|(_, it)| format!("  all steps: docs/troubleshooting.md#{it}"));
+            let steps = disaster.map(|(_, it)| format!("  all steps: etcd-warden explain {it}"));
             lines.extend(command.into_iter().chain(steps).map(|text| line(Mark::Plain, text)));
         }
     }

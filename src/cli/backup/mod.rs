@@ -57,7 +57,7 @@ Examples:
   etcd-warden backup undo snapshot.db --last-values --in-namespace shop
   etcd-warden backup restore s3://backups/main /var/lib/etcd-new --at 14:05
 
-docs/recover.md has the whole procedure.")]
+`etcd-warden explain docs/recover.md` prints the whole procedure.")]
 pub(super) struct Args {
     #[command(subcommand)]
     command: Command,

@@ -1,6 +1,9 @@
 //! `explain`: explains why a rule exists, what it prevents, and how to fix what it rejects; or what a reason in a status means.
+//! It also prints the sections of the manual that messages name.
 
 mod json;
+mod manual;
+mod markdown;
 mod text;
 
 use super::Failure;
@@ -10,6 +13,7 @@ use super::output::{self, ColorArgs};
 use crate::controller::status::{Explanation, explanations};
 use crate::lint::{entries, find, search};
 use crate::rules::Entry;
+use manual::{Excerpt, Reference};
 
 /// The arguments of `explain`.
 #[derive(Debug, clap::Args)]
@@ -21,10 +25,12 @@ Examples:
   etcd-warden explain 'member count is unequal'     finds the rules that prevent an error of etcd
   etcd-warden explain DataLost                      explains a reason that status shows
   etcd-warden explain BackupReady                   lists the reasons of a condition
+  etcd-warden explain docs/troubleshooting.md       prints a page of the manual
+  etcd-warden explain docs/operate.md#scale         prints one of its sections
 
 Exit status: 0, or 2 if nothing is found.")]
 pub(super) struct Args {
-    /// Id of a rule or a warning, a condition or its reason, or words to search for [default: all rules]
+    /// Id of a rule or a warning, a condition or its reason, a page of the manual, or words to search for [default: all rules]
     #[arg(value_name = "RULE", value_parser = TextParser::SEARCH, hide_possible_values = true)]
     words: Vec<String>,
     /// Lists the reasons of all conditions, and those why a member waits
@@ -41,9 +47,10 @@ pub(super) struct Args {
 enum Found {
     One(Entry),
     Several(Vec<Explanation>, Vec<Entry>),
+    Manual(Excerpt),
 }
 
-/// Prints the explanation of a rule, or lists the reasons and rules that the words name.
+/// Prints the explanation of a rule or a part of the manual, or lists the reasons and rules that the words name.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let width = output::reading_width();
     let found = if args.reasons {
@@ -60,6 +67,9 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
                 if reasons.is_empty() { text::list(entries, width) } else { text::reasons(reasons, width) }
             })
         }
+        Found::Manual(excerpt) => {
+            args.output.document(excerpt)?.unwrap_or_else(|| markdown::excerpt(excerpt, width))
+        }
     };
     output::print(&text, args.color)
 }
@@ -67,6 +77,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
 fn look_up(words: &str) -> Result<Found, Failure> {
     if words.is_empty() {
         return Ok(Found::Several(Vec::new(), entries().collect()));
+    }
+    if let Some(reference) = Reference::parse(words) {
+        if let Some(entry) = reference.rule().and_then(|id| find(id).ok()) {
+            return Ok(Found::One(entry));
+        }
+        return reference.excerpt().map(Found::Manual).map_err(|unknown| Failure::Usage(unknown.to_string()));
     }
     let unknown = match find(words) {
         Ok(entry) => return Ok(Found::One(entry)),
@@ -113,5 +129,45 @@ mod tests {
         assert_eq!(reasons("membersdiffer"), ["MembersDiffer"]);
         assert_eq!([reasons("NOSPACE"), reasons("CORRUPT")], [["NoSpace"], ["MembersDiffer"]]);
         assert!(reasons("certificate").is_empty());
+    }
+
+    /// Returns each `docs/….md` in a file, with its anchor. Skips comments, and the files that the compiler includes.
+    fn references(text: &str) -> Vec<String> {
+        let code = text.split("#[cfg(test)]\nmod tests").next().unwrap();
+        let lines =
+            code.lines().filter(|line| !line.trim().starts_with("//") && !line.contains("include_str!"));
+        let words = lines.flat_map(|line| line.split([' ', '"', '`']));
+        words.filter(|word| word.starts_with("docs/") && word.contains(".md")).map(str::to_owned).collect()
+    }
+
+    #[test]
+    fn every_section_that_the_program_names_is_found() {
+        let mut named: Vec<String> = explanations().filter_map(|reason| reason.steps).collect();
+        for folder in ["src", "manifests/components/monitoring"] {
+            let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+            let files = walkdir::WalkDir::new(root).into_iter().map(|entry| entry.unwrap().into_path());
+            let texts = files.filter_map(|file| std::fs::read_to_string(file).ok());
+            let found: Vec<String> = texts.flat_map(|text| references(&text)).collect();
+            assert!(found.len() > 8, "{folder}: {found:?}");
+            named.extend(found);
+        }
+        for reference in named {
+            assert!(matches!(look_up(&reference), Ok(Found::Manual(_))), "{reference}");
+        }
+    }
+
+    #[test]
+    fn every_link_that_explain_offers_is_found() {
+        for page in manual::pages() {
+            let links = page.text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
+            for target in links.filter_map(|link| manual::resolve(page.page, link)) {
+                assert!(
+                    matches!(look_up(&target), Ok(Found::One(_) | Found::Manual(_))),
+                    "{}: {target}",
+                    page.id
+                );
+            }
+        }
+        assert!(matches!(look_up("docs/rules/ports.md"), Ok(Found::One(entry)) if entry.id == "ports"));
     }
 }

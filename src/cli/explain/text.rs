@@ -8,9 +8,9 @@ use textwrap::{Options, WordSplitter};
 use crate::controller::status::Explanation;
 use crate::rules::{Block, Entry, Group, Kind, Page};
 
-const HEADING: Style = Style::new().bold();
+pub(super) const HEADING: Style = Style::new().bold();
 const CODE: Style = AnsiColor::Cyan.on_default();
-const INDENT: &str = "    ";
+pub(super) const INDENT: &str = "    ";
 /// Minimum width of the sentences in the list. If there is less, each sentence is printed below its id.
 const SENTENCE_MIN: usize = 42;
 
@@ -45,7 +45,7 @@ pub(super) fn reasons(reasons: &[Explanation], width: usize) -> String {
         push_wrapped(&mut text, &format!("{HEADING}{}{HEADING:#} ({place})", reason.id), width, "", INDENT);
         push_wrapped(&mut text, &inline(reason.summary), width, "  ", "  ");
         if let Some(steps) = &reason.steps {
-            let _ = writeln!(text, "  See {steps}");
+            let _ = writeln!(text, "  Steps: etcd-warden explain {steps}");
         }
         text
     };
@@ -111,7 +111,7 @@ pub(super) fn unwrapped(text: &str) -> String {
     text.replace(&format!("\n{INDENT}"), " ")
 }
 
-fn push_wrapped(text: &mut String, line: &str, width: usize, first: &str, then: &str) {
+pub(super) fn push_wrapped(text: &mut String, line: &str, width: usize, first: &str, then: &str) {
     let options = Options::new(width)
         .initial_indent(first)
         .subsequent_indent(then)
@@ -124,7 +124,7 @@ fn push_wrapped(text: &mut String, line: &str, width: usize, first: &str, then: 
 }
 
 /// Colours code, and replaces links by their text.
-fn inline(paragraph: &str) -> String {
+pub(super) fn inline(paragraph: &str) -> String {
     let mut text = String::new();
     for (index, piece) in without_targets(paragraph).split('`').enumerate() {
         if index % 2 == 0 {

@@ -36,7 +36,8 @@ Examples:
   etcd-warden restore main -n shop --at 14:05
   etcd-warden restore main -n shop --before 812345
 
-`backup log` finds the request before which to restore. docs/recover.md has the whole procedure.")]
+`backup log` finds the request before which to restore.
+`etcd-warden explain docs/recover.md` prints the whole procedure.")]
     Restore(restore::Args),
     /// Rebuild an Etcd from a surviving member, after a lost quorum
     #[command(after_help = "\
@@ -44,7 +45,8 @@ Examples:
   etcd-warden recover main -n shop --dry-run
   etcd-warden recover main -n shop
 
-It shows what each member and the backup have, and asks. docs/recover.md helps to decide.")]
+It shows what each member and the backup have, and asks.
+`etcd-warden explain docs/recover.md` helps to decide.")]
     Recover {
         #[command(flatten)]
         confirmed: Confirmed,
@@ -164,7 +166,8 @@ Examples:
   etcd-warden takeover main -n shop --dry-run
   etcd-warden takeover main -n shop
 
-It needs kubectl, to ask the members. docs/migrate.md has the whole procedure.")]
+It needs kubectl, to ask the members.
+`etcd-warden explain docs/migrate.md` prints the whole procedure.")]
     Takeover {
         #[command(flatten)]
         common: Common,

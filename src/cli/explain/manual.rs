@@ -1,0 +1,178 @@
+//! Contains the pages of the manual, and finds the section that a reference such as `docs/recover.md#go-back-in-time` names.
+
+use serde::Serialize;
+
+macro_rules! pages {
+    ($($name:literal)*) => {
+        &[$((concat!($name, ".md"), include_str!(concat!("../../../docs/", $name, ".md")))),*]
+    };
+}
+
+/// The pages by their path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
+const PAGES: &[(&str, &str)] = pages!(
+    "alerts" "annotations" "audit" "back-up" "backup-format" "clients" "compatibility" "control-plane" "fields" "flags"
+    "how-it-works" "install" "lint" "metrics" "migrate" "operate" "reasons" "recover" "rules" "rules/crd" "safety"
+    "security" "server" "start" "start-druid" "status" "troubleshooting" "tune" "undo" "validate"
+);
+
+/// A page, or a section with its subsections. The field names are the format of `explain --output json`.
+#[derive(Debug, Serialize)]
+pub(super) struct Excerpt {
+    /// The reference that names it.
+    pub(super) id: String,
+    /// Its Markdown, beginning with its heading.
+    pub(super) text: &'static str,
+    /// The page's path in `docs/`, to which its links are relative.
+    #[serde(skip)]
+    pub(super) page: &'static str,
+}
+
+/// A reference that names nothing in the program.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unknown {
+    #[error("the program contains no page {0:?}; write one of {pages}", pages = page_names())]
+    Page(String),
+    #[error("docs/{page} has no section {anchor:?}; write one of {}", .anchors.join(", "))]
+    Section { page: &'static str, anchor: String, anchors: Vec<String> },
+}
+
+/// A page's path in `docs/`, and the anchor of a heading. The anchor is empty for the whole page.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Reference<'a> {
+    page: &'a str,
+    anchor: &'a str,
+}
+
+impl<'a> Reference<'a> {
+    /// Parses `docs/PAGE.md#ANCHOR`. `docs/` and the anchor are optional, and punctuation from a message is ignored.
+    pub(super) fn parse(word: &'a str) -> Option<Self> {
+        let word = word.trim().trim_matches(['`', '(', ')', '.', ',', ':']);
+        let (path, anchor) = word.split_once('#').unwrap_or((word, ""));
+        let page = path.strip_prefix("docs/").unwrap_or(path);
+        page.strip_suffix(".md").map(|_| Self { page, anchor })
+    }
+
+    /// Returns the id of the rule, if this is a page in `docs/rules/`.
+    pub(super) fn rule(self) -> Option<&'a str> {
+        self.page.strip_prefix("rules/")?.strip_suffix(".md")
+    }
+
+    /// Returns the text that the reference names.
+    pub(super) fn excerpt(self) -> Result<Excerpt, Unknown> {
+        let found = PAGES.iter().find(|(page, _)| *page == self.page);
+        let &(page, text) = found.ok_or_else(|| Unknown::Page(self.page.to_owned()))?;
+        if self.anchor.is_empty() {
+            return Ok(Excerpt { id: format!("docs/{page}"), text, page });
+        }
+        let headings = headings(text);
+        let mut rest = headings.iter().skip_while(|heading| heading.anchor != self.anchor);
+        let Some(first) = rest.next() else {
+            let anchors = headings.into_iter().map(|heading| heading.anchor).collect();
+            return Err(Unknown::Section { page, anchor: self.anchor.to_owned(), anchors });
+        };
+        let end = rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
+        let text = text.get(first.offset..end).unwrap_or_default();
+        Ok(Excerpt { id: format!("docs/{page}#{}", self.anchor), text, page })
+    }
+}
+
+/// Returns what `explain` takes to follow a link on a page. Returns `None` if the program doesn't contain the target.
+pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
+    let path = match (page.rsplit_once('/'), target.strip_prefix("../")) {
+        _ if target.starts_with('#') => format!("{page}{target}"),
+        (Some(_), Some(above)) => above.to_owned(),
+        (Some((folder, _)), None) => format!("{folder}/{target}"),
+        (None, _) => target.to_owned(),
+    };
+    let reference = Reference::parse(&path)?;
+    if PAGES.iter().any(|(page, _)| *page == reference.page) {
+        return Some(format!("docs/{path}"));
+    }
+    reference.rule().map(str::to_owned)
+}
+
+fn page_names() -> String {
+    PAGES.iter().map(|(page, _)| *page).collect::<Vec<_>>().join(", ")
+}
+
+struct Heading {
+    level: usize,
+    anchor: String,
+    /// Where its line begins in the page, in bytes.
+    offset: usize,
+}
+
+/// Returns the headings of a page. A comment in a code block is none.
+fn headings(text: &str) -> Vec<Heading> {
+    let (mut headings, mut offset, mut in_code) = (Vec::new(), 0, false);
+    for line in text.split_inclusive('\n') {
+        in_code ^= line.trim_start().starts_with("```");
+        let title = line.trim_start_matches('#');
+        if !in_code && title.len() < line.len() {
+            headings.push(Heading { level: line.len() - title.len(), anchor: anchor(title.trim()), offset });
+        }
+        offset += line.len();
+    }
+    headings
+}
+
+/// Returns the anchor that GitHub and mdBook give a heading.
+fn anchor(title: &str) -> String {
+    let kept = title.chars().filter(|c| c.is_alphanumeric() || matches!(c, ' ' | '-' | '_'));
+    kept.map(|c| if c == ' ' { '-' } else { c.to_ascii_lowercase() }).collect()
+}
+
+#[cfg(test)]
+pub(super) fn pages() -> impl Iterator<Item = Excerpt> {
+    PAGES.iter().map(|&(page, text)| Excerpt { id: format!("docs/{page}"), text, page })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn excerpt(word: &str) -> Result<Excerpt, Unknown> {
+        Reference::parse(word).unwrap().excerpt()
+    }
+
+    #[test]
+    fn section_has_its_subsections_and_no_more() {
+        let text = excerpt("docs/troubleshooting.md#the-webhook-is-down").unwrap().text;
+        let titles: Vec<&str> = text.lines().filter(|line| line.starts_with('#')).collect();
+        assert_eq!(titles, ["## The webhook is down", "### Disable the webhook"]);
+    }
+
+    #[test]
+    fn comment_in_code_ends_no_section() {
+        let text = excerpt("install.md#with-kustomize").unwrap().text;
+        assert!(text.contains("\n# kustomization.yaml\n") && text.contains("kubectl apply -k ."), "{text}");
+    }
+
+    #[test]
+    fn punctuation_of_a_message_is_ignored() {
+        assert_eq!(excerpt("(docs/recover.md).").unwrap().id, "docs/recover.md");
+        assert!(Reference::parse("peer url").is_none());
+    }
+
+    #[test]
+    fn unknown_reference_lists_the_choices() {
+        let error = |word| excerpt(word).unwrap_err().to_string();
+        assert!(error("docs/trouble.md").contains("troubleshooting.md"));
+        assert!(error("docs/troubleshooting.md#down").contains("etcd-is-down"));
+    }
+
+    #[test]
+    fn links_are_relative_to_their_page() {
+        for (page, target, expected) in [
+            ("tune.md", "#sizes", Some("docs/tune.md#sizes")),
+            ("tune.md", "operate.md#scale", Some("docs/operate.md#scale")),
+            ("tune.md", "rules/ports.md", Some("ports")),
+            ("rules/crd.md", "ports.md", Some("ports")),
+            ("rules/crd.md", "../install.md", Some("docs/install.md")),
+            ("tune.md", "https://example.com/README.md", None),
+            ("tune.md", "performance.md", None),
+        ] {
+            assert_eq!(resolve(page, target).as_deref(), expected, "{target}");
+        }
+    }
+}
