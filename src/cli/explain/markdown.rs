@@ -68,7 +68,7 @@ fn cells(row: &str) -> impl Iterator<Item = &str> {
 
 /// Formats running text. Emphasis keeps its asterisks, which also show without colours.
 fn prose(markdown: &str) -> String {
-    inline(&markdown.replace("\\|", "|"))
+    inline(&markdown.replace("\\|", "|").replace("<br>", " "))
 }
 
 /// Lists the commands that print what the excerpt links to, each once.
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn text_is_wrapped_and_code_is_not() {
         let text = "## Title\n\n<!-- x -->\n1. Do [this](operate.md#scale) and\n   then that, [too](operate.md#scale):\n\n   \
-                    ```sh\n   # a comment that is longer than a line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | b \\| c |\n| | d |\n";
+                    ```sh\n   # a comment that is longer than a line\n   ```\n2. End\n\n| if | then |\n|---|---|\n| a | b<br>\\| c |\n| | d |\n";
         let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer than a line\n2. End\n\n\
                         - if: a\n  then: b | c\n- then: d\n\nSee also\n    etcd-warden explain docs/operate.md#scale\n";
         assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 20), expected);
