@@ -10,8 +10,8 @@ macro_rules! pages {
 
 /// The pages by their path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
 const PAGES: &[(&str, &str)] = pages!(
-    "alerts" "annotations" "audit" "back-up" "backup-format" "clients" "compatibility" "control-plane" "fields" "flags"
-    "how-it-works" "install" "lint" "metrics" "migrate" "operate" "reasons" "recover" "rules" "rules/crd" "safety"
+    "alerts" "annotations" "audit" "back-up" "backup-format" "clients" "compatibility" "control-plane" "damaged" "fields"
+    "flags" "how-it-works" "install" "lint" "metrics" "migrate" "operate" "reasons" "recover" "rules" "rules/crd" "safety"
     "security" "server" "start" "start-druid" "status" "troubleshooting" "tune" "undo" "validate"
 );
 
