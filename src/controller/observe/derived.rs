@@ -223,8 +223,10 @@ fn existing(inputs: &Inputs, has_members: bool) -> Target {
         related_members: inputs.related_etcds.iter().flat_map(|related| related.members.clone()).collect(),
         restores: !has_members && etcd.annotations.contains_key(RESTORE),
         // A running cluster isn't restarted for a new default.
-        spreads: pod
-            .map_or(!has_members || Safeguard::RecreateAsItWas.is_on(), |pod| is_spread(&etcd.name, pod)),
+        spreads: pod.map_or_else(
+            || !has_members || Safeguard::RecreateAsItWas.is_on(),
+            |pod| is_spread(&etcd.name, pod),
+        ),
         former_accounts: former_accounts(inputs),
         refused_store: inputs.refused_store.clone(),
         ..Target::of(etcd)

@@ -182,9 +182,13 @@ fn await_spare(observed: &Observed) -> Result<&Pod, Next> {
 
 /// Proposes to remove the next member: one that is down first, then the spare one, and the leader last.
 fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod) -> bool) -> Next {
-    let spare = match needs_spare(&observed.etcd, operation).then(|| await_spare(observed)).transpose() {
-        Ok(spare) => spare,
-        Err(wait) => return wait,
+    let spare = if needs_spare(&observed.etcd, operation) {
+        match await_spare(observed) {
+            Ok(spare) => Some(spare),
+            Err(wait) => return wait,
+        }
+    } else {
+        None
     };
     let to_move = observed.pods.iter().filter(|pod| !observed.is_to_leave(pod) && is_selected(pod));
     let is_spare = |pod: &Pod| spare.is_some_and(|spare| spare.ordinal == pod.ordinal);
