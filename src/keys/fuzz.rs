@@ -23,7 +23,11 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let path = scratch.path().join("snapshot");
     fs::write(&path, content)?;
     if let Ok(file) = SnapshotFile::salvage(&path, scratch.path()) {
-        Tally::read(&file, b"").expect("a salvage has checked all that it visits");
+        assert_eq!(
+            Tally::read(&file, b"").err().map(|error| error.to_string()),
+            None,
+            "a salvage checks all that it visits"
+        );
     }
     let file = SnapshotFile::open(&path, scratch.path())?;
     let reader = Reader {

@@ -35,7 +35,7 @@ pub(super) struct Selection {
     #[arg(long, short, value_name = "NAMESPACE", help_heading = WHICH, value_delimiter = ',')]
     namespace: Vec<String>,
     /// All namespaces, which is the default
-    #[arg(long, short = 'A', conflicts_with = "namespace", hide = true)]
+    #[arg(long, short = 'A', conflicts_with = "namespace", help_heading = WHICH, hide = true)]
     all_namespaces: bool,
     /// Name of the object
     #[arg(long, value_name = "NAME", help_heading = WHICH, value_delimiter = ',')]

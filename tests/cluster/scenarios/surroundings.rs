@@ -1,4 +1,4 @@
-//! What other people and tools do around an Etcd: they delete its PVCs, its StatefulSet or its ServiceAccount, and set quotas.
+//! What other people and tools do around an Etcd: they delete its PVCs, its StatefulSet or its service account, and set quotas.
 
 use std::time::Duration;
 
@@ -59,7 +59,7 @@ fn rescue(members: u32, change: &Value, wait: &str, correction: &Value) {
     );
     assert_eq!((claims.lines().count(), main.voters(0).len()), (pods.len(), pods.len()));
     eventually(SOON, "evictions are allowed", || main.may_evict(0));
-    main.replace_pods(&Vec::from_iter(0..members));
+    main.replace_pods(&(0..members).collect::<Vec<_>>());
     writer.nothing_is_lost_by(&main, 0);
 }
 
@@ -147,7 +147,7 @@ pub(super) fn count_written(etcd: &Etcd<'_>) -> usize {
     keys.split_whitespace().count()
 }
 
-/// A new ServiceAccount has another UID, so the API server rejects the tokens that the pods have.
+/// A new service account has another UID, so the API server rejects the tokens that the pods have.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn status_stops_being_green_when_agents_cannot_report() {

@@ -20,6 +20,7 @@ use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, 
 
 /// Everything that an API server stores for one Etcd.
 #[derive(Clone, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts of the model")]
 pub(super) struct Kubernetes {
     /// The Kubernetes cluster to which it belongs. One controller works for all Etcds in a cluster.
     pub(super) place: usize,

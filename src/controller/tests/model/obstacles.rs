@@ -125,7 +125,7 @@ impl Obstacle {
             }),
             Self::OverLimit => request(site, "128Mi"),
             Self::OverQuota | Self::LoweredQuota | Self::HiddenQuota | Self::BusyUnderQuota => {
-                site.quota = None
+                site.quota = None;
             }
             Self::WrongCertificate if site.etcd.spec.security.tls.is_none() => {
                 name_certificate(site, "fitting");

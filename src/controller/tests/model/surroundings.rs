@@ -41,7 +41,7 @@ fn begin(scenario: &Scenario, without: &'static str) -> Run {
 
 fn retire_source(world: &mut World, at: usize) {
     let retire = |etcd: &mut Value| {
-        drop(etcd["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster"))
+        etcd["spec"]["etcd"].as_object_mut().unwrap().remove("bootstrapWithExistingCluster");
     };
     assert!(world.update(at, retire));
 }

@@ -21,6 +21,7 @@ pub(super) const CORRUPT: &str = "CORRUPT";
 type Place = (usize, u32);
 
 #[derive(Debug, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts of the model")]
 pub(super) struct Upkeep {
     pub(super) alarms: BTreeSet<Alarm>,
     /// The members that have defragmented since the database became full.
