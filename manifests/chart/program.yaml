@@ -158,6 +158,7 @@ ids:
 - leaving
 - dead-members-remain
 - deleted-mid-join
+- volumes-not-ready
 - scale-in
 - restart
 - quota-lowered

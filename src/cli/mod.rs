@@ -41,6 +41,7 @@ use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
+use futures_util::future::LocalBoxFuture;
 
 use crate::telemetry;
 
@@ -222,6 +223,11 @@ fn run_command(command: Command) -> Result<(), Failure> {
 
 /// Runs a long-running command. Afterwards the process can exit even if a task is still blocked on a disk.
 fn run_until_done(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    run_boxed(Box::pin(work))
+}
+
+/// Isn't generic, so that the runtime is compiled once for all commands.
+fn run_boxed(work: LocalBoxFuture<'_, Result<(), Failure>>) -> Result<(), Failure> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime.map_err(|error| Failure::Failed(format!("can't start threads: {error}")))?;
     let done = runtime.block_on(work);

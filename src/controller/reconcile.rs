@@ -148,11 +148,24 @@ async fn carry_out<E: Environment>(
             }
             Err(error) => {
                 skips_secrets |= is_about_secrets(write);
-                memory.note(write, error, now);
+                memory.note(write, with_remedy(error, etcd), now);
             }
         }
     }
     Ok(())
+}
+
+/// Says what to do if the namespace is deleted under an Etcd that stays. The API server then rejects every creation.
+fn with_remedy(error: WriteError, etcd: &Etcd) -> WriteError {
+    match error {
+        WriteError::Failed(why) if why.contains("because it is being terminated") && !etcd.is_terminating => {
+            WriteError::Failed(format!(
+                "the namespace is being deleted, and no lost pod can return: save the data and the Secrets now. See \
+                 etcd-warden explain docs/operate.md#delete-the-namespace. {why}"
+            ))
+        }
+        other => other,
+    }
 }
 
 impl Memory {

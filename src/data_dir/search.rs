@@ -20,8 +20,12 @@ pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
 }
 
 /// Returns the snapshots and the members' databases in any other directory. It returns none if that contains a directory
-/// with one of the names `of_store`.
+/// with one of the names `of_store`. The directory of a member's WAL stands for that member's database.
 pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
+    let member = directory.parent().filter(|_| directory.ends_with("member/wal"));
+    if let Some(database) = member.map(|member| member.join("snap/db")).filter(|it| it.is_file()) {
+        return vec![database];
+    }
     let is_store = |path: &Path| of_store.iter().any(|name| path.join(name).is_dir());
     let walk = WalkDir::new(directory).max_depth(DEPTH).sort_by_file_name().into_iter();
     let visible = walk

@@ -2,7 +2,8 @@
 
 use std::future::poll_fn;
 
-use http_body_util::{BodyExt as _, Limited};
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::Request;
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::TokioExecutor;
@@ -34,14 +35,15 @@ impl Endpoint {
     }
 
     async fn fetch(&self, path: &str) -> Option<String> {
-        let request =
-            Request::get(format!("{}{path}", self.url().trim_end_matches('/'))).body(Body::empty()).ok()?;
+        let request = Request::get(format!("{}{path}", self.url().trim_end_matches('/')));
         // Without TLS, etcd takes every connection with HTTP/2 for gRPC.
         let body = if self.url().starts_with("https:") {
             let mut channel = self.channel.clone();
             poll_fn(|context| channel.poll_ready(context)).await.ok()?;
-            channel.call(request).await.ok()?.into_body()
+            channel.call(request.body(Body::empty()).ok()?).await.ok()?.into_body()
         } else {
+            // hyper is compiled once for each type of body, and the other plain clients have this one.
+            let request = request.body(Full::<Bytes>::default()).ok()?;
             Body::new(
                 Client::builder(TokioExecutor::new()).build_http().request(request).await.ok()?.into_body(),
             )

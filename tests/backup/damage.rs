@@ -326,6 +326,23 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
+fn keys_that_return_from_free_pages_are_announced() {
+    let mut cluster = Cluster::start("3.6", 1);
+    let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
+    fill(&mut client, 300);
+    etcdctl(&cluster, &["defrag"]);
+    let revision = delete(&mut client, b"/k/1", b"/k/2");
+    etcdctl(&cluster, &["compact", "--physical", &revision.to_string()]);
+    cluster.terminate(0);
+    let mut file = fs::read(cluster.data(0).join("member/snap/db")).unwrap();
+    zero_leaves(&mut file, b"/k/099");
+    let output = read(directory, &file, "--salvage");
+    assert!(pairs(&output).contains_key(&b"/k/150"[..]));
+    assert_fails(&alone(directory, "backup salvage bad.db new.db"), "even if it was deleted later");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
 fn salvaged_snapshot_keeps_users_and_replaces_lost_leases() {
     let mut cluster = Cluster::start("3.6", 1);
     let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
@@ -397,6 +414,12 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
         steps.iter().any(|step| step["notes"][0].as_str().is_some_and(|it| it.contains("may be outdated")))
     );
     assert_fails(&undo("--salvage"), "has only what could be read");
+
+    delete(&mut client, b"/lost", b"");
+    let said = String::from_utf8(undo("--salvage --dry-run").stdout).unwrap();
+    assert!(said.contains("is in a lost part of the file") && !said.contains("was created after"), "{said}");
+    assert_fails(&undo("--salvage --last-values"), "has only what could be read");
+    assert!(contents(&mut client) == expected);
 
     // Without its end, a file can't show that a key is new, or that a value is its last one.
     let mut file = whole.clone();

@@ -36,6 +36,9 @@ fn folder_or_other_file_leads_to_the_database() {
     cluster.terminate(0);
     fs::rename(cluster.data(0).join("member"), directory.join("volume/data/member")).unwrap();
     assert_eq!(get(directory, "./volume"), expected);
+    assert_eq!(get(directory, "./volume/data/member/wal"), expected);
+    fs::write(directory.join("kubeconfig"), "").unwrap();
+    assert_fails(&alone(directory, "top volume --kubeconfig kubeconfig"), "write ./volume");
     for (kind, what) in [("wal", "a member's WAL"), ("snap", "a member's .snap file")] {
         let files = fs::read_dir(directory.join("volume/data/member").join(kind)).unwrap();
         let file = files.map(|it| it.unwrap().path()).find(|it| it.extension().is_some_and(|it| it == kind));
@@ -86,6 +89,34 @@ fn snapshot_from_after_the_deletion_names_the_revision() {
 
 #[test]
 #[ignore = "needs etcd: tests/run backup"]
+fn deletion_before_the_snapshot_is_named_next_to_another_control_plane() {
+    let cluster = Cluster::start("3.6", 1);
+    let (mut client, directory) = (empty(&cluster), cluster.directory());
+    for prefix in ["a", "b"] {
+        let metadata = json!({"name": "db", "namespace": "shop", "uid": prefix});
+        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata});
+        put(&mut client, format!("/{prefix}/secrets/shop/db").as_bytes(), secret.to_string().as_bytes());
+    }
+    let revision = delete(&mut client, b"/a/secrets/shop/db", b"");
+    save(&cluster, "late.db");
+    let line = format!("backup undo late.db -y --kind secret --endpoints {}", cluster.url(0));
+    let said = said(&alone(directory, &line));
+    assert!(said.contains(&format!("--from revision:{}", revision - 1)), "{said}");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn salvage_without_the_last_writes_of_the_wal_fails() {
+    let mut cluster = Cluster::start_with("3.6", 1, &["--backend-batch-interval=1h"]);
+    let directory = &cluster.directory().to_owned();
+    fill(&mut empty(&cluster), 3);
+    cluster.kill(0);
+    assert_fails(&alone(directory, "backup salvage ./data-0 new.db"), "lacks what only the WAL");
+    assert!(get(directory, "new.db").len() < 3);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
 fn undo_into_a_full_database_says_how_to_make_room() {
     let cluster = Cluster::start_with("3.6", 1, &["--quota-backend-bytes=500000"]);
     let (mut client, directory) = (empty(&cluster), cluster.directory());
@@ -121,10 +152,10 @@ fn zeroed_middle_of_a_value_is_noticed_and_not_written() {
     file.chunks_mut(PAGE).filter(|page| page.iter().all(|byte| *byte == b'x')).for_each(|page| page.fill(0));
     fs::write(directory.join("db"), file).unwrap();
     delete(&mut client, b"/large", b"");
-    assert!(
-        said(&alone(directory, "backup get ./db"))
-            .contains("the value of /large in ./db has a block of zeros")
-    );
+    for line in ["backup get ./db", "backup diff ./db file.db", "backup diff file.db ./db"] {
+        let said = said(&alone(directory, line));
+        assert!(said.contains("the value of /large in ./db has a block of zeros"), "{line}: {said}");
+    }
     let undo = || alone(directory, &format!("backup undo ./db -y --endpoints {}", cluster.url(0)));
     assert_fails(&undo(), "has a block of zeros");
     // Now the cluster no longer shows the right value.

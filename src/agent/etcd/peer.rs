@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http_body_util::{BodyExt as _, Empty, Limited};
+use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::{HeaderMap, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
@@ -72,7 +72,7 @@ async fn in_time<T>(url: &str, answer: impl Future<Output = Result<T, Fault>>) -
     timeout(ANSWER, answer).await.unwrap_or_else(|_| Err(Fault::late(url, ANSWER)))
 }
 
-fn client<C: Connect + Clone>(connector: C) -> Client<C, Empty<Bytes>> {
+fn client<C: Connect + Clone>(connector: C) -> Client<C, Full<Bytes>> {
     Client::builder(TokioExecutor::new()).build(connector)
 }
 
@@ -87,7 +87,7 @@ fn secured(mounted: &Mounted, url: &str) -> Result<HttpsConnector<HttpConnector>
     Ok(HttpsConnectorBuilder::new().with_tls_config(config).https_only().enable_http1().build())
 }
 
-async fn answers<C>(client: &Client<C, Empty<Bytes>>, url: &str) -> Result<Peer, Fault>
+async fn answers<C>(client: &Client<C, Full<Bytes>>, url: &str) -> Result<Peer, Fault>
 where
     C: Connect + Clone + Send + Sync + 'static,
 {
@@ -111,7 +111,7 @@ fn cluster(head: &HeaderMap) -> Option<ClusterId> {
 }
 
 async fn get<C>(
-    client: &Client<C, Empty<Bytes>>,
+    client: &Client<C, Full<Bytes>>,
     url: &str,
     path: &str,
     longest: usize,

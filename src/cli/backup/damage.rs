@@ -79,12 +79,16 @@ pub(super) fn announce(file: &SnapshotFile) -> Result<(), Failure> {
 
 /// Ends a command that has read a file.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
-    match file.filter(|file| !file.loss().is_empty()) {
-        Some(file) => {
-            Err(Failure::Failed(format!("{} is damaged: the result has only what could be read", name(file))))
+    let why = match file {
+        Some(file) if !file.loss().is_empty() => {
+            format!("{} is damaged: the result has only what could be read", name(file))
         }
-        None => Ok(()),
-    }
+        Some(file) if file.salvage.is_some() && file.is_behind_wal() => {
+            format!("the result lacks what only the WAL next to {} has", name(file))
+        }
+        _ => return Ok(()),
+    };
+    Err(Failure::Failed(why))
 }
 
 /// Describes the first of these keys whose value seems overwritten. Each comes with the revision of its write.
@@ -120,11 +124,18 @@ fn describe_pages(loss: &Loss) -> Option<String> {
     }
 }
 
-fn describe_gap(gap: &RangeInclusive<i64>) -> String {
-    match (*gap.start(), *gap.end()) {
-        (first, i64::MAX) => format!("{first} and later"),
+/// Lists revisions. A lost end is never among those that are only counted.
+fn describe_gaps(gaps: &[RangeInclusive<i64>]) -> String {
+    let describe = |gap: &RangeInclusive<i64>| match (gap.start(), gap.end()) {
         (first, last) if first == last => first.to_string(),
         (first, last) => format!("{first} to {last}"),
+    };
+    match gaps {
+        [end] if *end.end() == i64::MAX => format!("{} and later", end.start()),
+        [others @ .., end] if *end.end() == i64::MAX => {
+            format!("{}, and at {} and later", describe_gaps(others), end.start())
+        }
+        _ => list(gaps.iter().map(describe)),
     }
 }
 
@@ -133,8 +144,13 @@ fn describe(loss: &Loss) -> Vec<String> {
         format!(
             "writes and deletions can be missing at revision {}. A key that was written then may be missing or \
              outdated, and one that was deleted then may be back",
-            list(loss.gaps.iter().map(describe_gap))
+            describe_gaps(&loss.gaps)
         )
+    });
+    let leftovers = loss.may_have_leftovers().then(|| {
+        "the search can have found what a compaction had removed, so a key that was written at those revisions may be back \
+         even if it was deleted later. backup get --salvage marks each key that is in doubt"
+            .to_owned()
     });
     let parts = [
         ("lease", "leases"),
@@ -153,7 +169,7 @@ fn describe(loss: &Loss) -> Vec<String> {
         0 => pages,
         found => format!("{pages}. A search of the file has saved {}", counted(found, "change")),
     });
-    [pages, gaps, parts, unlocated].into_iter().flatten().collect()
+    [pages, gaps, leftovers, parts, unlocated].into_iter().flatten().collect()
 }
 
 /// Adds `damage` to the fields of a document, if there is any.
@@ -167,4 +183,15 @@ pub(super) fn add_to_json(mut document: Value, loss: &Loss) -> Value {
         fields.insert("damage".to_owned(), damage);
     }
     document
+}
+
+#[cfg(test)]
+mod tests {
+    use super::describe_gaps;
+
+    #[test]
+    fn lost_end_is_named_after_any_number_of_gaps() {
+        let gaps: Vec<_> = (1..=20).map(|it| 2 * it..=2 * it).chain([463..=i64::MAX]).collect();
+        assert_eq!(describe_gaps(&gaps), "2, 4, 6, 8, 10, 12, 14, 16 and 12 more, and at 463 and later");
+    }
 }

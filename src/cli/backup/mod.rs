@@ -34,10 +34,12 @@ use super::{Failure, failed, run_until_done};
 use crate::backup::cipher::NoKey;
 use crate::backup::druid;
 use crate::backup::store::{Credentials, Location, NoLocation, Provider, Store, StoreError};
+use crate::controller::Etcd;
 use crate::data_dir::search::locate;
 use crate::data_dir::snapshot::is_recognized;
 use crate::etcd::is_rfc1123_label;
 use crate::moment::TimelineId;
+use crate::remote::Named;
 use crate::telemetry::warn;
 use crate::time::shown;
 
@@ -208,6 +210,19 @@ impl StoreArgs {
         }
     }
 
+    /// Reads the Etcd that the argument names. A failure mentions a file of that name.
+    async fn find_etcd(&self, name: &str) -> Result<(Named, Etcd), Failure> {
+        let with_hint = |failure: Failure| match failure {
+            Failure::Failed(why) if std::path::Path::new(name).exists() => {
+                Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
+            }
+            other => other,
+        };
+        let named = self.cluster.connect(name).await.map_err(with_hint)?;
+        let etcd = named.etcd().await.map_err(|error| with_hint(error.into()))?;
+        Ok((named, etcd))
+    }
+
     async fn open(&self) -> Result<Store, Failure> {
         if let Some(file) = self.file().filter(|_| !self.may_be_etcd()) {
             return Err(Failure::Usage(format!(
@@ -219,14 +234,7 @@ impl StoreArgs {
             StoreName::At(location) => return self.access.open(location).map_err(failed),
             StoreName::Of(name) => name,
         };
-        let with_hint = |failure: Failure| match failure {
-            Failure::Failed(why) if std::path::Path::new(name).exists() => {
-                Failure::Failed(format!("{why}. For the file or the directory, write ./{name}"))
-            }
-            other => other,
-        };
-        let named = self.cluster.connect(name).await.map_err(with_hint)?;
-        let etcd = named.etcd().await.map_err(|error| with_hint(error.into()))?;
+        let (named, etcd) = self.find_etcd(name).await?;
         named.store(&etcd).await?.ok_or_else(|| {
             let message =
                 format!("{name} is backed up to a directory of its nodes, which this machine can't see: run the command on a node, with that directory as the store");

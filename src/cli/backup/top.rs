@@ -153,8 +153,7 @@ impl Args {
             if self.damage.salvage {
                 return Err(usage(ONLY_FILES));
             }
-            let named = access.connect(name).await?;
-            let etcd = named.etcd().await?;
+            let (named, etcd) = self.source.store.find_etcd(name).await?;
             let (file, _) = save::fetch((access, &named, &etcd), None, scratch).await?;
             let mut found = self.tally(&file, Some(file.size)).map_err(failed)?;
             if backup_store(&etcd).is_ok() {

@@ -174,11 +174,7 @@ impl Security {
         // Other Secrets in the spec put an end to it.
         let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
         let mut same = observed.pods.iter().filter(|pod| is_same && !observed.differs_in(pod, SECURITY_HASH));
-        let rejected = same.find_map(|pod| {
-            let why = pod.security()?.rejected.as_ref()?;
-            Some(format!("{} keeps its former certificates: {why}", pod.name))
-        });
-        security.hazard = security.hazard.take().or(rejected);
+        security.hazard = security.hazard.take().or_else(|| same.find_map(Pod::rejected_certificates));
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
         security.is_rolled_out = was_rolled_out && is_same;
         security

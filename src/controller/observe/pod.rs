@@ -255,6 +255,12 @@ impl Pod {
         self.report().map(|_| &self.security)
     }
 
+    /// Says why its member doesn't use the certificates in its Secrets.
+    pub(in crate::controller) fn rejected_certificates(&self) -> Option<String> {
+        let why = self.security()?.rejected.as_ref()?;
+        Some(format!("{} keeps its former certificates: {why}", self.name))
+    }
+
     /// Says with which peer it has no handshake.
     pub(in crate::controller) fn failed_handshake(&self) -> Option<&String> {
         self.security()?.handshake.as_ref()

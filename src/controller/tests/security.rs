@@ -70,6 +70,24 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
     assert!(creates_pods(&world));
 }
 
+#[test]
+fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
+    let mut world = secured(&json!({"tls": {}, "authentication": {}}));
+    write_secrets(&mut world);
+    let secrets = world.secrets.clone();
+    let mut world =
+        World { secrets, ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security})) };
+    world.record("9");
+    world.make();
+    assert_eq!(world.condition("TLSReady").0, "True");
+    let mut other = secured(&json!({"tls": {}, "authentication": {}}));
+    write_secrets(&mut other);
+    world.secrets = other.secrets;
+    world.pods[0].security.rejected = Some("another CA".to_owned());
+    let (status, _, message) = world.condition("TLSReady");
+    assert_eq!((&*status, &*message), ("False", "main-0 keeps its former certificates: another CA"));
+}
+
 fn creates_pods(world: &World) -> bool {
     world.decide().writes.iter().any(|write| matches!(write, Write::Apply { kind: Kind::StatefulSet, .. }))
 }

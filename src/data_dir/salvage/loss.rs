@@ -17,6 +17,8 @@ pub(crate) struct Loss {
     pub(crate) is_unlocated: bool,
     /// The revision of the last finished compaction. Up to it, no key has two versions.
     pub(super) compacted: i64,
+    /// The revision of the last compaction that has begun.
+    pub(super) scheduled: i64,
     /// The last revision that was read.
     pub(super) last: i64,
 }
@@ -29,6 +31,11 @@ impl Loss {
     /// Whether the database went further than its last readable revision, or may have.
     pub(crate) fn lacks_end(&self) -> bool {
         self.touches(i64::MAX..=i64::MAX)
+    }
+
+    /// Whether a change that was found can be one that a compaction has removed, together with the deletion of its key.
+    pub(crate) fn may_have_leftovers(&self) -> bool {
+        self.found > 0 && (self.buckets.contains(&"meta") || self.touches(0..=self.scheduled))
     }
 
     /// Whether a change of these revisions can be missing.

@@ -83,7 +83,7 @@ impl Salvage {
         lost.sort_unstable();
         lost.dedup();
         salvage.revisions.last = last;
-        salvage.loss = Arc::new(Loss { pages: lost, gaps: join(gaps), last, ..loss });
+        salvage.loss = Arc::new(Loss { pages: lost, gaps: join(gaps), scheduled: compacted, last, ..loss });
         Ok(salvage)
     }
 

@@ -192,6 +192,11 @@ impl Status<'_> {
             && conditions.all(|(_, condition)| condition.status.text() == Some("True"))
     }
 
+    /// Whether something is wrong with a member's volume. Its PVC may be deleted, and only kept by its pod.
+    pub(crate) fn has_unready_volume(&self) -> bool {
+        self.conditions_of("DataVolumesReady").any(|(_, it)| it.status.text() == Some("False"))
+    }
+
     /// Whether the join into the existing cluster is complete.
     pub fn bootstrapped(&self) -> bool {
         self.is_true(BOOTSTRAPPED)

@@ -12,7 +12,7 @@ use super::{QUOTA, REPLICAS, STORE};
 use crate::etcd::effects::{Backups, ignored_fields};
 use crate::etcd::extras::{reserved_name, reserved_path};
 use crate::etcd::fields::Walk;
-use crate::etcd::{Effect, Operator};
+use crate::etcd::{Effect, Operator, Status};
 
 /// Most names that a warning lists. It has room for 256 characters.
 const LISTED_MAX: usize = 4;
@@ -49,8 +49,12 @@ pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
 pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
     let hibernates = change.new.replicas() == Some(0) && change.old.replicas() > Some(0);
     if hibernates && change.settings.operator() == Operator::Warden {
-        warnings
-            .at(REPLICAS, "all members stop and keep their data: the cluster doesn't answer until it wakes");
+        let what = if change.old.status().is_some_and(Status::has_unready_volume) {
+            "DataVolumesReady is False: all members stop, unless that would lose the data of deleted PVCs; see etcd-warden status"
+        } else {
+            "all members stop and keep their data: the cluster doesn't answer until it wakes"
+        };
+        warnings.at(REPLICAS, what);
     }
     let (ordinals, Some(own)) = (&change.effects().leaving_members, change.new.member_names()) else {
         return;

@@ -7,7 +7,7 @@ use super::super::report::WarningCollector;
 use super::super::settings::Settings;
 use super::super::view::{View, items};
 use super::{NAME, REPLICAS};
-use crate::etcd::{ALLOW_QUORUM_LOSS, Minor, RESTORE};
+use crate::etcd::{ALLOW_QUORUM_LOSS, Minor, RESTORE, Status};
 use crate::rules::backup::RESTORE_FIELD;
 use crate::text::quoted;
 
@@ -79,6 +79,12 @@ pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut War
     let unseen = view.status().is_none_or(|status| status.member_count() == 0);
     if view.is_joining() && unseen && !view.is_terminating() {
         warnings.at(NAME, "deleted before the join is complete: look for a learner of it at the source");
+    }
+}
+
+pub(super) fn volumes_not_ready(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
+    if view.status().is_some_and(Status::has_unready_volume) && !view.is_terminating() {
+        warnings.at(NAME, "DataVolumesReady is False: if a PVC of this Etcd is being deleted, its data is lost with its pod");
     }
 }
 

@@ -181,6 +181,12 @@ pub const WARNINGS: &[WarningRule] = &[
         "An Etcd is deleted during its join, before its members have reported.",
     ),
     warning!(
+        "volumes-not-ready",
+        Life,
+        Deleted(life::volumes_not_ready),
+        "An Etcd is deleted while its condition `DataVolumesReady` is `False`.",
+    ),
+    warning!(
         "scale-in",
         Life,
         Changed(effects::scale_in),

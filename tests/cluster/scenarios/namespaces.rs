@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, Installed, Namespace, Shell, Source, Writer, eventually, joining, secure, spec,
+    Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, Source, Writer, eventually, joining, secure, spec,
 };
 
 const SOON: Duration = Duration::from_mins(2);
@@ -105,6 +105,10 @@ fn a_protected_secure_cluster_is_saved_from_its_namespace() {
     delete(&shop);
     until_held(&shop, &["main"]);
     assert_eq!(secrets(), before);
+    eventually(Duration::from_mins(2), "the list says what to do", || {
+        let list = Output::of(&mut main.program(&["status", "--namespace", &shop.name]), "").ok();
+        if list.contains("save the data") { Ok(()) } else { Err(list) }
+    });
     Shell::new(&shop, IMAGE_3_6).run("etcd-warden backup save main main.db -n shop; test -s main.db").ok();
 
     shop.kubectl(&["annotate", "--overwrite", "etcd", "main", "etcd-warden.dev/deletion-protection=false"])

@@ -46,6 +46,10 @@ fn rescue(members: u32, change: &Value, wait: &str, correction: &Value) {
     main.change(change);
     main.until(wait, "False", "deleted, and");
     writer.until_more_than(writer.count() + 10);
+    let folder = tempfile::tempdir().unwrap();
+    let file = folder.path().join("saved.db");
+    let save = ["backup", "save", "main", file.to_str().unwrap(), "--namespace", &shop.name];
+    Output::of(&mut main.program(&save), "").ok();
     assert_eq!(pod_uids(&main, members), pods);
     main.change(correction);
 

@@ -129,7 +129,14 @@ impl Args {
         let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),
-            (Some(other), _) => Seen::in_file(&other, to.unwrap_or(Target::Latest), reader)?,
+            (Some(other), _) => {
+                let later = Seen::in_file(&other, to.unwrap_or(Target::Latest), reader)?;
+                let written = later.state.keys.iter().map(|(key, it)| (key.as_slice(), it.mod_revision));
+                if let Some(suspect) = describe_suspect(Some(&other), written) {
+                    warn(&suspect);
+                }
+                later
+            }
             (None, None) => {
                 let (running, _tunnel) = self.running.connect(&self.common.source).await?;
                 Seen::in_cluster(&running, &filter.prefix, reader).await?
@@ -137,7 +144,7 @@ impl Args {
         };
         if continuity::compare(&read.earlier.state, &later.state.keys, later.state.revision).is_err() {
             warn(&format!(
-                "{later} doesn't follow from {}: it is older, or of another cluster",
+                "{later} doesn't follow from {}: it is older or of another cluster, or a file is damaged",
                 read.earlier
             ));
         }

@@ -13,6 +13,7 @@ use crate::text::printable;
 
 const OMITTED: &str =
     "was created after that moment, and then deleted: --last-values or a later moment restores it";
+const UNREADABLE: &str = "is in a lost part of the file, and was deleted since: --last-values restores it";
 
 /// Returns what becomes of a key, and why.
 fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
@@ -27,7 +28,7 @@ fn outcome<'s>(step: &'s Step<'_>) -> (&'static str, &'s str) {
     }
 }
 
-fn print_steps(steps: &[&Step<'_>], omitted: &[&[u8]]) -> Result<(), Failure> {
+fn print_steps(steps: &[&Step<'_>], omitted: &[(&[u8], &str)]) -> Result<(), Failure> {
     let rows = steps.iter().map(|step| {
         [
             outcome(step).0.to_owned(),
@@ -35,12 +36,12 @@ fn print_steps(steps: &[&Step<'_>], omitted: &[&[u8]]) -> Result<(), Failure> {
             printable(step.change.key),
         ]
     });
-    let omitted = omitted.iter().map(|key| ["omit".to_owned(), String::new(), printable(key)]);
-    print_table(["ACTION", "KIND", "KEY"], rows.chain(omitted), |at| {
+    let further = omitted.iter().map(|(key, _)| ["omit".to_owned(), String::new(), printable(key)]);
+    print_table(["ACTION", "KIND", "KEY"], rows.chain(further), |at| {
         let lines = match steps.get(at) {
             Some(step) if step.verdict == Verdict::Write => step.notes(),
             Some(step) => vec![outcome(step).1.to_owned()],
-            None => vec![OMITTED.to_owned()],
+            None => omitted.get(at - steps.len()).map(|(_, why)| (*why).to_owned()).into_iter().collect(),
         };
         Ok(lines.iter().flat_map(|line| ["  ", line, "\n"]).collect())
     })
@@ -51,7 +52,12 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     print_line(&format!("Cluster {running}, from {} to {to}.\n", read.earlier))?;
     let writes: Vec<_> = plan.writes().collect();
     let failing: Vec<_> = plan.steps.iter().filter(|step| step.has_failed()).collect();
-    print_steps(&[&writes[..], &failing].concat(), &plan.omitted)?;
+    let existed = |key: &[u8]| {
+        read.trail.deleted.get(key).is_some_and(|last| last.create_revision <= read.earlier.state.revision)
+    };
+    let omitted: Vec<_> =
+        plan.omitted.iter().map(|&key| (key, if existed(key) { UNREADABLE } else { OMITTED })).collect();
+    print_steps(&[&writes[..], &failing].concat(), &omitted)?;
     print_line(&format!(
         "{} to write, {} in conflict or refused, {} undone already.",
         count_keys(writes.len()),
@@ -78,7 +84,8 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
             count_keys(plan.kept)
         ))?;
     }
-    let outdated = writes.iter().filter(|step| step.is_outdated()).count() + plan.omitted.len();
+    let created = plan.omitted.iter().filter(|key| !existed(key)).count();
+    let outdated = writes.iter().filter(|step| step.is_outdated()).count() + created;
     if outdated > 0 {
         print_line(&format!(
             "Written between that moment and their deletion: {}. Add --last-values to keep those writes.",
@@ -87,9 +94,13 @@ pub(super) fn print_plan(plan: &Plan<'_>, read: &Read, running: ClusterId) -> Re
     }
     let unknown = writes.iter().filter(|step| step.later == Later::Unknown).count();
     if read.trail.has_gap {
+        print_line(
+            "Some later revisions are compacted or out of reach, so keys that were created and deleted in them are missing.",
+        )?;
+    }
+    if read.trail.has_gap && unknown > 0 {
         print_line(&format!(
-            "Some later revisions are compacted or out of reach, so keys that were created and deleted in them are missing. \
-             Restored as of revision {}, although they may have been written since: {}.",
+            "Restored as of revision {}, although they may have been written since: {}.",
             read.earlier.state.revision,
             count_keys(unknown)
         ))?;

@@ -113,9 +113,10 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
     let mut read = args.read_backup(&opened, from, &running, reader).await?;
     let State { keys: mut live, revision, .. } =
         args.read_cluster(&mut read, &opened, &running, reader).await?;
-    let filter =
+    let asked =
         read.resolve(&filter, Some(&mut live)).map_err(|it| opened.or_earlier(it, from, &filter, FROM))?;
-    let filter = if args.common.control_plane.is_empty() { read.confine(filter)? } else { filter };
+    let filter =
+        if args.common.control_plane.is_empty() { read.confine(asked.clone())? } else { asked.clone() };
     choose_values(&mut read.earlier.state.keys, &read.trail.deleted, &options);
     let to = read.later.as_ref().map_or(&live, |later| &later.state.keys);
     let states = States { from: &read.earlier.state.keys, to, live: &live, trail: &read.trail };
@@ -126,7 +127,8 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
         print_plan(&plan, &read, running.cluster)?;
     }
     if plan.steps.is_empty() {
-        match opened.describe_deletions(from, &filter, FROM) {
+        // They can be in a control plane in which nothing selected is left.
+        match opened.describe_deletions(from, &asked, FROM) {
             Some(deletions) if is_json => warn(&deletions),
             Some(deletions) => print_line(&format!("{deletions}."))?,
             None if is_json => {}

@@ -144,7 +144,9 @@ pub(super) fn check_running(kind: &dyn Kind, etcd: &Etcd, pods: u32) -> Result<(
         return Err(Fault::new("ERR_GET_ETCD", format!("{} is being deleted", etcd.name)));
     }
     if pods == 0 && !kind.is_succession() {
-        let message = format!("{} is hibernated, and has no members now: set its spec.replicas", etcd.name);
+        let state =
+            if etcd.status.is_true("Ready") { "to hibernate" } else { "hibernated, and has no members now" };
+        let message = format!("{} is {state}: set its spec.replicas", etcd.name);
         return Err(Fault::new(NOT_READY, message));
     }
     Ok(())
