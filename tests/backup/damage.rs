@@ -331,7 +331,9 @@ fn keys_that_return_from_free_pages_are_announced() {
     let (mut client, directory) = (empty(&cluster), &cluster.directory().to_owned());
     fill(&mut client, 300);
     etcdctl(&cluster, &["defrag"]);
-    let revision = delete(&mut client, b"/k/1", b"/k/2");
+    delete(&mut client, b"/k/1", b"/k/2");
+    // A compaction keeps the deletions of its own revision.
+    let revision = put(&mut client, b"/later", b"");
     etcdctl(&cluster, &["compact", "--physical", &revision.to_string()]);
     cluster.terminate(0);
     let mut file = fs::read(cluster.data(0).join("member/snap/db")).unwrap();
@@ -417,8 +419,11 @@ fn undo_takes_no_unreadable_key_for_deleted_or_created() {
 
     delete(&mut client, b"/lost", b"");
     let said = String::from_utf8(undo("--salvage --dry-run").stdout).unwrap();
-    assert!(said.contains("is in a lost part of the file") && !said.contains("was created after"), "{said}");
-    assert_fails(&undo("--salvage --last-values"), "has only what could be read");
+    assert!(
+        said.contains("/lost\n  is in a lost part") && said.contains("/new\n  was created after"),
+        "{said}"
+    );
+    assert_fails(&undo("--salvage --last-values --prefix /lost"), "has only what could be read");
     assert!(contents(&mut client) == expected);
 
     // Without its end, a file can't show that a key is new, or that a value is its last one.

@@ -180,7 +180,7 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
     for (content, cause) in [
         (&[][..], "is empty"),
         (&whole[..100], "cut off"),
-        (&whole[..3 * 4096], "is cut off: it has 12288 of"),
+        (&whole[..2 * 4096], "is cut off: it has 8192 of"),
         (&gzip(&whole)[..200], "cut off"),
         (&zip(&[&whole])[..200], "cut off"),
         (&zip(&[&whole, &whole]), "it has 2 snapshots"),
