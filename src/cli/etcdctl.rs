@@ -65,16 +65,23 @@ async fn through_kubectl(args: &Args) -> Result<Command, Failure> {
     Ok(command)
 }
 
+fn ready_ordinals(etcd: &Etcd) -> impl Iterator<Item = u32> {
+    let ready = etcd.status.members.iter().filter(|member| member.status == "Ready");
+    ready.filter_map(|member| etcd.ordinal(&member.name))
+}
+
+/// Counts the members that may run. They keep running while a hibernation or a scale-in waits.
+pub(super) fn count_members(etcd: &Etcd) -> u32 {
+    ready_ordinals(etcd).map(|ordinal| ordinal + 1).fold(etcd.spec.replicas, u32::max)
+}
+
 /// Chooses a member. Without a quorum none is ready, and each can still show its status.
 pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure> {
-    let ready = etcd.status.members.iter().filter(|member| member.status == "Ready");
-    let ready: Vec<u32> = ready.filter_map(|member| etcd.ordinal(&member.name)).collect();
-    // Members keep running while a hibernation or a scale-in waits.
-    let members = ready.iter().map(|ordinal| ordinal + 1).fold(etcd.spec.replicas, u32::max);
+    let members = count_members(etcd);
     if members == 0 {
         return Err(Failure::Failed(format!("{} is hibernated: set its spec.replicas", etcd.name)));
     }
-    let Some(member) = member else { return Ok(ready.first().copied().unwrap_or_default()) };
+    let Some(member) = member else { return Ok(ready_ordinals(etcd).next().unwrap_or_default()) };
     etcd.ordinal(member).filter(|ordinal| *ordinal < members).ok_or_else(|| {
         let all: Vec<String> = (0..members).map(|ordinal| etcd.member(ordinal)).collect();
         Failure::Usage(escaped(&format!("{member:?} is no member: {}", all.join(", "))))

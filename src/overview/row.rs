@@ -58,7 +58,9 @@ impl Row {
         let phase = status.phase.clone().unwrap_or_default();
         let is_bad = |condition: &&OwnedCondition| condition.is_bad();
         let outage = ["Ready", "Writable"].into_iter().filter_map(|kind| status.condition(kind)).find(is_bad);
-        let bad = outage.or_else(|| status.conditions.iter().find(is_bad));
+        // An error says more than that the controller is at work.
+        let is_telling = |it: &&OwnedCondition| it.kind != "Reconciling" || status.last_errors.is_empty();
+        let bad = outage.or_else(|| status.conditions.iter().filter(is_telling).find(is_bad));
         let problem = bad.map(|it| format!("{}: {}", it.kind, without_hint(&it.message)));
         let problem = problem.or_else(|| status.last_errors.first().map(|error| error.description.clone()));
         let is_current = status.observed_generation == Some(etcd.generation);

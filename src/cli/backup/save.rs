@@ -69,7 +69,7 @@ pub(super) async fn fetch(
 ) -> Result<(SnapshotFile, String), Failure> {
     let chosen = etcdctl::ordinal(etcd, member)?;
     let clients = as_root(named, etcd).await?;
-    let ordinals = (0..etcd.spec.replicas).filter(|ordinal| member.is_none() || *ordinal == chosen);
+    let ordinals = (0..etcdctl::count_members(etcd)).filter(|ordinal| member.is_none() || *ordinal == chosen);
     let answers = join_all(ordinals.map(async |ordinal| {
         let tunnel = Tunnel::open(cluster.kubectl(), named, etcd, ordinal, &clients)
             .await
