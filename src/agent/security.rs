@@ -36,14 +36,16 @@ impl Agent {
             (Some(Checked::Rejected(flaw)), _) => Some(format!("the Secret for peers {flaw}")),
             (Some(Checked::OfAnotherCa), _) => Some(
                 "the Secret for peers has a certificate of a CA that the members don't trust yet. Put back the former one, and \
-                 add the new CA first; or delete all pods at once"
+                 add the new CA first"
                     .to_owned(),
             ),
             (_, Some(Checked::Rejected(flaw))) => Some(format!("a Secret for clients {flaw}")),
             _ => None,
         };
         if let Some(reporter) = &mut self.reporter {
-            reporter.security().rejected = rejected;
+            let report = reporter.security();
+            report.rejected = rejected;
+            report.peer_cas = running.map(|running| mounted.peer_cas(running)).unwrap_or_default();
         }
         match running.is_some_and(Authorities::have_changed) {
             true if [&peer, &client].contains(&&Some(Checked::Repaired)) => Need::Restart,

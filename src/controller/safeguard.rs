@@ -24,6 +24,8 @@ pub(super) enum Safeguard {
     DowngradeSnapshot,
     /// A second member gets other TLS settings only after peer handshakes with the first.
     PeerHandshake,
+    /// No member restarts with a certificate whose CA the running ones haven't read.
+    TrustedCa,
     /// A pod is tried before it replaces another.
     TrySuccessor,
     /// A corrected spec reaches members that have no quorum.

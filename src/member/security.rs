@@ -67,6 +67,9 @@ pub struct SecurityReport {
     /// With which voter a peer handshake has yet to succeed in both directions, since etcd has started with TLS for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) handshake: Option<String>,
+    /// The fingerprints of the CAs for peers that its etcd has read when it started. Releases before 0.3.0 report none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) peer_cas: Vec<String>,
     /// `None` without the key that signs tokens, and from a release without declared users.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) logins: Option<Logins>,

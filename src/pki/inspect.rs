@@ -59,6 +59,14 @@ pub(crate) fn issuer(pem: &[u8]) -> Vec<u8> {
     der.and_then(|der| Some(parse(&der)?.issuer().as_raw().to_vec())).unwrap_or_default()
 }
 
+/// Lists the certificates in PEM, each as a short hash and with its text.
+pub(crate) fn fingerprints(pem: &str) -> impl Iterator<Item = (String, &str)> {
+    pem.split_inclusive("-----END CERTIFICATE-----").filter_map(|text| {
+        let der = CertificateDer::from_pem_slice(text.as_bytes()).ok()?;
+        Some((format!("{:.16}", crate::text::sha256(&der)), text))
+    })
+}
+
 /// Whether a certificate in DER is one of etcd's automatic TLS.
 pub(crate) fn is_automatic(certificate: &[u8]) -> bool {
     parse(certificate).is_some_and(|it| it.subject() == it.issuer() && it.subject().to_string() == "O=etcd")

@@ -17,7 +17,7 @@ use crate::etcd_client::tls::Files;
 use crate::etcd_client::{Clients, Endpoint, Fault, Trust, User};
 use crate::member::security::{CHECKED, TOKEN_DIRECTORY, TOKEN_KEY};
 use crate::member::{Config, Expiring, Scheme, TlsFiles};
-use crate::pki::{Validity, validity};
+use crate::pki::{Validity, fingerprints, validity};
 
 /// A file that can't be read.
 #[derive(Debug, thiserror::Error)]
@@ -158,6 +158,15 @@ impl Mounted {
     pub fn authorities(&self, config: &Config) -> Authorities {
         let paths = self.used(config).map(|files| self.paths(&files).ca);
         Authorities(paths.filter_map(|path| Some((path.clone(), fs::read(path).ok()?))).collect())
+    }
+
+    /// Returns the fingerprints of the CAs for peers that a running etcd has read.
+    pub(in crate::agent) fn peer_cas(&self, running: &Authorities) -> Vec<String> {
+        // A company's whole trust store would not fit into a report.
+        const MOST: usize = 16;
+        let read = running.0.get(&self.paths(&TlsFiles::PEER).ca).map(|pem| String::from_utf8_lossy(pem));
+        let all: Vec<String> = fingerprints(&read.unwrap_or_default()).map(|(hash, _)| hash).collect();
+        if all.len() > MOST { Vec::new() } else { all }
     }
 
     /// Finds the certificate that expires first, if two thirds of its time are over.

@@ -10,8 +10,8 @@ use crate::controller::observe::secrets::Secrets;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::Progress;
-use crate::controller::render::config;
 use crate::controller::render::protection::{Credentials, Level, Protection, SECURITY_HASH, Side};
+use crate::controller::render::{config, selector};
 use crate::controller::safeguard::Safeguard;
 use crate::etcd::desired::{Certificates, Port};
 use crate::member::{Authentication, Config, Scheme};
@@ -75,6 +75,18 @@ pub(in crate::controller) fn failed_handshake(observed: &Observed) -> Option<Str
         "no other member gets the TLS settings of {}, which has no peer handshake yet: {why}",
         pod.name
     ))
+}
+
+/// Completes the advice to put Secrets back with the other way to a new CA, if that is safe: all pods start again at once.
+pub(super) fn or_interrupt(observed: &Derived, is_shared: bool) -> String {
+    let Etcd { name, namespace, .. } = &observed.etcd;
+    if is_shared {
+        String::new()
+    } else if observed.on_deleted_claims().next().is_some() {
+        ". Delete no pod, since a PVC is deleted".to_owned()
+    } else {
+        format!(", or interrupt the cluster with kubectl delete pods -n {namespace} -l {}", selector(name))
+    }
 }
 
 impl Side {
@@ -174,10 +186,40 @@ impl Security {
         // Other Secrets in the spec put an end to it.
         let is_same = stored.is_some_and(|stored| stored.hash() == security.next.hash());
         let mut same = observed.pods.iter().filter(|pod| is_same && !observed.differs_in(pod, SECURITY_HASH));
-        security.hazard = security.hazard.take().or_else(|| same.find_map(Pod::rejected_certificates));
+        let hazard = security.hazard.take().or_else(|| security.distrust(observed));
+        security.hazard = hazard.or_else(|| same.find_map(Pod::rejected_certificates));
         security.is_changed = stored.is_some_and(|stored| *stored != security.next);
         security.is_rolled_out = was_rolled_out && is_same;
         security
+    }
+
+    /// Says that the running members would reject one that starts with the present Secret for peers. Their agents find that too,
+    /// but only when the kubelet has brought the Secret, which can take longer than a restart.
+    fn distrust(&self, observed: &Derived) -> Option<String> {
+        let (peers, secrets) = (&self.next.peers, Secrets::of(observed)?);
+        let names = peers.secrets().filter(|_| peers.level.min(peers.before) == Level::Tls)?;
+        let is_of_user = !observed.etcd.desired().has_own_bundle(Port::Peers);
+        let distrusts = |pod: &&Pod| {
+            pod.report().zip(pod.security()).is_some_and(|(report, security)| {
+                // A user's certificate can lead to a CA that its Secret doesn't have any more. The agent then accepts it.
+                let has_accepted = is_of_user && report.ca_changed && security.rejected.is_none();
+                !has_accepted
+                    && !security.peer_cas.is_empty()
+                    && secrets.is_distrusted(names, &security.peer_cas)
+            })
+        };
+        let serving = observed.pods.iter().filter(|pod| pod.is_ready && !pod.is_terminating);
+        // For the last such member of a cluster, its own restart is the remedy.
+        let is_alone_with_others = self.is_shared && observed.pods.len() == 1;
+        let pod = serving.filter(distrusts).nth(usize::from(!is_alone_with_others))?;
+        Safeguard::TrustedCa.is_on().then(|| {
+            format!(
+                "{} doesn't trust the CA that has signed the certificate in the Secret {}: put back the former Secrets{}",
+                pod.name,
+                names.server,
+                or_interrupt(observed, self.is_shared)
+            )
+        })
     }
 
     fn next_side(&mut self, switch: &Switch<'_>) -> Side {

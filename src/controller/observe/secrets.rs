@@ -18,6 +18,7 @@ use crate::member::users::Users;
 use crate::member::{Config, PasswordRef};
 use crate::pki::check::{Flaw, Pair};
 use crate::pki::cluster::Authority;
+use crate::pki::fingerprints;
 use crate::text::{hexadecimal, sha256};
 
 pub(in crate::controller) const CERTIFICATE: &str = "tls.crt";
@@ -168,6 +169,18 @@ impl<'a> Secrets<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Whether a member that has read the CAs with these fingerprints rejects the certificate of a port.
+    pub(in crate::controller) fn is_distrusted(self, names: &SecretNames, read: &[String]) -> bool {
+        self.pair(&names.server, names).is_ok_and(|pair| {
+            let all = String::from_utf8_lossy(pair.authorities);
+            let (known, new): (Vec<_>, Vec<_>) =
+                fingerprints(&all).partition(|(hash, _)| read.contains(hash));
+            let known = known.into_iter().map(|(_, text)| text).collect::<Vec<_>>().join("\n");
+            let pair = Pair { authorities: known.as_bytes(), ..pair };
+            !new.is_empty() && pair.check_client(self.inputs.now) == Err(Flaw::Untrusted)
+        })
     }
 
     /// Returns a text that changes with the CAs of a port, and with the one that has signed its certificate.

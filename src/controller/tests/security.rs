@@ -4,11 +4,12 @@ use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::effects::issuers::signed;
-use super::{Kind, World, Write};
+use super::{Kind, World, Write, list, of};
 use crate::controller::change::tls::DORMANT;
 use crate::controller::secret::Secret;
 use crate::etcd::OwnedCondition;
 use crate::member::Authentication;
+use crate::pki::fingerprints;
 
 fn secured(security: &Value) -> World {
     let mut world = World::new(&json!({"replicas": 3, "security": security}));
@@ -71,21 +72,42 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
 }
 
 #[test]
-fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
-    let mut world = secured(&json!({"tls": {}, "authentication": {}}));
-    write_secrets(&mut world);
-    let secrets = world.secrets.clone();
-    let mut world =
-        World { secrets, ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security})) };
-    world.record("9");
-    world.make();
-    assert_eq!(world.condition("TLSReady").0, "True");
-    let mut other = secured(&json!({"tls": {}, "authentication": {}}));
-    write_secrets(&mut other);
-    world.secrets = other.secrets;
-    world.pods[0].security.rejected = Some("another CA".to_owned());
-    let (status, _, message) = world.condition("TLSReady");
-    assert_eq!((&*status, &*message), ("False", "main-0 keeps its former certificates: another CA"));
+fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
+    // The members of the Etcd and of its cluster, and how many of the first have read the other CA.
+    for (replicas, members, trusting, is_held) in
+        [(3, 3, 0, true), (2, 2, 0, true), (3, 3, 2, false), (1, 1, 0, false), (1, 3, 0, true)]
+    {
+        let security = json!({"tls": {}, "authentication": {}});
+        let [own, other] = [(); 2].map(|()| {
+            let mut world = secured(&security);
+            write_secrets(&mut world);
+            let peers = world.secrets.iter().flatten().find(|secret| secret.name == "main-peer-tls").unwrap();
+            let cas: Vec<String> = fingerprints(peers.text("ca.crt")).map(|(hash, _)| hash).collect();
+            (world.secrets, cas)
+        });
+        let mut world = World::running(&json!({"replicas": replicas, "security": security}));
+        world.secrets.clone_from(&own.0);
+        world.record("9");
+        world.make();
+        for (at, pod) in world.pods.iter_mut().enumerate() {
+            of(pod).members = list(
+                &["main-0", "main-1", "main-2"][..replicas]
+                    .iter()
+                    .chain(&["src-0", "src-1"][..members - replicas])
+                    .copied()
+                    .collect::<Vec<_>>(),
+            );
+            pod.security.peer_cas = [&own.1[..], if at < trusting { &other.1 } else { &[] }].concat();
+        }
+        assert_eq!(world.condition("TLSReady").0, "True");
+        world.secrets = other.0;
+        let (status, _, message) = world.condition("TLSReady");
+        assert_eq!(status == "False", is_held, "{replicas} {trusting}: {message}");
+        assert_eq!(message.contains("main-peer-tls: put back the former Secrets"), is_held, "{message}");
+        assert_eq!(message.contains("kubectl delete pods"), is_held && members == replicas, "{message}");
+        world.secrets = own.0;
+        assert_eq!(world.condition("TLSReady").0, "True");
+    }
 }
 
 fn creates_pods(world: &World) -> bool {
@@ -177,7 +199,7 @@ fn only_an_etcd_with_members_keeps_authentication_off() {
         write_secrets(&mut world);
         for pod in &mut world.pods {
             pod.security.authentication = Some(Authentication::Disabled);
-            super::of(pod).members = super::list(&["main-0", "main-1", "main-2"]);
+            of(pod).members = list(&["main-0", "main-1", "main-2"]);
         }
         world.related_etcds = vec![super::RelatedEtcd { members, ..Default::default() }];
         let status = world.decide().status;

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::interrupted::while_killing;
 use super::operations::refused;
+use super::surroundings::pod_uids;
 use super::upkeep::asked;
 use crate::harness::certificates::{secrets, until_mounted, with_tls};
 use crate::harness::{
@@ -171,6 +172,50 @@ fn only_a_pod_with_the_secret_gets_in_and_no_password_shows() {
     settle(&main);
     writer.until_more_than(writer.count() + 5);
     writer.nothing_is_lost_by(&main, 0);
+}
+
+/// With two members, the restart of either would cost the quorum.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn secrets_of_an_earlier_etcd_restart_no_member() {
+    let installed = Installed::with_controller();
+    let [shop, earlier] = [installed.namespace(), installed.namespace()];
+    let save = |shop: &Namespace<'_>| {
+        let mut all: Value =
+            serde_json::from_str(&shop.kubectl(&["get", "secrets", "--output=json"]).ok()).unwrap();
+        all["items"].take().as_array().unwrap().clone()
+    };
+    let overwrite = |secrets: &[Value]| {
+        for secret in secrets {
+            let (name, patch) =
+                (secret["metadata"]["name"].as_str().unwrap(), json!({"data": secret["data"]}));
+            shop.kubectl(&["patch", "secret", name, "--type=merge", "--patch", &patch.to_string()]).ok();
+        }
+    };
+    let main = Etcd::create(&shop, "main", &secure(2, IMAGE_3_6));
+    Etcd::create(&earlier, "main", &secure(1, IMAGE_3_6)).until_ready();
+    main.until_ready();
+    main.etcdctl(0, &["put", "color", "red"]).ok();
+    let (own, other, pods) = (save(&shop), save(&earlier), pod_uids(&main, 2));
+
+    overwrite(&other);
+    main.until("Stalled", "True", "put back the former Secrets");
+    main.until("TLSReady", "False", "doesn't trust the CA");
+    overwrite(&own);
+    settle(&main);
+    assert_eq!(main.get(0, "color"), "red");
+    assert_eq!(pod_uids(&main, 2), pods);
+
+    overwrite(&other);
+    let (_, advice) = eventually(SOON, "the advice", || {
+        Some(main.condition("Stalled"))
+            .filter(|(_, it)| it.contains("kubectl delete"))
+            .ok_or_else(String::new)
+    });
+    let words: Vec<&str> = advice.split_once("kubectl ").unwrap().1.split(' ').take(6).collect();
+    shop.bed.kubectl(&words).ok();
+    settle(&main);
+    assert_eq!(main.get(1, "color"), "red");
 }
 
 /// The long form runs on each minor of etcd.

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use super::{Planner, data};
 use crate::controller::change::operation::Rotation;
+use crate::controller::change::tls::or_interrupt;
 use crate::controller::observe::secrets::{authority, authority_keys};
 use crate::controller::render::protection::Level;
-use crate::controller::render::selector;
 use crate::etcd::checks;
 use crate::etcd::desired::Port;
 use crate::pki::cluster::Authority;
@@ -55,7 +55,6 @@ impl Planner<'_> {
 
     /// Says who wouldn't trust a CA that is created now, and what to do.
     fn why_no_new_ca(&self) -> Option<String> {
-        let etcd = &self.observed.etcd;
         if self.needs_ca_of_source() {
             Some(
                 "the source cluster wouldn't trust a new CA: correct spec.security.tls.caSecretName, or copy that Secret \
@@ -66,14 +65,10 @@ impl Planner<'_> {
             None
         } else if self.observed.security.is_shared {
             Some("the cluster's other members wouldn't trust a new CA: restore that Secret".to_owned())
-        } else if self.observed.on_deleted_claims().next().is_some() {
-            Some("running members wouldn't trust a new CA: restore that Secret. Delete no pod, since a PVC is deleted".to_owned())
         } else {
             Some(format!(
-                "running members wouldn't trust a new CA: restore that Secret, or interrupt the cluster with kubectl delete \
-                 pods -n {} -l {}",
-                etcd.namespace,
-                selector(&etcd.name)
+                "running members wouldn't trust a new CA: restore that Secret{}",
+                or_interrupt(self.observed, false)
             ))
         }
     }

@@ -121,6 +121,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::KeepDeletedClaims
             | Safeguard::ProveConnection
             | Safeguard::ReportsExpire
+            | Safeguard::TrustedCa
             | Safeguard::Adopt
             | Safeguard::RecreateAsItWas => {
                 assert!(
@@ -133,7 +134,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
 }
 
 /// The guards against what others do around an Etcd, each with a run and its violation without it.
-const AROUND: [(&str, Past, Incident, Change, &str); 9] = {
+const AROUND: [(&str, Past, Incident, Change, &str); 10] = {
     use Incident::{Object, RestoreNamespace};
     use Past::{Formed, Moved};
     let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
@@ -142,6 +143,7 @@ const AROUND: [(&str, Past, Incident, Change, &str); 9] = {
         ("KeepDeletedClaims statuses", Formed(1), claims, Change::Update, "the data of a quorum is gone"),
         ("KeepDeletedClaims statuses", Formed(3), claims, Change::Hibernate, "the data of a quorum is gone"),
         ("another_namespaces_data", Formed(3), Incident::CopyNamespace, Change::Nothing, "both run member"),
+        ("TrustedCa", Formed(3), Incident::OtherCa, super::changes::SYNC, "doesn't trust the certificate"),
         ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
         ("ReportsExpire", Formed(1), Incident::Mute, Change::Fill, "says condition Writable True"),
         (

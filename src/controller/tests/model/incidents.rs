@@ -39,6 +39,8 @@ pub(super) enum Incident {
     /// All objects are copied into another namespace.
     CopyNamespace,
     DeleteNamespace,
+    /// The Secret with the CAs is overwritten with that of an earlier Etcd.
+    OtherCa,
     /// No agent reaches the API server.
     Mute,
     /// Another tenant creates an Etcd with the manifest that this one began with.
@@ -50,7 +52,14 @@ impl Incident {
         let acts =
             Resource::all().flat_map(|resource| Act::iter().map(move |act| Self::Object(resource, act)));
         let restores = [true, false].map(|has_data| Self::RestoreNamespace { has_data });
-        let others = [Self::OneClaim, Self::CopyNamespace, Self::DeleteNamespace, Self::Mute, Self::Stranger];
+        let others = [
+            Self::OneClaim,
+            Self::CopyNamespace,
+            Self::DeleteNamespace,
+            Self::OtherCa,
+            Self::Mute,
+            Self::Stranger,
+        ];
         acts.chain(restores).chain(others).collect()
     }
 
@@ -107,6 +116,7 @@ impl Incident {
                 site.namespace_ends = true;
                 world.delete(0);
             }
+            Self::OtherCa => world.overwrite_cas(),
             Self::Mute => site.mute_since = Some(now),
             Self::Stranger => {
                 let mut stranger = Kubernetes::new(0, "main", &world.spec).in_another_namespace();

@@ -1,7 +1,9 @@
 //! TLS and authentication in the model: Secrets, and the promise that all running members can work together.
 
 use std::rc::Rc;
+use std::time::Duration;
 
+use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::kubernetes::Kubernetes;
@@ -9,12 +11,16 @@ use super::obstacles::Obstacle;
 use super::pod::Pod;
 use super::world::{BEGIN, World};
 use crate::controller::Secret;
+use crate::controller::observe::secrets::authority_keys;
 use crate::controller::tests::effects::issuers::signed;
+use crate::etcd::desired::Port;
 use crate::member::format::decode;
 use crate::member::security::Logins;
 use crate::member::users::Users;
 use crate::member::{Authentication, ClusterId, Config, SecurityReport};
 use crate::pki::check::{Flaw, Pair};
+use crate::pki::cluster::Authority;
+use crate::pki::fingerprints;
 
 /// The Secret with a certificate that looks right, and that etcd rejects from a peer.
 pub(super) const MISFIT: &str = "misfit";
@@ -32,6 +38,12 @@ impl Pod {
             .iter()
             .find(|mount| mount["mountPath"] == "/var/etcd/ssl/peer/server")?;
         spec["volumes"].as_array()?.iter().find(|volume| volume["name"] == mount["name"])?["secret"]["secretName"].as_str()
+    }
+
+    fn distrusts(&self, secret: &Secret, now: Timestamp) -> bool {
+        let [certificate, key] = ["tls.crt", "tls.key"].map(|key| secret.text(key).as_bytes());
+        Pair { certificate, key, authorities: self.trusted.as_bytes() }.check_client(now)
+            == Err(Flaw::Untrusted)
     }
 
     fn has(&self, text: &str) -> bool {
@@ -54,9 +66,10 @@ impl Kubernetes {
         pod.peer_secret().and_then(|name| self.secrets.iter().find(|secret| secret.name == name))
     }
 
-    /// Whether a member runs with a CA, and the Secret that it came from is gone.
-    pub(super) fn lacks_trusted_ca(&self) -> bool {
-        self.pods.values().any(|pod| !pod.trusted.is_empty() && self.peer_secret(pod).is_none())
+    /// Whether a member runs with a CA, and its Secret is gone or has a certificate of another one.
+    pub(super) fn lacks_trusted_ca(&self, now: Timestamp) -> bool {
+        let lacks = |pod: &Pod| self.peer_secret(pod).is_none_or(|secret| pod.distrusts(secret, now));
+        self.pods.values().any(|pod| !pod.trusted.is_empty() && lacks(pod))
     }
 
     /// Stores a Secret with a certificate for both ports, of the present CA of cert-manager.
@@ -121,7 +134,22 @@ impl World {
             auth_revision: 1,
         });
         let logins = pod.has_token_key().then(|| checked.unwrap_or_default());
-        SecurityReport { authentication, handshake, logins, ..SecurityReport::default() }
+        let peer_cas = fingerprints(&pod.trusted).map(|(hash, _)| hash).collect();
+        SecurityReport { authentication, handshake, peer_cas, logins, ..SecurityReport::default() }
+    }
+
+    /// Gives the first Etcd's Secret other CAs, which know nothing of the present ones.
+    pub(super) fn overwrite_cas(&mut self) {
+        let (now, site) = (self.time(), &mut self.sites[0]);
+        let Some(mut secret) = site.secrets.iter().find(|it| it.name == "main-ca").cloned() else { return };
+        for port in Port::ALL {
+            let ca = Authority::create("earlier", "", None, now, Duration::from_hours(87_600)).unwrap();
+            let values =
+                [&ca.certificate, &ca.key, &ca.links, &ca.former].map(|it| it.as_bytes().to_vec().into());
+            secret.data.extend(authority_keys(port).into_iter().zip(values));
+        }
+        site.write_secret(&secret);
+        self.upkeep.has_other_ca = true;
     }
 
     /// Whether the member on one volume rejects connections from that on another.
@@ -147,16 +175,12 @@ impl World {
         // Members that all reject each other have no trust to lose while they are repaired.
         let is_broken = |pod: &Pod| self.upkeep.had_broken_peers && pod.peer_secret() == Some(MISFIT);
         let pods = || site.pods.values().filter(|pod| !pod.trusted.is_empty() && !is_broken(pod));
-        let distrusts = |pod: &Pod, secret: &Secret| {
-            let [certificate, key] = ["tls.crt", "tls.key"].map(|key| secret.text(key).as_bytes());
-            Pair { certificate, key, authorities: pod.trusted.as_bytes() }.check_client(self.time())
-                == Err(Flaw::Untrusted)
-        };
+        let distrusts = |pod: &Pod, secret: &Secret| pod.distrusts(secret, self.time());
+        // An agent keeps the former certificate if its own etcd would reject the new one.
+        let used =
+            |pod: &Pod| site.peer_secret(pod).filter(|it| !(self.upkeep.has_other_ca && distrusts(pod, it)));
         let is_split = pods().filter(|pod| pod.demands_peer_tls()).any(|pod| {
-            pods()
-                .filter(|other| other.uid != pod.uid)
-                .filter_map(|other| site.peer_secret(other))
-                .any(|secret| distrusts(pod, secret))
+            pods().filter(|other| other.uid != pod.uid).filter_map(used).any(|secret| distrusts(pod, secret))
         });
         if is_split && self.obstacles.is_empty() {
             self.violation("a member doesn't trust the certificate of another".to_owned());

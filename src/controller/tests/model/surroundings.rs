@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE};
+use super::changes::{CHANGES, Change, DISCARD, RECOVER, RESCUE, RESTART, RESTORE, REVERT, ROTATE, SYNC};
 use super::choices::Choices;
 use super::harm::Editing;
 use super::incidents::{Act, FINALIZER, Incident};
@@ -89,7 +89,10 @@ impl Surrounded {
     }
 
     fn renews_secrets(self) -> bool {
-        matches!(self.incident, Incident::Object(Resource::Secret, Act::Delete | Act::Orphan))
+        matches!(
+            self.incident,
+            Incident::OtherCa | Incident::Object(Resource::Secret, Act::Delete | Act::Orphan)
+        )
     }
 
     fn prepare(self, without: &'static str) -> Run {
@@ -258,8 +261,18 @@ fn no_change_after_an_incident_breaks_a_promise() {
 
 #[test]
 fn no_member_restarts_with_a_ca_that_the_others_distrust() {
-    let incident = Incident::Object(Resource::Secret, Act::Delete);
-    try_all(&[1, 3].map(|members| Surrounded { past: Past::Formed(members), incident, change: ROTATE }));
+    let deleted = Incident::Object(Resource::Secret, Act::Delete);
+    let runs = [
+        (1, deleted, ROTATE),
+        (3, deleted, ROTATE),
+        (1, Incident::OtherCa, SYNC),
+        (3, Incident::OtherCa, SYNC),
+    ];
+    try_all(&runs.map(|(members, incident, change)| Surrounded {
+        past: Past::Formed(members),
+        incident,
+        change,
+    }));
 }
 
 /// The changes that end pods, after the incidents that make that dangerous.

@@ -48,7 +48,9 @@ pub(super) struct Upkeep {
     pub(super) v2_until: Option<Duration>,
     /// Whether a pod may have a certificate that peers reject.
     pub(super) has_misfits: bool,
-    /// Whether such certificates have cost the cluster its quorum.
+    /// Whether the Secrets may have certificates of a CA that the controller didn't create.
+    pub(super) has_other_ca: bool,
+    /// Whether certificates that peers reject have cost the cluster its quorum.
     pub(super) had_broken_peers: bool,
     /// Whether nothing happens that may cost the quorum.
     pub(super) must_serve: bool,
