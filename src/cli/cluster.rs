@@ -69,7 +69,7 @@ pub(super) struct CertificateArgs {
 #[derive(Debug, clap::Args)]
 pub(super) struct ControllerArgs {
     /// Lease of the replica whose controller is active
-    #[arg(long, env = "ETCD_WARDEN_CONTROLLER_LEASE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, default_value = "etcd-warden-loop")]
+    #[arg(long, env = "ETCD_WARDEN_CONTROLLER_LEASE", hide_env = true, value_name = "NAME", help_heading = CONTROLLER, default_value = controller::LEASE)]
     controller_lease: String,
     /// Image for Etcds without spec.etcd.image [default: none, they get no pods]
     #[arg(long, env = "ETCD_WARDEN_ETCD_IMAGE", hide_env = true, value_name = "IMAGE", help_heading = CONTROLLER)]

@@ -12,9 +12,9 @@ use super::output::{ColorArgs, print_as_is, reader_is_gone};
 use super::values::duration;
 use super::which::Selection;
 use super::{Failure, run_until_done};
-use crate::overview::row::{Row, table};
+use crate::overview::row::{Row, ranked, table};
 use crate::overview::{Ages, Line, Mark};
-use crate::remote::Named;
+use crate::remote::{Named, absent_controller};
 
 const WATCHING: &str = "Watching";
 const OUTPUT: &str = "Output";
@@ -68,8 +68,8 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), F
     loop {
         match found {
             Ok(objects) => {
-                let mut rows: Vec<Row> = objects.iter().map(Row::read).collect();
-                rows.sort_by_key(|row| row.level);
+                let absence = absent_controller(&any.cluster.client).await;
+                let rows = ranked(objects.iter().map(Row::read), absence.as_ref());
                 let none = || vec![Line { mark: Mark::Plain, text: args.which.describe_none(any) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }

@@ -57,3 +57,6 @@ pub use problem::{Problem, ProblemCode};
 pub use secret::Secret;
 pub(crate) use status::recommendations;
 pub use status::{EtcdEvent, conditions_written as conditions, time};
+
+/// The default name of the Lease that the active controller holds.
+pub(crate) const LEASE: &str = "etcd-warden-loop";

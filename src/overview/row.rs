@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::summary::without_hint;
 use super::text::{Line, Mark};
 use crate::controller::Etcd;
-use crate::etcd::OwnedCondition;
+use crate::etcd::{LastError, OwnedCondition};
 use crate::table::aligned;
 use crate::text::{escaped, shortened};
 
@@ -20,7 +20,7 @@ const PROBLEM_MAX: usize = 200;
 pub(crate) enum Level {
     Down,
     Degraded,
-    /// No controller has said how it is.
+    /// No controller has said how it is now.
     Unknown,
     Changing,
     Healthy,
@@ -91,6 +91,17 @@ impl Row {
             problem: abridge(&problem.filter(|_| level != Level::Hibernated).unwrap_or_default()),
         }
     }
+}
+
+/// Puts the troubled rows first. While the controller is absent, nothing counts as being in order.
+pub(crate) fn ranked(rows: impl IntoIterator<Item = Row>, absence: Option<&LastError>) -> Vec<Row> {
+    let doubt = |row: Row| match absence.filter(|_| row.level > Level::Unknown) {
+        Some(absence) => Row { level: Level::Unknown, problem: absence.description.clone(), ..row },
+        None => row,
+    };
+    let mut rows: Vec<Row> = rows.into_iter().map(doubt).collect();
+    rows.sort_by_key(|row| row.level);
+    rows
 }
 
 /// Keeps the sentences and clauses that fit into a row.

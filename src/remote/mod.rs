@@ -3,10 +3,12 @@
 //! | file | contents |
 //! |---|---|
 //! | `summary` | reads what `status` shows |
+//! | `absence` | notices that no controller runs |
 //! | `report`, `redact` | collects the files of a bug report, without what may be secret |
 //! | `tunnel` | reaches a member by `kubectl port-forward` |
 //! | `takeover` | the checks of a takeover that the controller can't do |
 
+mod absence;
 mod redact;
 pub(crate) mod report;
 mod summary;
@@ -28,6 +30,8 @@ use crate::etcd::DEFINITION;
 use crate::kubernetes::{CallError, Cluster, Target};
 use crate::member::PasswordRef;
 use crate::text::escaped;
+
+pub(crate) use absence::absent_controller;
 
 /// Why something of an Etcd can't be read. The messages escape the text of others.
 #[derive(Debug, thiserror::Error)]

@@ -6,7 +6,7 @@ use k8s_openapi::api::events::v1::Event;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::{Named, RemoteError};
+use super::{Named, RemoteError, absent_controller};
 use crate::controller::observe::Pod;
 use crate::controller::{Etcd, render};
 use crate::etcd::KIND;
@@ -29,7 +29,11 @@ impl Named {
             None => Vec::new(),
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
-        Ok(Some(Summary::of(etcd, &pods, events.as_deref())))
+        let mut summary = Summary::of(etcd, &pods, events.as_deref());
+        if summary.phase.is_some() {
+            summary.errors.splice(..0, absent_controller(&self.cluster.client).await);
+        }
+        Ok(Some(summary))
     }
 
     /// Returns the UID of the StatefulSet, or `None` if there is none.

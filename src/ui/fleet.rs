@@ -16,8 +16,8 @@ use super::PageError;
 use crate::controller::etcds;
 use crate::etcd::DEFINITION;
 use crate::kubernetes::Target;
-use crate::overview::row::Row;
-use crate::remote::RemoteError;
+use crate::overview::row::{Row, ranked};
+use crate::remote::{RemoteError, absent_controller};
 
 type Rows = BTreeMap<(String, String), Row>;
 
@@ -76,13 +76,10 @@ impl Fleet {
             .call(self.api.list_metadata(&ListParams::default().limit(1)))
             .await
             .map_err(RemoteError::from)?;
+        let absence = absent_controller(&self.api.clone().into_client()).await;
         let rows = self.rows();
         let rows = rows.as_ref().map_err(String::clone)?;
-        let mut rows: Option<Vec<&Row>> = rows.as_ref().map(|rows| rows.values().collect());
-        if let Some(rows) = &mut rows {
-            rows.sort_by_key(|row| row.level);
-        }
-        Ok(json!(rows))
+        Ok(json!(rows.as_ref().map(|rows| ranked(rows.values().cloned(), absence.as_ref()))))
     }
 }
 

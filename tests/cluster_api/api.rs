@@ -144,6 +144,11 @@ impl Store {
         );
         object["metadata"]["resourceVersion"] = json!(self.version.to_string());
         object["metadata"]["uid"] = uid;
+        if let Some((namespace, _)) =
+            path.split_once("/namespaces/").and_then(|(_, rest)| rest.split_once('/'))
+        {
+            object["metadata"]["namespace"] = json!(namespace);
+        }
         self.objects.insert(path.to_owned(), object.clone());
         // This fails if no client watches.
         let _ = events.send((path.to_owned(), json!({"type": kind, "object": object})));

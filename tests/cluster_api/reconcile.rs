@@ -16,7 +16,7 @@ pub const SET: &str = "/apis/apps/v1/namespaces/shop/statefulsets/main";
 const RECORD: &str = "/api/v1/namespaces/shop/configmaps/main-cluster";
 const CLIENT: &str = "/api/v1/namespaces/shop/services/main-client";
 const PEER: &str = "/api/v1/namespaces/shop/services/main-peer";
-const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/warden/leases/etcd-warden-loop";
+pub(super) const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/warden/leases/etcd-warden-loop";
 const REVISION: &str = "main-1";
 
 pub struct Bed {

@@ -6,7 +6,7 @@ use std::process::{Child, Stdio};
 
 use serde_json::{Value, json};
 
-use super::reconcile::{Bed, ETCD, SET, pod_path, voter};
+use super::reconcile::{Bed, ETCD, LEASE, SET, pod_path, voter};
 use super::support::process::command;
 use super::support::until;
 
@@ -73,6 +73,21 @@ async fn all_etcds_are_listed_with_the_troubled_ones_first() {
     assert_eq!((&json[0]["ready"], &json[1]), (&json!("3/3"), &Value::Null));
     assert_eq!(serde_saphyr::from_str::<Value>(&shown(&["-n", "shop", "-o", "yaml"])).unwrap(), json);
     assert!(shown(&["-n", "empty"]).contains("no Etcd in the namespace empty"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nothing_is_called_healthy_while_no_controller_runs() {
+    let bed = Bed::formed().await;
+    until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;
+    let shown = |arguments| status(bed.directory.path(), arguments).out;
+    assert!(!shown(&["main", "-n", "shop"]).contains("NoController"));
+    bed.api.forbid("update", "leases");
+    bed.api.change(LEASE, |lease| lease["spec"]["renewTime"] = json!("2026-01-02T03:04:05.000000Z"));
+    let (table, one) = (shown(&["-A"]), shown(&["main", "-n", "shop"]));
+    assert!(table.contains(" Unknown ") && table.contains("kubectl get pods -n warden"), "{table}");
+    assert!(one.contains("NoController since"), "{one}");
+    bed.api.forbid("list", "leases");
+    assert!(shown(&["-A"]).contains(" Healthy "));
 }
 
 /// Events of the StatefulSet and of pods in which no agent has started are shown, too, but not those of running pods.
