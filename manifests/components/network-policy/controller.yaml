@@ -1,4 +1,4 @@
-# The controller, which `standalone` has: it is asked nothing but probes, and speaks to the API server alone.
+# The controller, which `standalone` has: it is asked only for probes and metrics, and speaks to the API server alone.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
