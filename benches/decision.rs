@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench decision` prints for each body: `decide` (bytes in, answer out), `parse` (the same bytes
 //! into a tree that borrows from them, and nothing else) and `skip` (the same bytes checked to be JSON: the
-//! floor). The ratio decide/parse is in `docs/performance.md`.
+//! floor).
 #![allow(
     missing_docs,
     clippy::unwrap_used,
