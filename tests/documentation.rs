@@ -391,7 +391,7 @@ mod tests {
         let program = super::support::process::spawn(directory.path(), &flags);
         let more = client::plain(program.probes, "/metrics").await.body;
         let is_missing =
-            |line: &&str| line.contains("etcd_warden_stored_") || line.starts_with("etcd_warden_rule_level{");
+            |line: &&str| line.contains("etcd_warden_stored_") || line.contains("etcd_warden_rule_level");
         text.extend(more.lines().filter(is_missing).map(|line| format!("{line}\n")));
         let mut table = String::from("| metric | type | labels | what it counts |\n|---|---|---|---|\n");
         for help in text.lines().filter_map(|line| line.strip_prefix("# HELP ")) {

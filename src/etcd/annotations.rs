@@ -76,7 +76,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: DELETION_PROTECTION,
         values: SWITCH,
-        effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. `\"false\"` allows it, also with \
+        effect: "`\"true\"` [rejects the deletion](rules/deletion-protected.md) of the Etcd. `\"false\"` allows it, even with \
                  `--deletion-protection`.",
         needs_controller: false,
         accepts: is_switch,

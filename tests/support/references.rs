@@ -3,6 +3,7 @@
 use std::fmt::Write;
 use std::fs;
 use std::process::Command;
+use std::sync::LazyLock;
 
 use etcd_warden::etcd::{ALLOW_QUORUM_LOSS, ANNOTATIONS, OwnedCondition};
 use serde_json::Value;
@@ -20,32 +21,63 @@ fn names(list: &str) -> impl Iterator<Item = &str> {
     entries.filter(|name| !name.is_empty() && *name != "help")
 }
 
-/// Removes the flags that name the Kubernetes cluster, and the headings that this leaves empty.
-fn without_shared_flags(help: &str) -> String {
-    let mut is_shared = false;
-    let mut heading = "";
-    let mut is_printed = true;
-    let mut text = String::new();
+/// Splits a help into its headings, flags and paragraphs, each with the lines that continue it.
+fn entries(help: &str) -> Vec<String> {
+    let mut entries: Vec<String> = Vec::new();
     for line in help.lines().map(str::trim_end) {
-        if line.starts_with(char::is_uppercase) {
-            (heading, is_printed, is_shared) = (line, false, false);
-            if !line.ends_with(':') {
-                is_printed = true;
-                text.extend([line, "\n"]);
-            }
+        if entries.is_empty() || line.starts_with(char::is_uppercase) || is_flag(line) {
+            entries.push(String::new());
+        }
+        entries.last_mut().unwrap().extend([line, "\n"]);
+    }
+    entries
+}
+
+fn is_flag(entry: &str) -> bool {
+    entry.starts_with("  -") || entry.starts_with("      --")
+}
+
+/// The flags for waiting and for a store, which many commands describe in the same words.
+static SHARED: LazyLock<Vec<String>> = LazyLock::new(|| {
+    let names = ["--timeout", "--no-wait", "--output", "--credentials", "--endpoint-url", "--encryption-key"];
+    let of = |words: &[&str], names: &[&str]| {
+        let mut all = entries(&run(words));
+        all.retain(|entry| is_flag(entry) && names.iter().any(|name| usage(entry).contains(name)));
+        all
+    };
+    [of(&["help", "restart"], &names[..3]), of(&["help", "backup", "list"], &names[3..])].concat()
+});
+
+/// Returns a flag without its description.
+fn usage(entry: &str) -> &str {
+    let line = entry.lines().next().unwrap_or_default();
+    let start = line.len() - line.trim_start().len();
+    line[start..].find("  ").map_or(line, |end| &line[..start + end])
+}
+
+/// Removes the flags that name the Kubernetes cluster with the headings that this leaves empty, and the descriptions of shared flags.
+fn without_shared_flags(help: &str) -> String {
+    let (mut text, mut heading, mut unprinted) = (String::new(), String::new(), None);
+    for entry in entries(help) {
+        if entry.ends_with(":\n") && entry.lines().count() == 1 {
+            (heading, unprinted) = (entry.clone(), Some(entry));
             continue;
         }
-        if line.starts_with("  -") || line.starts_with("      --") {
-            let shared = ["-n, --namespace", "--kubeconfig", "--context"];
-            is_shared = heading == "Which Etcd:"
-                && shared.iter().any(|flag| line.trim_start().starts_with(flag))
-                || line.contains("-h, --help");
+        let is_named = |flag: &&str| entry.trim_start().starts_with(flag);
+        let names_cluster = ["-n, --namespace", "--kubeconfig", "--context"].iter().any(is_named);
+        if heading == "Which Etcd:\n" && names_cluster || is_named(&"-h, --help") {
+            continue;
         }
-        if !is_shared {
-            if !std::mem::replace(&mut is_printed, true) {
-                text.extend([if text.ends_with("\n\n") { "" } else { "\n" }, heading, "\n"]);
-            }
-            text.extend([line, "\n"]);
+        let own_heading = unprinted.take().filter(|_| is_flag(&entry));
+        let is_headed = own_heading.is_some() || entry.lines().next().is_some_and(|line| line.ends_with(':'));
+        text.extend([
+            if is_headed && !text.ends_with("\n\n") { "\n" } else { "" },
+            &own_heading.unwrap_or_default(),
+        ]);
+        if SHARED.iter().any(|shared| shared.split_whitespace().eq(entry.split_whitespace())) {
+            text.extend([usage(&entry), if entry.ends_with("\n\n") { "\n\n" } else { "\n" }]);
+        } else {
+            text.push_str(&entry);
         }
     }
     text
@@ -91,6 +123,8 @@ fn every_command_has_a_page() {
     );
     assert_eq!(fs::read_dir(path("docs/commands")).unwrap().count(), contents.lines().count());
     check_part("docs/flags.md", "commands", &index);
+    let shared: Vec<&str> = SHARED.iter().map(|entry| entry.trim_end()).collect();
+    check_part("docs/flags.md", "shared", &format!("```text\n{}\n```\n", shared.join("\n")));
     check_part("docs/SUMMARY.md", "commands", &(contents + "  "));
 }
 
