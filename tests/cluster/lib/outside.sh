@@ -158,11 +158,17 @@ up() { # up [N] [OPTION…]
   echo "$n"
 }
 
+# The next bed can have the same number, and so the same folder, at once.
+has_ended() { # has_ended SUPERVISOR
+  [ "$(cat "$run/supervisor" 2>/dev/null)" != "$1" ]
+}
+
 down() { # down N: also one that is already gone
+  local supervisor
   use_bed "$1"
-  if is_alive "$n"; then
-    kill "$(<"$run/supervisor")" 2>/dev/null || true
-    wait_for 30 "end of bed $n" test ! -d "$run"
+  if is_alive "$n" && supervisor=$(cat "$run/supervisor" 2>/dev/null); then
+    kill "$supervisor" 2>/dev/null || true
+    wait_for 30 "end of bed $n" has_ended "$supervisor"
   fi
   lock_state
   sweep
