@@ -69,7 +69,8 @@ fn without_shared_flags(help: &str) -> String {
             continue;
         }
         let own_heading = unprinted.take().filter(|_| is_flag(&entry));
-        let is_headed = own_heading.is_some() || entry.lines().next().is_some_and(|line| line.ends_with(':'));
+        let is_headed = own_heading.is_some()
+            || entry.lines().next().is_some_and(|line| !is_flag(line) && line.ends_with(':'));
         text.extend([
             if is_headed && !text.ends_with("\n\n") { "\n" } else { "" },
             &own_heading.unwrap_or_default(),

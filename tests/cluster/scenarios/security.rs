@@ -55,6 +55,12 @@ pub(super) fn until_password_is(etcd: &Etcd<'_>, password: &str) {
 /// Waits until the spec is carried out, and the writer has the Secret for it.
 #[track_caller]
 pub(super) fn settle(etcd: &Etcd<'_>) {
+    until_carried_out(etcd);
+    refresh_writer(etcd.shop);
+}
+
+#[track_caller]
+fn until_carried_out(etcd: &Etcd<'_>) {
     eventually(IN_THE_END, "the spec is carried out", || {
         let object = etcd.object();
         let status = &object["status"];
@@ -63,7 +69,6 @@ pub(super) fn settle(etcd: &Etcd<'_>) {
             && status["phase"] == "Running";
         if is_done { Ok(()) } else { Err(status.to_string()) }
     });
-    refresh_writer(etcd.shop);
 }
 
 pub(super) fn refresh_writer(shop: &Namespace<'_>) {
@@ -202,7 +207,7 @@ fn secrets_of_an_earlier_etcd_restart_no_member() {
     main.until("Stalled", "Unknown", "put back the former Secrets");
     main.until("TLSReady", "False", "doesn't trust the CA");
     overwrite(&own);
-    settle(&main);
+    until_carried_out(&main);
     assert_eq!(main.get(0, "color"), "red");
     assert_eq!(pod_uids(&main, 2), pods);
 
@@ -214,7 +219,7 @@ fn secrets_of_an_earlier_etcd_restart_no_member() {
     });
     let words: Vec<&str> = advice.split_once("kubectl ").unwrap().1.split(' ').take(6).collect();
     shop.bed.kubectl(&words).ok();
-    settle(&main);
+    until_carried_out(&main);
     assert_eq!(main.get(1, "color"), "red");
 }
 
