@@ -158,8 +158,8 @@ async fn google_has_the_whole_way() {
     });
     post(server.address, "/storage/v1/b?project=x", &json!({"name": "backups"})).unwrap();
     let url = format!("http://{}", translate(server.address));
-    // The server has no uploads in parts.
-    whole_way("gs://backups/etcd/main", &["--endpoint-url", &url], 3).await;
+    // The server has no uploads in parts. The database can have three times the size of its values, since each write copies them.
+    whole_way("gs://backups/etcd/main", &["--endpoint-url", &url], 1).await;
 }
 
 /// Returns an address at which the server behaves as Google's does: it takes uploads that aren't signed, and returns an

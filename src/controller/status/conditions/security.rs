@@ -6,9 +6,9 @@ use crate::controller::change::operation::{
     SYNC_AUTHENTICATION, authentication_revision, pending_authentication,
 };
 use crate::controller::change::tls::failed_handshake;
-use crate::controller::observe::Observed;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::secrets::Secrets;
+use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Mechanism, Plan, Progress};
 use crate::controller::render::protection::Level;
 use crate::etcd::desired::Port;
@@ -59,6 +59,9 @@ pub(super) fn tls_ready(observed: &Observed, plan: &Plan) -> Option<Finding> {
         _ if let Some(why) =
             Secrets::of(observed).and_then(|it| it.rejected_by_bindings(&security.next.clients)) =>
         {
+            finding(Reason::InvalidSecret, why)
+        }
+        _ if let Some(why) = observed.pods.iter().find_map(Pod::rejected_certificates) => {
             finding(Reason::InvalidSecret, why)
         }
         (None, None) if !has_quorum(observed) => {
