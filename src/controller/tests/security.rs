@@ -72,6 +72,24 @@ fn joining_etcd_waits_for_the_named_ca_and_creates_none() {
 }
 
 #[test]
+fn replaced_secrets_that_members_reject_are_reported_during_a_rollout() {
+    let mut world = secured(&json!({"tls": {}, "authentication": {}}));
+    write_secrets(&mut world);
+    let secrets = world.secrets.clone();
+    let mut world =
+        World { secrets, ..World::running(&json!({"replicas": 3, "security": world.etcd.spec.security})) };
+    world.record("9");
+    world.make();
+    assert_eq!(world.condition("TLSReady").0, "True");
+    let mut other = secured(&json!({"tls": {}, "authentication": {}}));
+    write_secrets(&mut other);
+    world.secrets = other.secrets;
+    world.pods[0].security.rejected = Some("another CA".to_owned());
+    let (status, _, message) = world.condition("TLSReady");
+    assert_eq!((&*status, &*message), ("False", "main-0 keeps its former certificates: another CA"));
+}
+
+#[test]
 fn no_member_restarts_with_secrets_of_a_ca_that_the_others_have_not_read() {
     // The members of the Etcd and of its cluster, and how many of the first have read the other CA.
     for (replicas, members, trusting, is_held) in
