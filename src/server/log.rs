@@ -19,7 +19,7 @@ pub(super) fn decision(facts: &Facts, duration: Duration) {
             uid = %facts.uid, operation = facts.operation, resource = facts.resource,
             namespace = %facts.namespace, name = %facts.name, user = %facts.user,
             rules = %facts.rules.join(","), warnings = %facts.warnings.join(","), micros,
-            "allowed with warnings: would be rejected without --enforcement warn"
+            "allowed with warnings: would be rejected without --enforcement warn or --rule-levels"
         ),
         Decision::Allowed | Decision::Found => tracing::debug!(
             uid = %facts.uid, operation = facts.operation, resource = facts.resource,
