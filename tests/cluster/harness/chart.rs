@@ -72,6 +72,12 @@ impl Chart {
         Output::of(helm.args([verb, "etcd-warden", chart, "--namespace", HOME]).args(arguments), input)
     }
 
+    /// Returns the version in the name of the packaged chart.
+    pub fn version(&self) -> String {
+        let manifest = fs::read_to_string(self.folder.path().join("Cargo.toml")).unwrap();
+        manifest.lines().find_map(|line| line.strip_prefix("version = ")).unwrap().replace('"', "")
+    }
+
     /// Runs commands in the folder of the sources, as a reader of the manual does.
     pub fn run(&self, commands: &str, bed: Option<&Bed>) -> Output {
         Output::of(self.command("bash", bed).args(["-euo", "pipefail", "-c", commands]), "")

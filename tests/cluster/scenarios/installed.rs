@@ -236,6 +236,7 @@ fn follow(installed: &Installed, chart: &Chart, heading: &str, image: &str, argu
     let architecture = "--output=jsonpath={.status.nodeInfo.architecture}";
     let architecture = installed.kubectl(&["get", "node/node-1", architecture]).ok();
     let commands = Shell::block(heading, 0).replace(NEW_IMAGE, image).replace("amd64", &architecture);
+    let commands = commands.replace(concat!(env!("CARGO_PKG_VERSION"), ".tgz"), &(chart.version() + ".tgz"));
     chart.run(&format!("helm() {{ command helm \"$@\" {arguments}; }}\n{commands}"), Some(&installed.bed))
 }
 
