@@ -221,6 +221,12 @@ stop() { # stop N NAME: at once, as a crash would
   wait_for 10 "end of $2" is_stopped "$2"
 }
 
+# A signal that arrives just before bash waits can get lost, so it is repeated.
+has_started() { # has_started NAME STARTER
+  send USR1 "$2"
+  is_running "$1"
+}
+
 start() { # start N NAME
   known_program "$@"
   is_stopped "$2" || die "$2 of bed $n is running: bed stop $n $2 ends it"
@@ -228,8 +234,9 @@ start() { # start N NAME
   local starter=1 node=node-1
   [[ $2 != *-2 ]] || { starter=$(<"$run/pid/node-2") && node=node-2; }
   touch "$run/wanted/$node/$2"
-  send USR1 "$starter"
-  wait_for 10 "start of $2" is_running "$2"
+  wait_for 10 "start of $2" has_started "$2" "$starter"
+  # A kubelet ends at once if its runtime doesn't answer yet.
+  [[ $2 != containerd-* ]] || wait_for 60 "answer of $2" ctr -a "$run/$node/containerd.sock" version
 }
 
 status() { # status N
