@@ -12,9 +12,3 @@ patches:
 labels:
 - pairs:
     app.kubernetes.io/part-of: etcd-warden
-# Leases come before the pods: with its image already on the node, a pod can create its Lease while kubectl does, and kubectl fails.
-sortOptions:
-  order: legacy
-  legacySortOptions:
-    orderFirst: [Namespace, ResourceQuota, ServiceAccount, Role, ClusterRole, RoleBinding, ClusterRoleBinding, Secret, Lease, Service, Deployment, PodDisruptionBudget]
-    orderLast: [MutatingWebhookConfiguration, ValidatingWebhookConfiguration]
