@@ -13,14 +13,6 @@ metadata:
     etcd-warden.dev/certificates: self-managed
 type: Opaque
 ---
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  name: etcd-warden
-  labels:
-    etcd-warden.dev/certificates: self-managed
-  namespace: etcd-warden
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -40,7 +32,8 @@ rules:
   resources: [leases]
   resourceNames: [etcd-warden]
   verbs: [get, update]
-# Argo CD never applies Leases, so a missing one is created. RBAC can't restrict `create` to a name.
+# The pods create the Lease: Argo CD never applies one, and kubectl fails if a pod is faster. RBAC can't restrict `create` to
+# a name.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [create]

@@ -12,13 +12,6 @@ metadata:
 # Only the controller's pods get its token; they ask for it themselves.
 automountServiceAccountToken: false
 ---
-# Listed here so that it is removed with the installation.
-apiVersion: coordination.k8s.io/v1
-kind: Lease
-metadata:
-  name: etcd-warden-loop
-  namespace: etcd-warden
----
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -30,7 +23,8 @@ rules:
   resources: [leases]
   resourceNames: [etcd-warden-loop]
   verbs: [get, update]
-# Argo CD never applies Leases, so a missing one is created. RBAC can't restrict `create` to a name.
+# The pods create the Lease: Argo CD never applies one, and kubectl fails if a pod is faster. RBAC can't restrict `create` to
+# a name.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [create]

@@ -177,11 +177,29 @@ fn controller_has_its_lease_and_the_servers_image() {
         tag.is_some_and(|tag| tag.len() == 3 && tag.iter().all(|part| part.parse::<u32>().is_ok())),
         "{etcd}"
     );
-    let lease = object("standalone/rights.yaml", "Lease");
     assert_eq!(
-        default_of(&help_of("controller"), "controller-lease").as_deref(),
-        lease["metadata"]["name"].as_str()
+        default_of(&help_of("controller"), "controller-lease"),
+        Some(permitted_lease("standalone/rights.yaml"))
     );
+}
+
+#[test]
+fn server_may_update_the_lease_that_its_flag_names() {
+    assert_eq!(default_of(&help(), "lease"), Some(permitted_lease("base/certificates.yaml")));
+}
+
+/// Returns the name of the only Lease that the roles of a file may update.
+fn permitted_lease(file: &str) -> String {
+    let objects = objects(file);
+    let names: Vec<&str> = objects
+        .iter()
+        .filter(|object| object["kind"] == "Role")
+        .flat_map(|role| list(&role["rules"]))
+        .filter(|rule| rule["resources"][0] == "leases" && rule["resourceNames"].is_array())
+        .flat_map(|rule| list(&rule["resourceNames"]).iter().map(text))
+        .collect();
+    let [name] = names[..] else { panic!("{file} names the Leases {names:?}") };
+    name.to_owned()
 }
 
 /// The process that reads untrusted input has none of the controller's permissions, and vice versa.
@@ -220,7 +238,6 @@ fn objects_written_by_name_exist_in_the_manifests() {
     let help = help();
     for (kind, flag, name) in [
         ("Secret", "ca-secret", "etcd-warden-ca"),
-        ("Lease", "lease", NAME),
         ("MutatingWebhookConfiguration", "webhook-configuration", NAME),
         ("ValidatingWebhookConfiguration", "webhook-configuration", NAME),
         ("Service", "service", NAME),

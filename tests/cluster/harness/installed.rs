@@ -85,13 +85,7 @@ impl Installed {
     fn with(options: &Options<'_>, server: &str) -> Self {
         let installed = Self::on(with_image(options), server);
         installed.apply("crd");
-        // As the manual says: a pod that starts at once can create its Lease while kubectl does.
-        let first = installed.bed.kubectl(&["apply", "--kustomize", server]);
-        if first.stderr.contains("(AlreadyExists)") && first.stderr.contains("leases.coordination.k8s.io") {
-            installed.apply_again();
-        } else {
-            first.ok();
-        }
+        installed.apply_again();
         installed.validates();
         installed
     }

@@ -1,4 +1,4 @@
-//! Installs the manifests as Argo CD does: by server-side apply, again and again, and without Leases.
+//! Installs the manifests as Argo CD does: by server-side apply, again and again.
 
 use serde_json::{Value, json};
 
@@ -13,8 +13,7 @@ fn installation_without_leases_runs_on_its_architecture() {
     let (bed, shop) = (&installed.bed, installed.namespace());
     let architecture =
         bed.kubectl(&["get", "node/node-1", "--output=jsonpath={.status.nodeInfo.architecture}"]).ok();
-    let all = objects(&kustomized("standalone", &[&architecture])).into_values();
-    let mut items: Vec<Value> = all.filter(|object| object["kind"] != "Lease").collect();
+    let mut items: Vec<Value> = objects(&kustomized("standalone", &[&architecture])).into_values().collect();
     items.sort_by_key(|object| (object["kind"] != "Namespace", object["kind"] == "Deployment"));
     let list = json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string();
     let apply =

@@ -23,6 +23,8 @@ fn every_component_works_with_every_base() {
             let warns = components.contains(&"warn-only");
             assert_eq!(variables.contains("ETCD_WARDEN_ENFORCEMENT"), warns, "{variables}");
             assert!(!objects.keys().any(|name| name.starts_with("CustomResourceDefinition/")));
+            // Argo CD would skip a Lease, and kubectl would race the pods that create it.
+            assert!(!objects.keys().any(|name| name.starts_with("Lease/")));
         }
     }
 }
@@ -34,7 +36,5 @@ fn cert_manager_makes_write_permissions_unnecessary() {
     let objects = objects(&kustomized("next-to-druid", &["cert-manager"]));
     let roles: Vec<&str> = objects.keys().map(String::as_str).filter(|name| name.contains("Role/")).collect();
     assert_eq!(roles, ["ClusterRole//etcd-warden"]);
-    for name in ["Lease/etcd-warden/etcd-warden", "Secret/etcd-warden/etcd-warden-ca"] {
-        assert!(!objects.contains_key(name), "{name}");
-    }
+    assert!(!objects.contains_key("Secret/etcd-warden/etcd-warden-ca"));
 }

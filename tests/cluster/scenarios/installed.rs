@@ -304,8 +304,20 @@ fn released_manifests_and_chart_can_be_upgraded() {
     let chart = Chart::package();
     let error = chart.apply(bed, "upgrade", &["--reuse-values"]).rejected();
     assert!(error.contains(&format!("--reset-then-reuse-values --set image={IMAGE}")), "{error}");
+    let lease = |name, field: &str| {
+        let output = format!("--output=jsonpath={{{field}}}");
+        installed.kubectl(&["get", "lease", name, "--ignore-not-found", &output]).ok()
+    };
+    installed.kubectl(&["annotate", "lease", "etcd-warden-loop", "helm.sh/resource-policy=keep"]).ok();
+    let before = ["etcd-warden-loop", "etcd-warden"].map(|name| lease(name, ".metadata.uid"));
     // kubectl has installed the CRD, and still manages its fields.
     upgrade_with_helm(&installed, &chart, "--force-conflicts");
+    assert_eq!(lease("etcd-warden-loop", ".metadata.uid"), before[0], "Helm keeps the annotated Lease");
+    assert_ne!(lease("etcd-warden", ".metadata.uid"), before[1], "Helm deletes the other Lease");
+    eventually(SOON, "a server has created its Lease again", || {
+        let holder = lease("etcd-warden", ".spec.holderIdentity");
+        if holder.is_empty() { Err("no holder".to_owned()) } else { Ok(()) }
+    });
     servers_listen_on_10250(&installed);
     chart.apply(bed, "upgrade", &["--reuse-values", "--set=warnOnly=false"]).ok();
 }
