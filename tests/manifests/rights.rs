@@ -190,16 +190,12 @@ fn server_may_update_the_lease_that_its_flag_names() {
 
 /// Returns the name of the only Lease that the roles of a file may update.
 fn permitted_lease(file: &str) -> String {
-    let objects = objects(file);
-    let names: Vec<&str> = objects
-        .iter()
-        .filter(|object| object["kind"] == "Role")
-        .flat_map(|role| list(&role["rules"]))
-        .filter(|rule| rule["resources"][0] == "leases" && rule["resourceNames"].is_array())
-        .flat_map(|rule| list(&rule["resourceNames"]).iter().map(text))
+    let names: Vec<String> = rights(file)
+        .into_iter()
+        .filter_map(|(_, _, resource, name, verb)| name.filter(|_| resource == "leases" && verb == "update"))
         .collect();
-    let [name] = names[..] else { panic!("{file} names the Leases {names:?}") };
-    name.to_owned()
+    let [name] = &names[..] else { panic!("{file} names the Leases {names:?}") };
+    name.clone()
 }
 
 /// The process that reads untrusted input has none of the controller's permissions, and vice versa.

@@ -315,8 +315,7 @@ fn released_manifests_and_chart_can_be_upgraded() {
     assert_eq!(lease("etcd-warden-loop", ".metadata.uid"), before[0], "Helm keeps the annotated Lease");
     assert_ne!(lease("etcd-warden", ".metadata.uid"), before[1], "Helm deletes the other Lease");
     eventually(SOON, "a server has created its Lease again", || {
-        let holder = lease("etcd-warden", ".spec.holderIdentity");
-        if holder.is_empty() { Err("no holder".to_owned()) } else { Ok(()) }
+        !lease("etcd-warden", ".spec.holderIdentity").is_empty()
     });
     servers_listen_on_10250(&installed);
     chart.apply(bed, "upgrade", &["--reuse-values", "--set=warnOnly=false"]).ok();
