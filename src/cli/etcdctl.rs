@@ -12,6 +12,7 @@ use crate::agent::etcd::tls::Mounted;
 use crate::agent::report::api::{ApiServer, Identity};
 use crate::controller::Etcd;
 use crate::controller::render::{PROGRAM_DIRECTORY, root_password};
+use crate::etcd::MemberUrl;
 use crate::etcd::desired::CONTAINER;
 use crate::kubernetes::Cluster;
 use crate::member::security::ROOT;
@@ -88,6 +89,15 @@ pub(super) fn ordinal(etcd: &Etcd, member: Option<&str>) -> Result<u32, Failure>
     })
 }
 
+/// Returns the client URL in etcd's configuration file, if it is this pod's. The file is on the volume, so a copied or swapped
+/// volume brings one that leads to another member, or to another cluster.
+fn find_own_url(file: &[u8], Identity { etcd, namespace, pod, .. }: &Identity) -> Option<String> {
+    let settings: serde_json::Value = serde_json::from_slice(file).ok()?;
+    let url = settings.get("advertise-client-urls")?.as_str()?.split(',').next()?;
+    let is_own = MemberUrl::read(url).host() == format!("{pod}.{etcd}-peer.{namespace}.svc");
+    is_own.then(|| url.to_owned())
+}
+
 /// Returns etcdctl with the settings of this pod's etcd. They are variables, since other processes can read arguments.
 async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     let variable = |name| std::env::var(name).map_err(|_| usage("--in-pod only works in a member's pod"));
@@ -98,9 +108,7 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
         uid: variable("POD_UID")?,
     };
     let file = std::fs::read("/var/etcd/data/etcd.conf.yaml").unwrap_or_default();
-    let settings: serde_json::Value = serde_json::from_slice(&file).unwrap_or_default();
-    let url = settings.get("advertise-client-urls").and_then(|urls| urls.as_str()?.split(',').next());
-    let url = url.ok_or_else(|| {
+    let url = find_own_url(&file, &identity).ok_or_else(|| {
         let Identity { pod, namespace, .. } = &identity;
         Failure::Failed(format!("etcd hasn't started in {pod}: see etcd-warden status {etcd} -n {namespace}"))
     })?;
@@ -108,7 +116,7 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
     let paths = Mounted::below(Path::new("/")).paths(&TlsFiles::CLIENT);
     // etcdctl rejects a flag that a variable sets, too.
     if !std::env::args().any(|argument| argument.starts_with("--endpoints")) {
-        command.env("ETCDCTL_ENDPOINTS", url);
+        command.env("ETCDCTL_ENDPOINTS", &url);
     }
     if paths.ca.exists() {
         command.envs([
@@ -132,4 +140,30 @@ async fn in_pod(etcd: &str, password: &[String]) -> Result<Command, Failure> {
         command.envs([("ETCDCTL_USER", ROOT), ("ETCDCTL_PASSWORD", &password)]);
     }
     Ok(command)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn url_on_the_volume_is_used_only_if_it_is_this_pods() {
+        let identity = Identity {
+            etcd: "main".to_owned(),
+            namespace: "shop".to_owned(),
+            pod: "main-0".to_owned(),
+            uid: "uid-1".to_owned(),
+        };
+        let find = |urls: &str| {
+            find_own_url(json!({"advertise-client-urls": urls}).to_string().as_bytes(), &identity)
+        };
+        let own = "https://main-0.main-peer.shop.svc:2379";
+        assert_eq!(find(&format!("{own},http://main-0.main-peer.shop.svc:2379")).as_deref(), Some(own));
+        for host in ["main-0.main-peer.prod.svc", "main-1.main-peer.shop.svc", "old-0.old-peer.shop.svc"] {
+            assert_eq!(find(&format!("http://{host}:2379")), None, "{host}");
+        }
+        assert_eq!(find_own_url(b"", &identity), None);
+    }
 }
