@@ -10,12 +10,14 @@
 //! | `salvage` | reads what is left of a damaged database, and writes it to a new one |
 //! | `format` | tells what a file is, and unpacks it |
 //! | `search` | finds the databases in a directory |
+//! | `owner` | which pod has written a volume |
 //! | `snapshot` | opens the file that a person has |
 
 pub mod append;
 pub mod database;
 pub mod follower;
 mod format;
+pub(crate) mod owner;
 mod page;
 pub(crate) mod salvage;
 pub(crate) mod search;

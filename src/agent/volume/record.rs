@@ -9,6 +9,7 @@ use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 pub use crate::agent::decide::record::{MembershipState, Record, RecordState};
+use crate::data_dir::owner::RECORD;
 use crate::member::format::{decode, encode, refuse_later};
 
 /// The file with a volume's record, next to the data directory.
@@ -20,7 +21,7 @@ pub struct RecordFile {
 impl RecordFile {
     /// Returns the record's file in a volume.
     pub fn in_volume(volume: &Path) -> Self {
-        Self { path: volume.join("etcd-warden.json") }
+        Self { path: volume.join(RECORD) }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -86,7 +87,8 @@ pub(in crate::agent) fn sync_parent(path: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::agent::testing::record;
+    use crate::agent::testing::{facts, record};
+    use crate::data_dir::owner::PodName;
     use crate::member::{ClusterId, MemberId};
 
     #[test]
@@ -100,6 +102,21 @@ mod tests {
         file.forget().unwrap();
         file.forget().unwrap();
         assert_eq!(file.read(), RecordState::None);
+    }
+
+    #[test]
+    fn record_shows_the_backup_which_pod_has_written_it() {
+        let volume = tempfile::tempdir().unwrap();
+        let is_written_by = |namespace: &str, name: &str| {
+            PodName { namespace: namespace.to_owned(), name: name.to_owned() }.has_written(volume.path())
+        };
+        assert!(!is_written_by("shop", "main-0"));
+        let written =
+            facts().next_record(MembershipState::Running { id: MemberId(7), cluster: ClusterId(9) });
+        RecordFile::in_volume(volume.path()).write(&written).unwrap();
+        assert!(is_written_by("shop", "main-0"));
+        assert!(!is_written_by("staging", "main-0"));
+        assert!(!is_written_by("shop", "other-0"));
     }
 
     #[test]

@@ -256,8 +256,7 @@ impl Link {
         let own = catalog.select(Some(cluster));
         let is_other = |history: &&History| own.iter().all(|own| own.id != history.id);
         // A cluster that has lost its nodes notes no end in the store.
-        let is_former =
-            |history: &History| self.backup.data.with_file_name(former_name(history.id.cluster)).exists();
+        let is_former = |history: &History| self.has_succeeded(history.id.cluster);
         let others =
             catalog.histories.iter().filter(is_other).filter(|history| {
                 history.replaced().is_none() && !history.is_imported() && !is_former(history)
@@ -270,6 +269,16 @@ impl Link {
         };
         let rival = catalog.find(rival.cluster).map_or(rival.cluster, |history| history.id.cluster);
         Err(ShipError::Shared { store: self.store().location().to_string(), cluster, rival })
+    }
+
+    /// Whether this member's cluster has taken the place of that one. A copied volume has the data of its original set aside too,
+    /// and the original still runs.
+    fn has_succeeded(&self, cluster: ClusterId) -> bool {
+        let former = self.backup.data.with_file_name(former_name(cluster));
+        match &self.backup.pod {
+            Some(pod) => pod.has_written(&former),
+            None => former.exists(),
+        }
     }
 
     /// Whether no other member may have been backed up meanwhile. If one was, it has marks that this process lacks.

@@ -62,6 +62,7 @@ impl From<Shipper> for Backup {
             hash_every: Some(Duration::from_hours(1)),
             retention: settings.retention,
             ends_with_member,
+            pod: None,
             requests,
             state,
         }

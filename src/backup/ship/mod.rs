@@ -44,6 +44,7 @@ use super::retention::Retention;
 use super::snapshot::SnapshotError;
 use super::store::{Mounted, Store, StoreError};
 use crate::data_dir::follower::{Bookmark, FollowError};
+use crate::data_dir::owner::PodName;
 use crate::etcd::checks::Schedule;
 use crate::etcd_client::{Endpoint, Fault};
 use crate::kubernetes::Backoff;
@@ -114,6 +115,8 @@ pub(crate) struct Backup {
     pub(crate) hash_every: Option<Duration>,
     /// Whether the member ends when the backup does. Clients can write until then.
     pub(crate) ends_with_member: bool,
+    /// The pod that the backup runs in, if it runs in one.
+    pub(crate) pod: Option<PodName>,
     /// A file in which a snapshot can be requested, if there is one.
     pub(crate) requests: Option<PathBuf>,
     /// Receives how far the backup is.

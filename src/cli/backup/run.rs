@@ -17,6 +17,7 @@ use crate::backup::supervisor::earlier_fault;
 use crate::cli::logs::LogArgs;
 use crate::cli::values::duration;
 use crate::cli::{Failure, run_until_done, usage};
+use crate::data_dir::owner::PodName;
 use crate::data_dir::wal;
 use crate::etcd::checks::Schedule;
 use crate::etcd::desired::DEFAULT_WAL_RETENTION;
@@ -195,6 +196,7 @@ impl Args {
             retention: Some(retention).filter(|_| !self.keep_all),
             hash_every: Some(self.hash_every).filter(|every| !every.is_zero()),
             ends_with_member: self.pod.report,
+            pod: self.pod.own().map(|OwnPod { namespace, name, .. }| PodName { namespace, name }),
             requests: self.pod.requests.clone(),
             state: state.clone(),
         })
