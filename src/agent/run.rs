@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::member::{Config, MemberId, Scheme, WaitReason};
 
-use crate::agent::decide::facts::{Data, Facts, Unseen};
+use crate::agent::decide::facts::{Data, Facts};
 use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::source::explained;
@@ -164,18 +164,10 @@ impl Agent {
         if let RecordState::Record(record) = &stored {
             self.observer.belongs_to(record.membership.cluster());
         }
-        let origin = stored.copied_from(self.context.api.namespace()).map(str::to_owned);
-        let observation = async {
-            match &origin {
-                // The endpoints may lead to the original.
-                Some(origin) => Err(Unseen {
-                    why: WaitReason::ForeignData,
-                    message: format!("it is a copy from {origin}"),
-                }),
-                None => self.observer.observe().await,
-            }
-        };
-        let (config, seen) = tokio::join!(self.context.api.config(), observation);
+        let origin = stored.copied_from(self.context.api.namespace());
+        let is_copy = origin.is_some();
+        self.observer.set_copied_from(origin);
+        let (config, seen) = tokio::join!(self.context.api.config(), self.observer.observe());
         let last_config = stored.readable().and_then(|record| record.config.clone());
         let (config, starts) = match (config, last_config) {
             (Ok((config, starts)), _) => (config, Ok(starts)),
@@ -206,7 +198,7 @@ impl Agent {
             controller_view.is_err().then(|| self.unanswered_since.unwrap_or_else(Instant::now));
         let formed = controller_view.as_ref().ok().and_then(|controller_view| controller_view.formed);
         // If the volume is empty, the first observation doesn't know yet which endpoints still lead to its cluster.
-        let seen = if self.observer.belongs_to(formed) && seen.is_err() && origin.is_none() {
+        let seen = if self.observer.belongs_to(formed) && seen.is_err() {
             self.observer.observe().await
         } else {
             seen
@@ -238,7 +230,7 @@ impl Agent {
         if self.context.mounted.modes.clients.is_plain {
             facts.config.endpoints.client_scheme = Scheme::Https;
         }
-        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && origin.is_none() {
+        if has_log && facts.came_from_elsewhere() && facts.cluster.is_err() && !is_copy {
             let urls = reach::configured(&facts.config, ordinal);
             facts.peers = reach::peers(&self.context.mounted, &urls).await;
         }

@@ -29,6 +29,8 @@ pub struct Observer {
     has_past: bool,
     /// The cluster that this member is known to belong to.
     cluster: Option<ClusterId>,
+    /// The namespace that this pod's volume was copied from.
+    copied_from: Option<String>,
 }
 
 /// An observed cluster.
@@ -154,6 +156,7 @@ impl Observer {
             listed_since: BTreeMap::new(),
             has_past: false,
             cluster: None,
+            copied_from: None,
         }
     }
 
@@ -171,8 +174,20 @@ impl Observer {
         self.has_past = has_past;
     }
 
+    /// Sets the namespace that this pod's volume was copied from. While there is one, no endpoint is contacted: it may lead to
+    /// the original, whose member has the id that is on the volume.
+    pub(in crate::agent) fn set_copied_from(&mut self, namespace: Option<&str>) {
+        self.copied_from = namespace.map(str::to_owned);
+    }
+
     /// Observes the cluster once. For a member that is unhealthy now, the healthy time begins again.
     pub async fn observe(&mut self) -> Result<Seen, Unseen> {
+        if let Some(origin) = &self.copied_from {
+            return Err(Unseen {
+                why: WaitReason::ForeignData,
+                message: format!("it is a copy from {origin}"),
+            });
+        }
         let (endpoints, list) = self.answers().await?;
         let Some(endpoint) = endpoints.first() else { return Err(unseen(&[])) };
         let mut probes = self.probe_all(&list).await;
@@ -417,6 +432,17 @@ mod tests {
             endpoints: vec![Endpoint::new("http://source-1:2379", None, None).unwrap()],
             statuses: statuses.iter().map(status).collect(),
         }
+    }
+
+    #[tokio::test]
+    async fn observer_of_a_copy_contacts_no_endpoint() {
+        let original = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        original.set_nonblocking(true).unwrap();
+        let url = format!("http://{}", original.local_addr().unwrap());
+        let mut observer = Observer::new(vec![url], Mounted::below(std::path::Path::new("/nonexistent")));
+        observer.set_copied_from(Some("shop"));
+        assert_eq!(observer.observe().await.unwrap_err().why, WaitReason::ForeignData);
+        assert_eq!(original.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     }
 
     #[tokio::test]
