@@ -172,8 +172,19 @@ fn leave(facts: &Facts) -> Option<Step> {
         let is_own = [facts.recorded_id(), in_list].contains(&Some(request.member));
         return is_own.then_some(Step::Leave(request.member));
     };
+    if is_member_of_another_etcd(facts, member) {
+        return None;
+    }
     // A cluster that doesn't answer may have no quorum without this very member. So it runs until the others can do without it.
     (member == request.member && facts.live().is_some()).then(|| leave_with_data(facts, member))
+}
+
+/// Whether the volume is that of another Etcd, whose member the cluster still has. The controller takes the id in a removal
+/// request from the volume, so following it would remove that member.
+fn is_member_of_another_etcd(facts: &Facts, member: MemberId) -> bool {
+    let Some(written) = facts.record().and_then(|record| record.config.as_ref()) else { return false };
+    let is_listed = facts.live().is_some_and(|live| find(live, member).is_some());
+    is_listed && written.owner.name != facts.config.owner.name
 }
 
 /// Leaves the cluster by the id on the volume. If the volume was exchanged, the list may have this member by another id, too.

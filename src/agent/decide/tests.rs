@@ -162,6 +162,20 @@ fn member_leaves_by_each_of_its_ids() {
     decides(&facts, "leave", &Step::Forget);
 }
 
+/// The volume is a clone of one of the source cluster, whose member has this id and still runs.
+#[test]
+fn member_never_leaves_by_an_id_of_another_etcd() {
+    let mut facts = restarted();
+    let mut source = facts.clone();
+    source.config.owner.name = "source".to_owned();
+    let cloned = source.next_record(MembershipState::Running { id: OWN, cluster: CLUSTER });
+    facts.record = RecordState::Record(Box::new(cloned));
+    facts.config.ending = true;
+    facts.cluster = Ok(live(vec![others(1), Member { id: OWN, ..others(2) }]));
+    controller_view(&mut facts).removal_request = Some(RemovalRequest { member: OWN });
+    waits(&facts, "another_members_data", WaitReason::ForeignData, &["main-0", "source-0"]);
+}
+
 /// Two Etcds of one name, in two Kubernetes clusters, have joined the same cluster one after the other.
 #[test]
 fn running_member_of_a_namesake_stays() {
