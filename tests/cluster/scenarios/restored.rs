@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::backups::backed_up;
+use super::security::etcdctl;
 use super::surroundings::{command, count_written, pod_uids};
 use crate::harness::{
     Etcd, IMAGE_3_6, Installed, Namespace, Shell, Volume, Writer, eventually, secure, spec,
@@ -150,6 +152,18 @@ fn orphaned_objects_are_adopted_and_empty_volumes_stay_red() {
     );
 }
 
+fn clone_volume(original: &Etcd<'_>, copy: &Etcd<'_>, ordinal: u32) {
+    copy.shop.kubectl(&["wait", "pvc", &copy.claim(ordinal), "--for=jsonpath={.status.phase}=Bound"]).ok();
+    Volume::of(copy, ordinal).clone_from_volume(&Volume::of(original, ordinal));
+}
+
+/// Makes a copy a cluster of its own, as the manual says.
+fn recover_copy(staging: &Namespace<'_>) {
+    let mut shell = Shell::new(staging, IMAGE_3_6);
+    shell.variables.push(("CONFIRM", "--yes".to_owned()));
+    shell.run(&Shell::block("Copy a namespace", 0).replace("staging", "shop")).ok();
+}
+
 /// Copies the volumes, and with `has_objects` all objects, into another namespace.
 fn copy_stays_apart(wanted: &Value, has_objects: bool) {
     let installed = Installed::with_controller();
@@ -166,8 +180,7 @@ fn copy_stays_apart(wanted: &Value, has_objects: bool) {
     restore(&staging, &claims[..members]);
     let copy = main.in_namespace(&staging);
     for (ordinal, _) in (0..).zip(&claims[..members]) {
-        staging.kubectl(&["wait", "pvc", &copy.claim(ordinal), "--for=jsonpath={.status.phase}=Bound"]).ok();
-        Volume::of(&copy, ordinal).clone_from_volume(&Volume::of(&main, ordinal));
+        clone_volume(&main, &copy, ordinal);
     }
     if has_objects {
         restore(&staging, &others);
@@ -181,13 +194,16 @@ fn copy_stays_apart(wanted: &Value, has_objects: bool) {
         if log.contains("is a copy") { Ok(log) } else { Err(log) }
     });
     assert!(!log.contains("raft"), "etcd has started");
+    let put = etcdctl(&copy, &["put", "color", "red"]);
+    assert_eq!(main.get(0, "color"), "", "etcdctl in the copy has written to the original");
+    let error = put.rejected();
+    assert!(error.contains("etcd hasn't started in main-0"), "{error}");
 
-    let mut shell = Shell::new(&staging, IMAGE_3_6);
-    shell.variables.push(("CONFIRM", "--yes".to_owned()));
-    shell.run(&Shell::block("Copy a namespace", 0).replace("staging", "shop")).ok();
+    recover_copy(&staging);
     copy.until_ready();
     assert!(count_written(&copy) >= written);
-    copy.etcdctl(0, &["put", "color", "red"]).ok();
+    etcdctl(&copy, &["put", "color", "red"]).ok();
+    assert_eq!(copy.get(0, "color"), "red");
     assert_ne!(copy.members(0).0, formed.0);
     assert_eq!((main.get(0, "color"), main.members(0)), (String::new(), formed));
     let (_, rejected) = writer.nothing_is_lost_by(&main, 0);
@@ -204,4 +220,34 @@ fn cloned_volume_waits_and_becomes_a_cluster_of_its_own() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn copied_namespace_waits_and_becomes_a_cluster_of_its_own() {
     copy_stays_apart(&secure(3, IMAGE_3_6), true);
+}
+
+/// The webhook accepts the same prefix, since the Secret in another namespace may be for another account.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn recovered_copy_leaves_the_originals_backups_alone() {
+    let installed = Installed::with_controller();
+    let [shop, staging] = [installed.namespace(), installed.namespace()];
+    let mut wanted = spec(1, IMAGE_3_6);
+    wanted["backup"] = backed_up(&shop)["backup"].take();
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until("BackupReady", "True", "every second from ");
+    let writer = Writer::of(&main, 1);
+    writer.until_more_than(20);
+    let mut backup = without_volumes(&back_up(&shop));
+    backup.retain(|object| {
+        object["kind"] == "PersistentVolumeClaim" || object["metadata"]["name"] == "backups"
+    });
+    restore(&staging, &backup);
+    let copy = main.in_namespace(&staging);
+    clone_volume(&main, &copy, 0);
+    Etcd::create(&staging, "main", &wanted);
+    copy.until("DataVolumesReady", "False", "is a copy from the namespace");
+
+    recover_copy(&staging);
+    let original = format!("has recent backups of cluster {:x}", main.members(0).0);
+    copy.until("BackupReady", "False", &original);
+    let timelines = shop.exec("s3", &["ls", "/data/backups/shop/main/warden"]).ok();
+    assert_eq!(timelines.trim(), format!("{:x}", main.members(0).0));
+    main.until("BackupReady", "True", "every second from ");
 }
