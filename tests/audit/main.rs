@@ -23,6 +23,8 @@ mod printed;
 #[cfg(test)]
 mod queries;
 #[cfg(test)]
+mod released;
+#[cfg(test)]
 mod replay;
 #[cfg(test)]
 #[path = "../support/reviews.rs"]
