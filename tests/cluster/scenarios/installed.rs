@@ -17,7 +17,7 @@ const NEW_IMAGE: &str = concat!("registry.example/etcd-warden:", env!("CARGO_PKG
 const OLD_IMAGE: &str = "registry.example/etcd-warden:earlier";
 
 /// The commit of the last release.
-const RELEASED: &str = "e4811943";
+const RELEASED: &str = "89e0e561";
 
 /// A removal waits until the servers have drained.
 const REMOVED: Duration = Duration::from_mins(2);
@@ -278,21 +278,41 @@ fn with_helm(installed: &Installed, chart: &Chart) {
     });
 }
 
-/// The released manifests have flags as arguments, so their chart ignores these flags in its values.
-#[test]
-#[ignore = "needs a test bed and Git's history: tests/run rollouts"]
-fn released_manifests_and_chart_can_be_upgraded() {
-    let (installed, released) = (prepare_bed(), Chart::sources_of(RELEASED));
-    let bed = &installed.bed;
+/// Installs the manifests of a release, and applies this release's over them.
+fn upgrade_manifests(installed: &Installed, released: &Chart) {
     let apply = format!(
         "for folder in crd standalone; do
            kubectl kustomize manifests/$folder | sed 's/ etcd-warden:[0-9.]*$/ {IMAGE}/' | kubectl apply -f -
          done"
     );
-    released.run(&apply, Some(bed)).ok();
+    released.run(&apply, Some(&installed.bed)).ok();
     installed.validates();
-    what_is_applied_again_stays(&installed);
+    what_is_applied_again_stays(installed);
     installed.validates();
+}
+
+#[test]
+#[ignore = "needs a test bed and Git's history: tests/run rollouts"]
+fn released_manifests_and_chart_can_be_upgraded() {
+    let (installed, released) = (prepare_bed(), Chart::sources_of(RELEASED));
+    upgrade_manifests(&installed, &released);
+    remove(&installed.bed, "standalone");
+
+    let listen = "--take-ownership --set 'server.flags.listen=[::]:10250'";
+    follow(&installed, &released, "With Helm", OLD_IMAGE, listen).ok();
+    servers_listen_on_10250(&installed);
+    // kubectl has installed the CRD, and still manages its fields.
+    upgrade_with_helm(&installed, &Chart::package(), "--force-conflicts");
+    servers_listen_on_10250(&installed);
+}
+
+/// Those manifests have flags as arguments, so their chart ignores these flags in its values.
+#[test]
+#[ignore = "needs a test bed and Git's history: tests/run rollouts"]
+fn manifests_and_chart_of_e4811943_can_be_upgraded() {
+    let (installed, released) = (prepare_bed(), Chart::sources_of("e4811943"));
+    let bed = &installed.bed;
+    upgrade_manifests(&installed, &released);
     let arguments = "--output=jsonpath={.items[*].spec.template.spec.containers[0].args}";
     assert_eq!(installed.kubectl(&["get", "deployments", arguments]).ok(), r#"["serve"] ["controller"]"#);
     remove(bed, "standalone");
