@@ -2,13 +2,15 @@
 
 use super::review::{API_VERSION, KIND};
 use crate::etcd::{self, GROUP};
-use crate::rules::{MORE_WARNINGS, Violation, Warning};
+use crate::rules::{Finding, Findings, Level, MORE_WARNINGS, Warning};
+use crate::text::phrase::{Mistake, phrase, plain};
 use crate::text::{escaped, shortened};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use json_patch::PatchOperation;
 use serde::Serialize;
 use std::borrow::Cow;
+use std::time::Duration;
 
 /// Maximum size of all violations in bytes of JSON. Each violation counts as a cause and once more in the message. With
 /// warnings of 4,000 characters of four bytes and two names, a response stays below 64 KiB.
@@ -24,26 +26,47 @@ const USUAL_BYTES: usize = 2048;
 pub(super) const INVALID: u16 = 422;
 
 /// The rejection of a request that can't be validated.
-pub(super) struct Rejection {
+#[derive(Debug)]
+pub(crate) struct Rejection {
     pub(super) code: u16,
     /// The reason as Kubernetes calls it, such as `Timeout`.
     reason: &'static str,
-    /// Why, and what to do.
-    pub(super) message: String,
+    pub(crate) why: Mistake,
     /// Seconds after which the client should retry, if a retry can help.
     retry_after: Option<u16>,
 }
 
 impl Rejection {
-    pub(super) fn new(code: u16, reason: &'static str, message: String) -> Self {
-        Self { code, reason, message, retry_after: None }
+    /// Rejects a request that the webhook configuration shouldn't send.
+    pub(super) const fn bad_request(why: Mistake) -> Self {
+        Self { code: 400, reason: "BadRequest", why, retry_after: None }
+    }
+
+    pub(super) fn timed_out(limit: Duration) -> Self {
+        let problem = phrase!(
+            "the review was not validated within {} ms: the server is overloaded",
+            plain(limit.as_millis())
+        );
+        Self { code: 504, reason: "Timeout", why: Mistake::new(problem, ", try again"), retry_after: None }
     }
 
     /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and
     /// its clients retry by themselves.
-    pub(super) fn not_yet(why: &str) -> Self {
-        let message = format!("the Scale can't be validated yet: {why}; try again");
-        Self { code: 503, reason: "ServiceUnavailable", message, retry_after: Some(1) }
+    pub(super) fn not_yet(why: String) -> Self {
+        let why = Mistake::new(phrase!("the Scale can't be validated yet: {}", plain(why)), "try again");
+        Self { code: 503, reason: "ServiceUnavailable", why, retry_after: Some(1) }
+    }
+}
+
+/// A violation with its message, which the response and the audit record share.
+pub(super) struct Printed<'f> {
+    pub(super) finding: &'f Finding,
+    pub(super) message: String,
+}
+
+impl<'f> Printed<'f> {
+    pub(super) fn of(finding: &'f Finding) -> Self {
+        Self { finding, message: finding.message() }
     }
 }
 
@@ -118,21 +141,22 @@ impl<'a> Answer<'a> {
         Self { allowed: true, patch_type: patch.as_ref().map(|_| "JSONPatch"), patch, ..Self::default() }
     }
 
-    /// Rejects the object with this name for its violations, and for `more` that aren't listed.
-    pub(super) fn invalid(name: &str, violations: &'a [Violation], more: usize) -> Self {
-        let details = Details::new(name, causes(violations, more), None);
+    /// Rejects the object with this name for those of the violations that reject.
+    pub(super) fn invalid(name: &str, found: &Findings, violations: &'a [Printed<'_>]) -> Self {
+        let details = Details::new(name, causes(violations, found.left_out), None);
         let message = summary(&details);
         let status =
             Status { outcome: "Failure", message, reason: "Invalid", details: Some(details), code: INVALID };
-        let rules = rule_ids(violations).join(",");
+        let rules = rejecting_rules(found).join(",");
         Self { status: Some(status), audit_annotations: Some(AuditAnnotations { rules }), ..Self::default() }
     }
 
     /// Rejects a request that can't be validated.
     pub(super) fn rejected(name: &str, rejection: &Rejection) -> Self {
-        let Rejection { code, reason, message, retry_after } = rejection;
+        let Rejection { code, reason, why, retry_after } = rejection;
         let details = retry_after.map(|seconds| Details::new(name, Vec::new(), Some(seconds)));
-        let status = Status { outcome: "Failure", message: escaped(message), reason, details, code: *code };
+        let message = escaped(&why.to_string());
+        let status = Status { outcome: "Failure", message, reason, details, code: *code };
         Self { status: Some(status), ..Self::default() }
     }
 
@@ -158,9 +182,9 @@ impl<'a> Details<'a> {
     }
 }
 
-/// Returns the ids of the violated rules, sorted and without duplicates.
-pub(super) fn rule_ids(violations: &[Violation]) -> Vec<&'static str> {
-    distinct(violations.iter().map(|violation| violation.rule))
+/// Returns the ids of the findings that reject, sorted and without duplicates.
+pub(super) fn rejecting_rules(found: &Findings) -> Vec<&'static str> {
+    distinct(found.rejecting().map(|finding| finding.id))
 }
 
 /// Sorts ids and removes duplicates.
@@ -172,16 +196,17 @@ pub(super) fn distinct(ids: impl Iterator<Item = &'static str>) -> Vec<&'static 
 }
 
 /// Returns the violations that fit, and a cause that counts the others.
-fn causes(violations: &[Violation], more: usize) -> Vec<Cause<'_>> {
+fn causes<'a>(violations: &'a [Printed<'_>], more: usize) -> Vec<Cause<'a>> {
+    let rejecting = violations.iter().filter(|violation| violation.finding.level == Level::Reject);
     let mut causes = Vec::new();
     let mut room = VIOLATIONS_MAX;
-    for Violation { cause, field, message, .. } in violations {
+    for Printed { finding: Finding { cause, field, .. }, message } in rejecting.clone() {
         let size = 2 * (json_length(field) + json_length(message)) + ENTRY_OVERHEAD;
         let Some(left) = room.checked_sub(size) else { break };
         room = left;
         causes.push(Cause { reason: cause.name(), message: message.into(), field });
     }
-    let left_out = violations.len() - causes.len() + more;
+    let left_out = rejecting.count() - causes.len() + more;
     if left_out > 0 {
         let message = format!("{left_out} more violations found no room in this answer; fix these first");
         causes.push(Cause { reason: "FieldValueInvalid", message: message.into(), field: "" });

@@ -4,10 +4,10 @@ use memchr::memmem::find_iter;
 
 use crate::etcd::raw::at;
 use crate::etcd::switches;
-use crate::rules::{self, Warning};
+use crate::rules::{self, Finding};
 use crate::tree::parse_value;
 
-pub(super) fn bare_keys(body: &str) -> Vec<Warning> {
+pub(super) fn bare_keys(body: &str) -> Vec<Finding> {
     let before = |null| body.as_bytes().get(..null).unwrap_or_default();
     if !find_iter(body.as_bytes(), "null").map(before).any(ends_with_switch) {
         return Vec::new();

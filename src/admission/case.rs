@@ -2,7 +2,11 @@
 
 use super::review::{Boxed, GroupVersionKind, Request, shown};
 use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
+use crate::text::phrase::{Mistake, plain};
 use crate::text::quoted;
+
+const CORRECT_THE_RULES: &str = ": correct the rules of the webhook configuration";
+const SEND_THE_OBJECT: &str = ": send the object that the request is about";
 
 /// A request about an Etcd.
 #[derive(Debug)]
@@ -69,9 +73,9 @@ fn resource(request: &Request<'_>) -> &'static str {
 
 impl<'a> Case<'a> {
     /// Returns the request, or an error if the webhook configuration is wrong.
-    pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, String> {
+    pub(super) fn of(request: Request<'a>, target: Target) -> Result<Self, Mistake> {
         let object = |value, kind, field| object(&request.kind, value, kind, field, target.operation);
-        let change = |new, old, kind| -> Result<_, String> {
+        let change = |new, old, kind| -> Result<_, Mistake> {
             Ok(Change { new: object(new, kind, "object")?, old: object(old, kind, "oldObject")? })
         };
         match (target.operation, target.resource) {
@@ -107,40 +111,40 @@ fn object<'a>(
     expected: Kind,
     field: &str,
     operation: &str,
-) -> Result<Boxed<'a>, String> {
+) -> Result<Boxed<'a>, Mistake> {
     let Kind { group, version, name: kind } = expected;
     if let Some(requested) = requested.get() {
         let same = (requested.group.text(), requested.version.text(), requested.kind.text())
             == (Some(group), Some(version), Some(kind));
         if !same {
-            return Err(format!(
-                "request.kind is {} of {}/{}, but this resource has {kind} of {group}/{version}: correct the rules \
-                 of the webhook configuration",
+            let problem = format!(
+                "request.kind is {} of {}/{}, but this resource has {kind} of {group}/{version}",
                 shown(&requested.kind),
                 shown(&requested.group),
                 shown(&requested.version)
-            ));
+            );
+            return Err(Mistake::new(plain(problem), CORRECT_THE_RULES));
         }
     }
     let object = match value {
         Field::Set(object) => object,
         Field::Absent => {
-            return Err(format!(
-                "request.{field} is missing, but a review of {operation} needs it: nothing to validate"
-            ));
+            let problem = format!("request.{field} is missing, but a review of {operation} needs it");
+            return Err(Mistake::new(plain(problem), ": nothing to validate"));
         }
         Field::Wrong(wrong) => {
-            return Err(format!("request.{field} is {}, not an object: nothing to validate", wrong.found));
+            let problem = format!("request.{field} is {}, not an object", wrong.found);
+            return Err(Mistake::new(plain(problem), ": nothing to validate"));
         }
     };
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));
     if object.kind.text() != Some(kind) || api_version != Some((group, version)) {
-        return Err(format!(
-            "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\": send the object \
-             that the request is about",
+        let problem = format!(
+            "request.{field} is {} of {}, and the request is about {kind} of \"{group}/{version}\"",
             shown(&object.kind),
             shown(&object.api_version)
-        ));
+        );
+        return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
     }
     Ok(object)
 }
@@ -159,7 +163,7 @@ fn scale(scale: Etcd<'_>) -> Etcd<'_> {
     }
 }
 
-fn explain_wrong_rules(request: &Request<'_>, target: Target) -> String {
+fn explain_wrong_rules(request: &Request<'_>, target: Target) -> Mistake {
     let resource = request.resource.get();
     let part =
         |field: Option<&Field<Text<'_>>>| field.and_then(|text| text.text()).unwrap_or_default().to_owned();
@@ -177,8 +181,9 @@ fn explain_wrong_rules(request: &Request<'_>, target: Target) -> String {
     } else {
         format!("the webhook was asked about operation {} of {}", quoted(operation), quoted(&requested))
     };
-    format!(
+    let problem = format!(
         "{fault}, and validates CREATE, UPDATE and DELETE of {GROUP}/{VERSION} etcds and UPDATE of etcds/status and \
-         etcds/scale: correct the rules of the webhook configuration"
-    )
+         etcds/scale"
+    );
+    Mistake::new(plain(problem), CORRECT_THE_RULES)
 }

@@ -1,8 +1,10 @@
 //! Answers the AdmissionReview requests of the API server.
 //!
-//! The functions here are pure: they take bytes and settings, and return an [`Outcome`]. The server handles sockets,
-//! clocks and files.
+//! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find the `Findings`, and
+//! prints them as the response and the audit record. The server handles sockets, clocks and files. [`review`] does the
+//! same for users of the library.
 
+mod about;
 mod answer;
 mod bare;
 mod case;
@@ -11,22 +13,27 @@ mod hint;
 mod manifest;
 mod mutate;
 mod outcome;
-mod policy;
 mod record;
 mod replay;
+mod reply;
 mod review;
 mod scan;
+mod settings;
 mod shape;
 mod stored;
+mod validate;
 
+pub(crate) use mutate::rewrite;
 pub use mutate::{Mutation, mutate};
-pub use outcome::{Facts, Outcome, review, timed_out};
-pub(crate) use outcome::{check_review, validate_write};
-pub use policy::{Audited, Enforcement, Policy};
-pub(crate) use policy::{FullPolicy, Options};
+pub use outcome::{Outcome, Policy, review, timed_out};
 pub use replay::{Missing, Replayed, decided, replay};
 pub(crate) use replay::{ValueRemoved, decide_again, recorded_decision};
+pub use reply::Facts;
+pub(crate) use reply::{Reply, reply, reply_too_late};
 pub use review::NoReview;
 pub(crate) use review::VALUES_MAX;
-pub(crate) use scan::{Neighbours, Scanned, Scanner};
+pub(crate) use scan::{Neighbours, Scanned};
+pub(crate) use settings::ReviewSettings;
+pub use settings::{Audited, Enforcement};
 pub use stored::{Asked, Lookup, Stored};
+pub(crate) use validate::{check_review, validate_write};

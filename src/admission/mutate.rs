@@ -2,8 +2,9 @@
 //! notes the size of a cluster that etcd-druid hibernates.
 
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
-use crate::rules::{CANONICAL_URL, Warning};
-use crate::text::{quoted, shortened};
+use crate::rules::{CANONICAL_URL, Finding, Warning, warning};
+use crate::text::phrase::{phrase, quote};
+use crate::text::shortened;
 use json_patch::{PatchOperation, RemoveOperation, ReplaceOperation};
 use jsonptr::{Pointer, PointerBuf, Token};
 use std::borrow::Cow;
@@ -11,11 +12,19 @@ use std::collections::{HashMap, HashSet};
 
 /// The result of mutation.
 #[derive(Debug, Default)]
+#[non_exhaustive]
 pub struct Mutation {
     /// The operations. They must be applied in this order.
     pub patch: Vec<PatchOperation>,
     /// One warning for each URL whose spelling changes.
     pub warnings: Vec<Warning>,
+}
+
+/// The same with its warnings as data.
+#[derive(Debug, Default)]
+pub(crate) struct Rewrite {
+    pub(crate) patch: Vec<PatchOperation>,
+    pub(crate) warnings: Vec<Finding>,
     /// Whether the request is an update.
     is_update: bool,
 }
@@ -39,7 +48,13 @@ struct List<'t> {
 
 /// Mutates an object in place, and returns the patch that does the same. On UPDATE, `old` is the stored object.
 pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
-    let mut mutation = Mutation { is_update: old.is_some(), ..Mutation::default() };
+    let Rewrite { patch, warnings, .. } = rewrite(new, old);
+    Mutation { patch, warnings: warnings.iter().map(|finding| Warning::of(finding, "")).collect() }
+}
+
+/// Does what [`mutate`] describes.
+pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
+    let mut mutation = Rewrite { is_update: old.is_some(), ..Rewrite::default() };
     mutation.patch.extend(old.and_then(|old| super::hibernation::note_size(new, old)));
     let old = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
@@ -66,7 +81,7 @@ fn valid_entries<T>(list: Option<&Vec<Field<T>>>) -> impl Iterator<Item = &T> {
     list.into_iter().flatten().filter_map(Field::get)
 }
 
-impl Mutation {
+impl Rewrite {
     fn mutate_bootstrap(&mut self, new: &mut EtcdConfig<'_>, stored: Option<&Bootstrap<'_>>) {
         const BLOCK: &str = "bootstrapWithExistingCluster";
         let Some(bootstrap) = new.bootstrap_with_existing_cluster.get_mut() else { return };
@@ -131,9 +146,9 @@ impl Mutation {
     }
 
     fn warn(&mut self, from: &str, written: &str, place: &Pointer) {
-        let shown = |text: &str| quoted(&shortened(text, SPELLING_MAX));
-        let sentence = format!("{} is stored as {}", shown(from), shown(written));
-        self.warnings.push(Warning::new(CANONICAL_URL, sentence).at(field(place)));
+        let shown = |text: &str| quote(&shortened(text, SPELLING_MAX));
+        let sentence = phrase!("{} is stored as {}", shown(from), shown(written));
+        self.warnings.push(warning(field(place), sentence).without_fix().with_id(CANONICAL_URL));
     }
 }
 

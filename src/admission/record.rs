@@ -1,11 +1,13 @@
 //! Creates the audit record of a review, within its limits and without credentials.
 
-use super::answer::INVALID;
+use json_patch::PatchOperation;
+
+use super::about::About;
+use super::answer::{INVALID, Printed, Rejection};
 use super::manifest::{self, Manifests};
-use super::outcome::{About, Validated};
-use crate::audit::{self, Before, Decision, Finding, Manifest, Object, Record, User};
-use crate::credentials::Credentials;
-use crate::rules::{Violation, Warning};
+use crate::audit::{self, Before, Decision, FullFinding, FullRecord, Manifest, Object, RecordedLevels, User};
+use crate::credentials::{Credentials, may_be_removed_at};
+use crate::rules::{Finding, Level, Levels, Warning};
 use crate::text::shortened;
 use crate::tree::Tree;
 
@@ -21,93 +23,141 @@ const RECORDED_NAME_MAX: usize = 1024;
 /// Maximum number of a user's groups in a record.
 const RECORDED_GROUPS_MAX: usize = 256;
 
-impl Validated {
-    /// Returns the record, without time and duration.
-    pub(super) fn record(self, mut about: About<'_>, decision: Decision, warnings: &[Warning]) -> Record {
-        let mut credentials = Credentials::default();
-        let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
-        let (manifest, before) = self.objects(manifests, &mut credentials);
-        // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
-        // let a reader of the log test guesses.
-        let manifest = manifest.as_ref().and_then(Manifest::of);
-        let json = manifest.as_ref().map(Manifest::json);
-        let hash = json.map(manifest::hash).unwrap_or_default();
-        let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
-        let is_invalid = self.is_invalid();
-        let (code, message) = match (decision, self.rejection) {
-            (Decision::Rejected | Decision::Warned, Some(rejection)) => {
-                (Some(rejection.code), Some(rejection.message))
-            }
-            (Decision::Rejected | Decision::Warned, None) if is_invalid => (Some(INVALID), None),
-            _ => (None, None),
-        };
-        let found = self.violations.len() + self.more_violations + self.tolerated.len();
-        let violations = recorded(self.violations.into_iter().chain(self.tolerated), &credentials);
-        let text = |warning: &Warning| {
-            let mut text = warning.text.clone();
-            credentials.remove_from_message(warning.field.as_deref().unwrap_or_default(), &mut text);
-            text
-        };
-        let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
-        Record {
-            time: String::new(),
-            stage: about.stage,
-            decision,
-            uid: about.uid,
-            operation: name(about.operation),
-            subresource: about.subresource.map(name),
-            object: Object {
-                namespace: name(about.namespace),
-                name: name(about.name),
-                uid: about.object_uid.map(name),
-                generation: about.generation,
-                hash,
-            },
-            user: User {
-                name: name(about.user.name),
-                groups: about.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
-            },
-            dry_run: about.dry_run,
-            enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
-            code,
-            message,
-            violations_left_out: found - violations.len(),
-            violations,
-            warnings: warnings.iter().take(RECORDED_WARNINGS_MAX).map(text).collect(),
-            manifest: manifest.filter(|_| manifest_bytes.is_none()),
-            manifest_bytes,
-            before: before.filter(|before| manifest_bytes.is_none() && !is_long(before, about.body)),
-            duration_micros: 0,
-        }
-    }
+/// What the response to a review says.
+pub(super) struct Said<'f> {
+    pub(super) decision: Decision,
+    /// Whether the request is rejected, unless the whole server only warns.
+    pub(super) is_invalid: bool,
+    pub(super) rejection: Option<Rejection>,
+    pub(super) violations: Vec<Printed<'f>>,
+    /// Number of further violations.
+    pub(super) left_out: usize,
+    /// The findings that the user gets as warnings, each with its prefix, and these warnings.
+    pub(super) as_warnings: Vec<(&'f Finding, &'static str)>,
+    pub(super) warnings: &'f [Warning],
+}
 
-    /// Returns the validated manifest, and the stored values that differ from it. Notes the credentials that they had.
-    fn objects<'a>(
-        &self,
+/// Returns the record, without time and duration.
+pub(super) fn record(mut about: About<'_>, said: Said<'_>, levels: &Levels) -> FullRecord {
+    let Said { decision, is_invalid, rejection, violations, left_out, as_warnings, warnings } = said;
+    let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
+    let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
+
+    let found = violations.len() + left_out;
+    let violations = record_violations(violations, &objects);
+    let warnings = as_warnings.iter().zip(warnings).take(RECORDED_WARNINGS_MAX);
+    let warnings = warnings.map(|((finding, prefix), warning)| match objects.clean_quotes(finding) {
+        Some(clean) => clean.warning(prefix),
+        None => warning.text.clone(),
+    });
+    let warnings = warnings.collect();
+
+    // Key order and white space make no difference to the JSON and its hash. A hash that included the credentials would
+    // let a reader of the log test guesses.
+    let manifest = objects.manifest.as_ref().and_then(Manifest::of);
+    let json = manifest.as_ref().map(Manifest::json);
+    let hash = json.map(manifest::hash).unwrap_or_default();
+    let manifest_bytes = json.map(str::len).filter(|bytes| *bytes > RECORDED_BYTES);
+    let (manifest, before) = match manifest_bytes {
+        Some(_) => (None, None),
+        None => (manifest, objects.before.filter(|before| !is_long(before, about.body))),
+    };
+
+    let is_or_would_be_rejected = is_invalid && decision != Decision::Found;
+    let code = rejection.as_ref().map_or(INVALID, |rejection| rejection.code);
+    let name = |text: String| shortened(&text, RECORDED_NAME_MAX);
+    FullRecord {
+        time: String::new(),
+        stage: about.stage,
+        decision,
+        uid: about.uid,
+        operation: name(about.operation),
+        subresource: about.subresource.map(name),
+        levels: changed_levels(levels, &about.namespace, &violations),
+        object: Object {
+            namespace: name(about.namespace),
+            name: name(about.name),
+            uid: about.object_uid.map(name),
+            generation: about.generation,
+            hash,
+        },
+        user: User {
+            name: name(about.user.name),
+            groups: about.user.groups.into_iter().take(RECORDED_GROUPS_MAX).map(name).collect(),
+        },
+        dry_run: about.dry_run,
+        enforcement: (decision == Decision::Warned && is_invalid).then_some("warn"),
+        code: is_or_would_be_rejected.then_some(code),
+        message: rejection.map(|rejection| rejection.why.to_string()),
+        violations_left_out: found - violations.len(),
+        violations,
+        warnings,
+        manifest,
+        manifest_bytes,
+        before,
+        duration_micros: 0,
+    }
+}
+
+/// The objects of a review without their credentials.
+struct Objects<'a> {
+    /// The validated manifest.
+    manifest: Option<Tree<'a>>,
+    /// The stored values that differ from it.
+    before: Option<Vec<Before>>,
+    /// The Etcd of a Scale, which the messages about the Scale can quote.
+    scaled: Option<Tree<'a>>,
+    removed: Credentials,
+}
+
+impl<'a> Objects<'a> {
+    fn clean(
         Manifests { new, old }: Manifests<'a>,
-        credentials: &mut Credentials,
-    ) -> (Option<Tree<'a>>, Option<Vec<Before>>) {
-        // The messages about a Scale can quote its Etcd.
-        if let Some(mut scaled) = self.scaled.as_deref().and_then(|json| serde_json::from_str(json).ok()) {
-            credentials.remove_from_manifest(&mut scaled);
+        patch: &[PatchOperation],
+        scaled: Option<&'a str>,
+    ) -> Self {
+        let (mut manifest, old) = match new {
+            Some(new) => (Some(patched(new, patch)), old),
+            None => (old, None),
+        };
+        let mut before = match (&manifest, &old) {
+            (Some(manifest), Some(old)) => Some(audit::differences(manifest, old)),
+            _ => None,
+        };
+        let mut scaled = scaled.and_then(|json| serde_json::from_str(json).ok());
+        let mut removed = Credentials::default();
+        for object in [&mut manifest, &mut scaled].into_iter().flatten() {
+            removed.remove_from_manifest(object);
         }
-        let (manifest, old) = if new.is_some() { (new, old) } else { (old, None) };
-        let Some(mut manifest) = manifest else { return (None, None) };
-        if !self.mutation.patch.is_empty() {
-            // `/mutate` validates the patched object. The patch was created from this manifest, so all its paths exist.
-            let mut patched = manifest.to_value();
-            let _ = json_patch::patch(&mut patched, &self.mutation.patch);
-            manifest = Tree::of(patched);
-        }
-        let mut before = old.map(|old| audit::differences(&manifest, &old));
-        credentials.remove_from_manifest(&mut manifest);
         for Before { path, value } in before.iter_mut().flatten() {
             if let Some(value) = value {
-                credentials.remove_from_stored(path, value);
+                removed.remove_from_stored(path, value);
             }
         }
-        (Some(manifest), before)
+        Self { manifest, before, scaled, removed }
     }
+
+    /// Returns a finding without the credentials that it quotes, or `None` if it can't have any. Our own words have none.
+    fn clean_quotes(&self, finding: &Finding) -> Option<Finding> {
+        if self.removed.is_empty() || !finding.has_quotes() {
+            return None;
+        }
+        let field = finding.found_at.as_ref().unwrap_or(&finding.field);
+        let mut objects = self.manifest.iter().chain(&self.scaled);
+        let is_at_credential = objects.any(|object| may_be_removed_at(object, field));
+        Some(finding.replace_quotes(|quote| self.removed.replace_quote(quote, is_at_credential)))
+    }
+}
+
+/// Returns the object that `/mutate` has validated.
+fn patched<'a>(manifest: Tree<'a>, patch: &[PatchOperation]) -> Tree<'a> {
+    if patch.is_empty() {
+        return manifest;
+    }
+    let mut value = manifest.to_value();
+    // The patch was created from this manifest, so all its paths exist.
+    let _ = json_patch::patch(&mut value, patch);
+    Tree::of(value)
 }
 
 /// Whether the stored values that differ from the new ones are too large for a record.
@@ -117,15 +167,43 @@ fn is_long(before: &[Before], body: &str) -> bool {
     body.len() > RECORDED_BYTES && serde_json::to_vec(before).is_ok_and(|text| text.len() > RECORDED_BYTES)
 }
 
-fn recorded(violations: impl Iterator<Item = Violation>, credentials: &Credentials) -> Vec<Finding> {
-    let finding = |Violation { rule, field, cause, mut message, .. }: Violation| {
-        credentials.remove_from_message(&field, &mut message);
-        Finding { rule, field, cause: cause.name(), message }
-    };
+fn record_violations(violations: Vec<Printed<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
+    let mut recorded = Vec::new();
     let mut bytes = 0;
-    let fits = |finding: &Finding| {
-        bytes += finding.field.len() + finding.message.len();
-        bytes <= RECORDED_BYTES
-    };
-    violations.take(RECORDED_MAX).map(finding).take_while(fits).collect()
+    for Printed { finding, message } in violations.into_iter().take(RECORDED_MAX) {
+        let violation = match objects.clean_quotes(finding) {
+            Some(clean) => record_violation(&clean, clean.message()),
+            None => record_violation(finding, message),
+        };
+        // Problem and fix repeat the message.
+        bytes += violation.field.len() + 2 * violation.message.len();
+        if bytes > RECORDED_BYTES {
+            break;
+        }
+        recorded.push(violation);
+    }
+    recorded
+}
+
+fn record_violation(finding: &Finding, message: String) -> FullFinding {
+    FullFinding {
+        rule: finding.id,
+        field: finding.field.clone(),
+        cause: finding.cause.name(),
+        message,
+        problem: Some(finding.describe_problem()),
+        fix: finding.describe_fix(),
+        at_key: finding.is_at_key,
+    }
+}
+
+/// Returns the changed levels that a record shows. A rule that is off has no violation, but may have let the request in.
+fn changed_levels(levels: &Levels, namespace: &str, violations: &[FullFinding]) -> RecordedLevels {
+    let mut shown = RecordedLevels::new();
+    for (rule, level) in levels.in_namespace(namespace).all_changed() {
+        if level == Level::Off || violations.iter().any(|violation| violation.rule == rule) {
+            shown.insert(rule.to_owned(), level.word().to_owned());
+        }
+    }
+    shown
 }

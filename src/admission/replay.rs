@@ -1,19 +1,21 @@
 //! Validates the reviews in the audit log again, with the current rules.
 
+use std::cell::LazyCell;
 use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use super::answer::rule_ids;
-use super::outcome::check_review;
-use super::policy::Options;
+use super::answer::rejecting_rules;
 use super::review::{API_VERSION, KIND};
+use super::settings::ReviewSettings;
+use super::validate::check_review;
 use crate::audit::query::{Entry, Evidence};
 use crate::audit::{Decision, RecordedLevels, restored};
 use crate::credentials::is_removed_within;
 use crate::etcd::raw::at;
 use crate::etcd::{self, GROUP, VERSION};
 use crate::rules::{BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, Level, Settings};
+use crate::tree::Tree;
 
 /// A verdict on a recorded review.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,8 +93,8 @@ pub(crate) fn recorded_decision(entry: &Entry, levels: &RecordedLevels) -> Repla
 /// Returns the decision of the current rules with these settings. A record that lacks a removed value on which the
 /// decision depends counts as one without a manifest.
 pub fn replay(entry: &Entry, evidence: Evidence, settings: &Settings) -> Replayed {
-    decide_again(entry, evidence, settings, &Options::default())
-        .unwrap_or(Replayed::NotValidated(Missing::Manifest))
+    let settings = ReviewSettings { rules: settings.clone(), ..ReviewSettings::default() };
+    decide_again(entry, evidence, &settings).unwrap_or(Replayed::NotValidated(Missing::Manifest))
 }
 
 /// The decision on a record may depend on a value that was removed from it.
@@ -103,21 +105,22 @@ pub(crate) struct ValueRemoved;
 pub(crate) fn decide_again(
     entry: &Entry,
     evidence: Evidence,
-    settings: &Settings,
-    options: &Options,
+    settings: &ReviewSettings,
 ) -> Result<Replayed, ValueRemoved> {
     let body = match body(entry, evidence) {
         Ok(body) => body,
         Err(missing) => return Ok(Replayed::NotValidated(missing)),
     };
-    let Ok(validated) = check_review(body.to_string().as_bytes(), settings, options) else {
-        return Ok(Replayed::NotValidated(Missing::Manifest));
+    let found = match check_review(body.to_string().as_bytes(), settings, None) {
+        Ok(Ok(found)) => found,
+        Ok(Err(_)) => return Ok(Replayed::NotValidated(Missing::Rule)),
+        Err(_) => return Ok(Replayed::NotValidated(Missing::Manifest)),
     };
-    let levels = options.levels.in_namespace(&entry.object.namespace);
+    let levels = settings.levels.in_namespace(&entry.object.namespace);
     let then: Places<'_> = entry.violations.iter().map(|found| (&*found.rule, &*found.field)).collect();
-    let now = validated.violations.iter().chain(&validated.tolerated);
-    let now: Places<'_> = now.map(|found| (found.rule, &*found.field)).collect();
-    let objects = ["request.object", "request.oldObject"].map(|object| at(&body, object));
+    let now: Places<'_> = found.violations().map(|found| (found.id, &*found.field)).collect();
+    let objects =
+        LazyCell::new(|| ["request.object", "request.oldObject"].map(|object| Tree::of(at(&body, object))));
     // A record has no copy of the manifest, which is where kubectl keeps a key without a value.
     let is_undecided = |(rule, field): &(&str, &str)| match *rule {
         BARE_KEY => levels.of_warning(rule) == Level::Reject && then.contains(&(rule, field)),
@@ -129,8 +132,7 @@ pub(crate) fn decide_again(
     if then.symmetric_difference(&now).any(is_undecided) {
         return Err(ValueRemoved);
     }
-    Ok(match rule_ids(&validated.violations) {
-        _ if validated.not_validated().is_some() => Replayed::NotValidated(Missing::Rule),
+    Ok(match rejecting_rules(&found) {
         rules if rules.is_empty() => Replayed::Accepted,
         rules => Replayed::Rejected(rules.into_iter().map(str::to_owned).collect()),
     })

@@ -3,9 +3,12 @@
 //! We define our own types because the common ones copy each object several times, silently accept v1beta1, and lose
 //! the uid of an unusual body. The contract is defined in `k8s.io/apiserver`, `pkg/admission/plugin/webhook/request`.
 
+use std::fmt;
+
 use super::shape::shape;
 use crate::etcd::fields::{Walk, read};
 use crate::etcd::{Decode, Etcd, Field, StringMap, Text};
+use crate::text::phrase::{Mistake, phrase, plain};
 
 /// `apiVersion` of accepted reviews and of responses.
 pub(super) const API_VERSION: &str = "admission.k8s.io/v1";
@@ -24,30 +27,18 @@ const UID_MAX: usize = 256;
 #[derive(Debug, thiserror::Error)]
 pub enum NoReview {
     /// The body is empty.
-    #[error("the body is empty: post an AdmissionReview (admission.k8s.io/v1) as JSON")]
     Empty,
     /// The body isn't UTF-8.
-    #[error(
-        "the body is not UTF-8 from byte {0} on, and so no JSON: post an AdmissionReview (admission.k8s.io/v1)"
-    )]
     NotUtf8(usize),
     /// Nested deeper than 128 levels.
-    #[error("the body nests arrays and objects deeper than {DEPTH_MAX}: no AdmissionReview does")]
     Deep,
     /// More than a hundred thousand values.
-    #[error("the body has more than {VALUES_MAX} values: no AdmissionReview has so many")]
     Crowded,
     /// The body isn't JSON.
-    #[error("the body is not JSON ({0}): post an AdmissionReview (admission.k8s.io/v1)")]
     NotJson(#[from] serde_json::Error),
     /// The body is JSON, but not an object.
-    #[error("the body is {0}: post an AdmissionReview (admission.k8s.io/v1), which is an object")]
     NotObject(&'static str),
     /// Another API version or kind.
-    #[error(
-        "the body's apiVersion is {version} and its kind {kind}: post apiVersion \"admission.k8s.io/v1\" and kind \
-         \"AdmissionReview\""
-    )]
     OtherKind {
         /// The `kind` that was found, in quotes.
         kind: String,
@@ -55,14 +46,55 @@ pub enum NoReview {
         version: String,
     },
     /// No `request`.
-    #[error("the AdmissionReview has no request: nothing to validate")]
     NoRequest,
     /// No `request.uid`, or an empty one.
-    #[error("the AdmissionReview has no request.uid: the answer could not be matched with it")]
     NoUid,
     /// A `request.uid` that is too long to repeat.
-    #[error("the AdmissionReview's request.uid has {0} bytes: at most {UID_MAX} are echoed")]
     LongUid(usize),
+}
+
+impl NoReview {
+    pub(crate) fn explain(&self) -> Mistake {
+        const POST: &str = "post an AdmissionReview (admission.k8s.io/v1)";
+        match self {
+            Self::Empty => Mistake::new("the body is empty", phrase!("{} as JSON", POST)),
+            Self::NotUtf8(at) => {
+                Mistake::new(phrase!("the body is not UTF-8 from byte {} on, and so no JSON", *at), POST)
+            }
+            Self::Deep => Mistake::new(
+                phrase!("the body nests arrays and objects deeper than {}", DEPTH_MAX),
+                "no AdmissionReview does",
+            ),
+            Self::Crowded => Mistake::new(
+                phrase!("the body has more than {} values", VALUES_MAX),
+                "no AdmissionReview has so many",
+            ),
+            Self::NotJson(error) => Mistake::new(phrase!("the body is not JSON ({})", plain(error)), POST),
+            Self::NotObject(found) => {
+                Mistake::new(phrase!("the body is {}", *found), phrase!("{}, which is an object", POST))
+            }
+            Self::OtherKind { kind, version } => Mistake::new(
+                phrase!("the body's apiVersion is {} and its kind {}", plain(version), plain(kind)),
+                phrase!("post apiVersion \"{}\" and kind \"{}\"", API_VERSION, KIND),
+            ),
+            Self::NoRequest => Mistake::new("the AdmissionReview has no request", "nothing to validate"),
+            Self::NoUid => Mistake::new(
+                "the AdmissionReview has no request.uid",
+                "the answer could not be matched with it",
+            ),
+            Self::LongUid(bytes) => Mistake::new(
+                phrase!("the AdmissionReview's request.uid has {} bytes", *bytes),
+                phrase!("at most {} are echoed", UID_MAX),
+            ),
+        }
+    }
+}
+
+impl fmt::Display for NoReview {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Mistake { problem, fix } = self.explain();
+        write!(formatter, "{problem}: {fix}")
+    }
 }
 
 read! {

@@ -5,20 +5,13 @@ use std::hash::Hash;
 
 use serde::Serialize;
 
-use super::outcome::validate_write;
-use super::policy::Options;
 use super::review::DEPTH_MAX;
+use super::settings::ReviewSettings;
 use super::shape::shape;
+use super::validate::validate_write;
 use crate::etcd::Operator;
 use crate::etcd::{BackupPlace, BackupPlaces, Etcd};
-use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Level, Settings, View, Violation, Warning};
-
-/// Checks stored Etcds with the administrator's settings.
-#[derive(Clone, Debug)]
-pub(crate) struct Scanner {
-    pub(crate) settings: Settings,
-    pub(crate) options: Options,
-}
+use crate::rules::{self, BACKUP_STORE_SHARED, DRUID_PREFIX, Finding, Level, View};
 
 /// The other Etcds whose backups are in the way of one, as `namespace/name`.
 #[derive(Clone, Debug, Default)]
@@ -38,7 +31,14 @@ pub(crate) struct Scanned {
     pub(crate) message: String,
 }
 
-impl Scanner {
+impl Scanned {
+    fn of(finding: Finding) -> Self {
+        let message = if finding.is_violation() { finding.message() } else { finding.warning("") };
+        Self { rule: finding.id, level: finding.level, field: finding.field, message }
+    }
+}
+
+impl ReviewSettings {
     /// Finds the neighbours of the Etcd with this name, whose backups are at a place.
     pub(crate) fn neighbours<P: Borrow<BackupPlace> + Clone + Eq + Hash>(
         &self,
@@ -46,12 +46,12 @@ impl Scanner {
         name: &str,
         all: &BackupPlaces<P>,
     ) -> Neighbours {
-        let near = if self.settings.operator() == Operator::Druid { all.near(place) } else { None };
+        let near = if self.rules.operator() == Operator::Druid { all.near(place) } else { None };
         Neighbours { same: all.names_at(place).find(|other| *other != name).cloned(), near }
     }
 
     /// Returns the findings in an Etcd. Returns `None` if it can't be read, or has more than `values_max` values.
-    pub(crate) fn check(
+    pub(crate) fn scan(
         &self,
         json: &str,
         namespace: &str,
@@ -66,28 +66,18 @@ impl Scanner {
         let mut view = View::new(&etcd, namespace);
         view.backup_place_of = neighbours.same;
         let more = neighbours.near.iter().map(|other| rules::overlapping_prefix(other)).collect();
-        let found = validate_write(&view, None, "", (&self.settings, &self.options), more);
-        let violation =
-            |level| move |Violation { rule, field, message, .. }| Scanned { rule, level, field, message };
-        let warning = |Warning { id, text, field }| Scanned {
-            rule: id,
-            level: Level::Warn,
-            field: field.unwrap_or_default(),
-            message: text,
-        };
-        let rejecting = found.verdict.violations.into_iter().map(violation(Level::Reject));
-        let tolerated = found.tolerated.into_iter().map(violation(Level::Warn));
-        Some(rejecting.chain(tolerated).chain(found.verdict.warnings.into_iter().map(warning)).collect())
+        let found = validate_write(&view, None, "", self, more);
+        Some(found.all.into_iter().map(Scanned::of).collect())
     }
 
-    /// Lists the findings that [`Self::check`] would add because of these neighbours. It runs no rule, since a scrape
+    /// Lists the findings that [`Self::scan`] would add because of these neighbours. It runs no rule, since a scrape
     /// asks this for every Etcd while it locks the cache.
-    pub(crate) fn check_neighbours(
+    pub(crate) fn scan_neighbours(
         &self,
         namespace: &str,
         neighbours: &Neighbours,
     ) -> impl Iterator<Item = (&'static str, Level)> {
-        let levels = self.options.levels.in_namespace(namespace);
+        let levels = self.levels.in_namespace(namespace);
         let same =
             neighbours.same.as_ref().map(|_| (BACKUP_STORE_SHARED, levels.of_rule(BACKUP_STORE_SHARED)));
         let near = neighbours.near.as_ref().map(|_| (DRUID_PREFIX, levels.of_warning(DRUID_PREFIX)));
@@ -108,15 +98,14 @@ mod tests {
         for (level, count) in [("reject", 2), ("warn", 2), ("off", 0)] {
             let settings = format!("a/{BACKUP_STORE_SHARED}={level},a/{DRUID_PREFIX}={level}");
             let levels = Levels::new(Setting::parse_all(&settings).unwrap()).unwrap();
-            let scanner =
-                Scanner { settings: Settings::default(), options: Options { levels, ..Options::default() } };
+            let settings = ReviewSettings { levels, ..ReviewSettings::default() };
             let check = |neighbours| -> BTreeSet<_> {
-                let found = scanner.check("{}", "a", neighbours, usize::MAX).unwrap();
+                let found = settings.scan("{}", "a", neighbours, usize::MAX).unwrap();
                 found.iter().map(|found| (found.rule, found.level)).collect()
             };
             let added = &check(neighbours.clone()) - &check(Neighbours::default());
             assert_eq!(added.len(), count, "{level}");
-            assert_eq!(scanner.check_neighbours("a", &neighbours).collect::<BTreeSet<_>>(), added, "{level}");
+            assert_eq!(settings.scan_neighbours("a", &neighbours).collect::<BTreeSet<_>>(), added, "{level}");
         }
     }
 }

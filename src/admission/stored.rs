@@ -7,10 +7,7 @@ use super::case::Change;
 use super::review::DEPTH_MAX;
 use super::shape::shape;
 use crate::etcd::{BackupPlace, Etcd, Field, Int32, Spec};
-use crate::rules::{Findings, Request, View, Violation};
-
-/// The field that a Scale changes.
-const REPLICAS: &str = "spec.replicas";
+use crate::rules::{Findings, Level, REPLICAS, Request, View};
 
 /// Provides the stored Etcds that this process knows.
 pub trait Stored: Debug + Send + Sync {
@@ -67,7 +64,10 @@ pub(super) fn validate_scale(
     let (old, new) = (with_replicas(etcd.clone(), old), with_replicas(etcd, new));
     let (old, new) = (View::new(&old, namespace), View::new(&new, namespace));
     let mut found = validate(&Request::Update { old: &old, new: &new });
-    found.verdict.violations.iter_mut().for_each(move_to_replicas);
+    // A Scale has no other field that the user could fix, and only the number has changed.
+    for finding in found.all.iter_mut().filter(|finding| finding.level == Level::Reject) {
+        finding.move_to(REPLICAS);
+    }
     Ok(found)
 }
 
@@ -110,13 +110,4 @@ fn with_replicas(mut etcd: Etcd<'_>, replicas: Field<Int32>) -> Etcd<'_> {
         spec.replicas = replicas;
     }
     etcd
-}
-
-/// Moves a violation to `spec.replicas`. A Scale has no other field that the user could fix, and only the number has
-/// changed.
-fn move_to_replicas(violation: &mut Violation) {
-    if violation.field != REPLICAS {
-        violation.message = format!("the Etcd's {}: {}", violation.field, violation.message);
-        REPLICAS.clone_into(&mut violation.field);
-    }
 }

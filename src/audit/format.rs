@@ -4,13 +4,11 @@ use std::fmt::Write;
 
 use anstyle::{AnsiColor, Style};
 
-use serde::Serialize;
-
-use super::{Decision, Finding, Record, RecordedLevels};
+use super::{Decision, FullFinding, FullRecord, Record};
 use crate::text::escaped;
 
 /// Room for a record with a few violations and warnings, apart from its manifest, in bytes.
-const USUAL_BYTES: usize = 2048;
+const USUAL_BYTES: usize = 3072;
 
 /// How records are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,34 +25,23 @@ pub enum Format {
 impl Format {
     /// Returns the record, with a line break at the end.
     pub fn line(self, record: &Record) -> serde_json::Result<Vec<u8>> {
-        self.line_with_levels(record, &RecordedLevels::new())
+        self.print(&record.clone().into_full())
     }
 
-    /// Returns the same with the levels that the administrator has changed.
-    pub(crate) fn line_with_levels(
-        self,
-        record: &Record,
-        levels: &RecordedLevels,
-    ) -> serde_json::Result<Vec<u8>> {
-        #[derive(Serialize)]
-        struct WithLevels<'r> {
-            #[serde(flatten)]
-            record: &'r Record,
-            levels: &'r RecordedLevels,
-        }
+    /// Does what [`Self::line`] describes.
+    pub(crate) fn print(self, record: &FullRecord) -> serde_json::Result<Vec<u8>> {
         let manifest_bytes = record.manifest.as_ref().map_or(0, |manifest| manifest.json().len());
         let mut line = Vec::with_capacity(USUAL_BYTES + manifest_bytes);
         match self {
-            Self::Json if levels.is_empty() => serde_json::to_writer(&mut line, record)?,
-            Self::Json => serde_json::to_writer(&mut line, &WithLevels { record, levels })?,
-            Self::Text { coloured } => line = text(record, levels, coloured).into_bytes(),
+            Self::Json => serde_json::to_writer(&mut line, record)?,
+            Self::Text { coloured } => line = text(record, coloured).into_bytes(),
         }
         line.push(b'\n');
         Ok(line)
     }
 }
 
-fn text(record: &Record, levels: &RecordedLevels, coloured: bool) -> String {
+fn text(record: &FullRecord, coloured: bool) -> String {
     let style = if coloured { style(record.decision) } else { Style::new() };
     // The time of day, out of a complete time.
     let time = record.time.get(11..19).unwrap_or(&record.time);
@@ -69,8 +56,9 @@ fn text(record: &Record, levels: &RecordedLevels, coloured: bool) -> String {
         escaped(&record.user.name),
     );
     // The violation of a rule with the level `warn` is among the warnings.
-    let rejects = |finding: &&Finding| levels.get(finding.rule).is_none_or(|level| level != "warn");
-    for Finding { field, message, .. } in record.violations.iter().filter(rejects) {
+    let rejects =
+        |finding: &&FullFinding| record.levels.get(finding.rule).is_none_or(|level| level != "warn");
+    for FullFinding { field, message, .. } in record.violations.iter().filter(rejects) {
         let _ = write!(text, "\n  {}: {}", escaped(field), escaped(message));
     }
     for other in record.message.iter().chain(&record.warnings) {
@@ -90,7 +78,8 @@ fn style(decision: Decision) -> Style {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::record::tests::record;
+    use crate::audit::Finding;
+    use crate::audit::released::tests::record;
 
     #[test]
     fn text_names_the_decision_and_each_mistake() {

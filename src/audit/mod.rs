@@ -3,6 +3,7 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `record` | one review as a JSON line |
+//! | `released` | the same for users of the library |
 //! | `before` | what an update replaced |
 //! | `seen` | which objects `/mutate` has already logged |
 //! | `queue` | lines that wait for the writer; bounded in bytes |
@@ -23,6 +24,7 @@ mod lines;
 pub mod query;
 mod queue;
 mod record;
+mod released;
 pub mod report;
 mod seen;
 mod sink;
@@ -34,7 +36,8 @@ pub use counters::{Counters, Failure};
 pub use file::{OpenError, Rotation, Target};
 pub use format::Format;
 pub use lines::Medium;
-pub(crate) use record::RecordedLevels;
-pub use record::{Decision, Finding, Manifest, Object, Record, Stage, User};
+pub use record::{Decision, Manifest, Object, Stage, User};
+pub(crate) use record::{FullFinding, FullRecord, RecordedLevels};
+pub use released::{Finding, Record};
 pub use seen::{Key, Seen};
 pub use sink::{Bounds, Sink};

@@ -9,58 +9,60 @@ use serde_json::value::{RawValue, to_raw_value};
 use super::before::Before;
 
 /// Everything that the audit log stores about one review. The field names are part of the log's format.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Record {
+pub(crate) struct FullRecord {
     /// When the answer was ready: RFC 3339, UTC, with milliseconds. The server fills it in.
-    pub time: String,
+    pub(crate) time: String,
     /// The webhook that the API server called.
-    pub stage: Stage,
+    pub(crate) stage: Stage,
     /// What the webhook decided.
-    pub decision: Decision,
+    pub(crate) decision: Decision,
     /// `request.uid` of the review.
-    pub uid: String,
+    pub(crate) uid: String,
     /// `CREATE`, `UPDATE` or `DELETE`; any other value is copied from the review.
-    pub operation: String,
+    pub(crate) operation: String,
     /// `status` or `scale`, if the request was for a subresource.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub subresource: Option<String>,
+    pub(crate) subresource: Option<String>,
     /// The object that was validated.
-    pub object: Object,
+    pub(crate) object: Object,
     /// The user who made the request.
-    pub user: User,
+    pub(crate) user: User,
     /// Whether the request was a dry run, which stores nothing.
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
     /// `warn` if the request was allowed only because violations are warnings; otherwise `None`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub enforcement: Option<&'static str>,
+    pub(crate) enforcement: Option<&'static str>,
     /// The answer's HTTP-like status code, if the request was rejected or would have been.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub code: Option<u16>,
+    pub(crate) code: Option<u16>,
     /// The answer's own text if no rule was violated, for example because the review is for another resource.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub message: Option<String>,
+    pub(crate) message: Option<String>,
     /// The violations, at most a thousand, including those that the answer had no space for.
-    pub violations: Vec<Finding>,
+    pub(crate) violations: Vec<FullFinding>,
     /// Number of violations that the record omits.
     #[serde(skip_serializing_if = "is_zero")]
-    pub violations_left_out: usize,
+    pub(crate) violations_left_out: usize,
     /// The warnings, at most a hundred.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub warnings: Vec<String>,
+    pub(crate) warnings: Vec<String>,
     /// The validated manifest, without managed fields and the last-applied annotation.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub manifest: Option<Manifest>,
+    pub(crate) manifest: Option<Manifest>,
     /// Length of the manifest in bytes of JSON, if it was too long for the record. `object.hash` identifies it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub manifest_bytes: Option<usize>,
+    pub(crate) manifest_bytes: Option<usize>,
     /// For an update: the places where the stored object differs from the manifest. Managed fields and the last-applied
     /// annotation are ignored there, too. An empty list means that the manifest changes nothing. `None` if either of
     /// the two was too long for a record.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub before: Option<Vec<Before>>,
+    pub(crate) before: Option<Vec<Before>>,
     /// Time from receiving the request's head to the decision. The server fills it in.
-    pub duration_micros: u64,
+    pub(crate) duration_micros: u64,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) levels: RecordedLevels,
 }
 
 /// The field `levels` of a record: each of its rules whose level the administrator has changed, and each that was switched
@@ -96,16 +98,25 @@ impl PartialEq for Manifest {
 }
 
 /// One violation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Finding {
+#[derive(Debug, Serialize)]
+pub(crate) struct FullFinding {
     /// The rule's id.
-    pub rule: &'static str,
+    pub(crate) rule: &'static str,
     /// The Kubernetes field path.
-    pub field: String,
+    pub(crate) field: String,
     /// The cause type, such as `FieldValueInvalid`.
-    pub cause: &'static str,
+    pub(crate) cause: &'static str,
     /// The message for the user.
-    pub message: String,
+    pub(crate) message: String,
+    /// The part of the message that says what is wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) problem: Option<String>,
+    /// The part that says what to do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fix: Option<String>,
+    /// Whether the mistake is in the key of the field, and not in its value.
+    #[serde(rename = "atKey", skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) at_key: bool,
 }
 
 /// The object that a record is about.
@@ -164,36 +175,6 @@ pub enum Decision {
 
 // serde's `skip_serializing_if` passes a reference.
 #[allow(clippy::trivially_copy_pass_by_ref)]
-fn is_zero(count: &usize) -> bool {
+pub(super) fn is_zero(count: &usize) -> bool {
     *count == 0
-}
-
-#[cfg(test)]
-pub(super) mod tests {
-    use super::*;
-
-    /// Returns the record of a rejected create request, as the server fills it in.
-    pub(in crate::audit) fn record() -> Record {
-        Record {
-            time: "2026-11-29T16:00:00.000Z".into(),
-            stage: Stage::Validate,
-            decision: Decision::Rejected,
-            uid: "705ab4f5-6393-11e8-b7cc-42010a800002".into(),
-            operation: "CREATE".into(),
-            subresource: None,
-            object: Object { namespace: "shop".into(), name: "main".into(), ..Object::default() },
-            user: User { name: "alice".into(), groups: vec![] },
-            dry_run: false,
-            enforcement: None,
-            code: Some(422),
-            message: None,
-            violations: vec![],
-            violations_left_out: 0,
-            warnings: vec![],
-            manifest: None,
-            manifest_bytes: None,
-            before: None,
-            duration_micros: 41,
-        }
-    }
 }

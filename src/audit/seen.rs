@@ -3,7 +3,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use super::Record;
+use super::{Object, Record, User};
 
 /// A controller retries a rejected manifest within minutes. After an hour, the object is logged again.
 const REMEMBERED_FOR: Duration = Duration::from_hours(1);
@@ -77,7 +77,10 @@ impl Key {
     /// Returns the key of a record. Truncates names longer than Kubernetes allows; the
     /// hash distinguishes their objects.
     pub fn of(record: &Record) -> Self {
-        let object = &record.object;
+        Self::new(&record.object, &record.user, record.dry_run)
+    }
+
+    pub(crate) fn new(object: &Object, user: &User, dry_run: bool) -> Self {
         let cut = |name: &str| name.chars().take(NAME_MAX).collect::<String>();
         Self {
             namespace: cut(&object.namespace),
@@ -85,8 +88,8 @@ impl Key {
             uid: object.uid.as_deref().map(cut),
             generation: object.generation,
             hash: object.hash.clone(),
-            dry_run: record.dry_run,
-            user: cut(&record.user.name),
+            dry_run,
+            user: cut(&user.name),
         }
     }
 }
@@ -94,7 +97,7 @@ impl Key {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::audit::record::tests::record;
+    use crate::audit::released::tests::record;
 
     fn named(name: &str) -> Record {
         let mut record = record();

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 
 use super::readiness;
 use super::values::{duration, duration_up_to};
-use crate::admission::{Scanner, Stored};
+use crate::admission::{ReviewSettings, Stored};
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
@@ -273,9 +273,9 @@ impl BackgroundTasks {
     }
 
     /// Keeps and checks the stored Etcds: those of the cluster, or without one those of a file.
-    pub(super) fn keep_etcds(&mut self, scanner: Scanner, of_file: Option<Vec<Watched>>) {
+    pub(super) fn keep_etcds(&mut self, settings: ReviewSettings, of_file: Option<Vec<Watched>>) {
         let metrics = kubernetes::Metrics::default();
-        let etcds = Arc::new(Etcds::scanning(metrics.clone(), scanner));
+        let etcds = Arc::new(Etcds::scanning(metrics.clone(), settings));
         match (self.cluster.take(), of_file) {
             (Some(cluster), _) => {
                 let etcds = Arc::clone(&etcds);

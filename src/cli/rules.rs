@@ -4,7 +4,7 @@ use clap::builder::BoolishValueParser;
 
 use super::Failure;
 use super::cluster::AllowanceArgs;
-use crate::admission::Options;
+use crate::admission::ReviewSettings;
 use crate::lint::find;
 use crate::rules::{Levels, Setting, SettingError, Settings};
 
@@ -57,12 +57,12 @@ fn settings(text: &str) -> Result<Entries, String> {
 }
 
 impl LevelArgs {
-    /// Returns the levels with these allowances, unless two entries contradict each other.
-    pub(super) fn options(&self, allowed: &AllowanceArgs) -> Result<Options, Failure> {
+    /// Returns the default settings with the levels and these allowances, unless two entries contradict each other.
+    pub(super) fn review_settings(&self, allowed: &AllowanceArgs) -> Result<ReviewSettings, Failure> {
         let settings = self.rule_levels.iter().flat_map(|entries| entries.0.clone()).collect();
         let levels =
             Levels::new(settings).map_err(|error| Failure::Usage(format!("--rule-levels: {error}")))?;
-        Ok(Options { allowances: allowed.allowances(), levels })
+        Ok(ReviewSettings { allowances: allowed.allowances(), levels, ..ReviewSettings::default() })
     }
 }
 

@@ -12,7 +12,7 @@ use super::output::print_as_is;
 use super::rules::{LevelArgs, NamesNothing, RULES, given, names_nothing};
 use super::which::{ClusterAccess, WHICH};
 use super::{Failure, run_until_done, usage};
-use crate::admission::{Scanned, Scanner, VALUES_MAX};
+use crate::admission::{ReviewSettings, Scanned, VALUES_MAX};
 use crate::etcd::BackupPlaces;
 use crate::kubernetes::{CallError, Watched, has_own_crd, list};
 use crate::remote::RemoteError;
@@ -80,7 +80,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
     if names_nothing(&args.allowed_images) {
         return Err(usage(NamesNothing("--allowed-images")));
     }
-    let options = args.levels.options(&args.allowed)?;
+    let settings = args.levels.review_settings(&args.allowed)?;
     run_until_done(async move {
         let unreadable = |error: CallError| Failure::Unreadable(RemoteError::from(error).to_string());
         let named = args.cluster.connect("").await.map_err(|error| Failure::Unreadable(error.to_string()))?;
@@ -95,18 +95,18 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
             Some(has_controller) => has_controller,
             None => has_own_crd(&named.cluster.client).await.map_err(unreadable)?,
         };
-        let settings = Settings {
+        let rules = Settings {
             allowed_images: given(args.allowed_images),
             // Which user that is makes no difference without a request.
             controller_user: has_controller.then(String::new),
             ..Settings::default()
         };
-        let scanner = Scanner { settings, options };
-        let scan = Scan::of(&etcds, &scanner);
-        let text = args.output.document(&scan)?.unwrap_or_else(|| scan.text(&scanner));
+        let settings = ReviewSettings { rules, ..settings };
+        let scan = Scan::of(&etcds, &settings);
+        let text = args.output.document(&scan)?.unwrap_or_else(|| scan.text(&settings));
         print_as_is(text.as_bytes())?;
         if args.cluster.namespace().is_none() {
-            warn_of_unused_namespaces(&scanner.options.levels, &etcds);
+            warn_of_unused_namespaces(&settings.levels, &etcds);
         }
         match (scan.unchecked.len(), scan.rejected) {
             (0, 0) => Ok(()),
@@ -129,8 +129,8 @@ fn warn_of_unused_namespaces(levels: &Levels, etcds: &[Watched]) {
 }
 
 impl Scan {
-    fn of(etcds: &[Watched], scanner: &Scanner) -> Self {
-        let operator = scanner.settings.operator().name();
+    fn of(etcds: &[Watched], settings: &ReviewSettings) -> Self {
+        let operator = settings.rules.operator().name();
         let mut scan = Self { operator, etcds: etcds.len(), ..Self::default() };
         let with_place =
             |etcd: &Watched| (etcd.backup_place(), etcd.key().map(|(space, name)| format!("{space}/{name}")));
@@ -141,8 +141,8 @@ impl Scan {
         for (etcd, (place, key)) in etcds.iter().zip(&named) {
             let ((namespace, name), key) = (etcd.key().unwrap_or_default(), key.clone().unwrap_or_default());
             let neighbours =
-                place.as_ref().map(|place| scanner.neighbours(place, &key, &places)).unwrap_or_default();
-            let Some(found) = scanner.check(etcd.json(), namespace, neighbours, VALUES_MAX) else {
+                place.as_ref().map(|place| settings.neighbours(place, &key, &places)).unwrap_or_default();
+            let Some(found) = settings.scan(etcd.json(), namespace, neighbours, VALUES_MAX) else {
                 scan.unchecked.push(key);
                 continue;
             };
@@ -157,7 +157,7 @@ impl Scan {
         scan
     }
 
-    fn text(&self, scanner: &Scanner) -> String {
+    fn text(&self, settings: &ReviewSettings) -> String {
         let mut text = String::new();
         for findings in self
             .findings
@@ -182,7 +182,7 @@ impl Scan {
         }
         let warned = self.findings.iter().map(|finding| &finding.found).filter(|it| it.level == Level::Warn);
         for rule in warned.map(|found| found.rule).collect::<BTreeSet<_>>() {
-            if let Some(by) = list_enforcers(rule, &scanner.settings).next() {
+            if let Some(by) = list_enforcers(rule, &settings.rules).next() {
                 let _ = writeln!(text, "{rule} is lowered, but still enforced at least in part by {by}");
             }
         }

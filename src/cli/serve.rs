@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 use clap::ValueEnum;
 use clap::builder::BoolishValueParser;
 
-use crate::admission::{Audited, Enforcement, Scanner};
+use crate::admission::{Audited, Enforcement, ReviewSettings};
 use crate::audit::{Format, Rotation, Target};
 use crate::pki::{self, Done, Files};
 use crate::rules::still_enforced;
@@ -234,17 +234,17 @@ async fn serve(args: Args) -> Result<(), Failure> {
     let signals = Signals::listen().map_err(failed)?;
     let managed = (args.source() == Certificates::SelfManaged).then_some(&args.managed);
     let controller = args.controller.then_some(&args.controlling);
-    let options = args.rules.levels.options(&args.controlling.allowed)?;
+    let mut settings = args.review_settings()?;
     let of_file = args.stored_etcds.as_deref().map(stored::read).transpose()?;
     let mut background =
         BackgroundTasks::serving(&args.cluster, managed, controller).await.map_err(failed)?;
     let output = Output::of(&args);
-    let scanner = Scanner { settings: args.rules.settings(background.controller_user.clone()), options };
-    background.keep_etcds(scanner.clone(), of_file);
-    log_levels(&scanner);
-    let levels = scanner.options.levels.clone();
-    let (config, certs) = plan(args, output, &background, scanner).map_err(failed)?;
-    let mut server = Server::bind_with_levels(config, &levels).map_err(failed)?;
+    settings.rules = args.rules.settings(background.controller_user.clone());
+    background.keep_etcds(settings.clone(), of_file);
+    log_levels(&settings);
+    let rules = Arc::new(Rules { settings, stored: background.stored.clone() });
+    let (config, certs) = plan(args, output, &background, Arc::clone(&rules)).map_err(failed)?;
+    let mut server = Server::bind_with_rules(config, rules).map_err(failed)?;
     for (name, task) in background.tasks(&server.shutdown()) {
         server.attach(name, task);
     }
@@ -262,13 +262,32 @@ async fn serve(args: Args) -> Result<(), Failure> {
     }
 }
 
+impl Args {
+    /// Returns the settings for reviews, without those that depend on a controller in this process.
+    fn review_settings(&self) -> Result<ReviewSettings, Failure> {
+        Ok(ReviewSettings {
+            audited: match self.audit {
+                Which::Rejections => Audited::Rejections,
+                Which::All => Audited::All,
+                Which::Off => Audited::Nothing,
+            },
+            enforcement: match self.enforcement {
+                Enforced::Deny => Enforcement::Deny,
+                Enforced::Warn => Enforcement::Warn,
+            },
+            docs_url: self.docs_url.clone(),
+            ..self.rules.levels.review_settings(&self.controlling.allowed)?
+        })
+    }
+}
+
 /// Logs the levels that are set, and who still rejects the mistakes of the lowered rules.
-fn log_levels(Scanner { settings, options }: &Scanner) {
-    let levels: Vec<String> = options.levels.settings().iter().map(ToString::to_string).collect();
+fn log_levels(settings: &ReviewSettings) {
+    let levels: Vec<String> = settings.levels.settings().iter().map(ToString::to_string).collect();
     if !levels.is_empty() {
         tracing::info!(levels = %levels.join(","), "rule levels");
     }
-    for (by, rules) in still_enforced(&options.levels, settings) {
+    for (by, rules) in still_enforced(&settings.levels, &settings.rules) {
         tracing::warn!(rules = %rules.join(","), by, "lowered rules are still enforced, at least in part");
     }
 }
@@ -321,7 +340,7 @@ fn plan(
     args: Args,
     output: Output,
     background: &BackgroundTasks,
-    scanner: Scanner,
+    rules: Arc<Rules>,
 ) -> Result<(Config, OwnFiles), pki::CertsError> {
     let source = args.source();
     let Args {
@@ -348,8 +367,8 @@ fn plan(
         audit_max_size,
         audit_max_files,
         audit_required,
-        enforcement,
-        docs_url,
+        enforcement: _,
+        docs_url: _,
         rules: _,
         logs: _,
     } = args;
@@ -363,15 +382,6 @@ fn plan(
         MinimumVersion::V1_3 => TlsVersion::V1_3,
     };
     let clients = client_ca.map(|ca| Clients { ca, names: given(client_names) });
-    let audited = match audit {
-        Which::Rejections => Audited::Rejections,
-        Which::All => Audited::All,
-        Which::Off => Audited::Nothing,
-    };
-    let enforcement = match enforcement {
-        Enforced::Deny => Enforcement::Deny,
-        Enforced::Warn => Enforcement::Warn,
-    };
     let (target, format) = match (audit_log.as_os_str() == "-", output) {
         (true, Output::Terminal) => (Target::Stdout, Format::Text { coloured: telemetry::colours() }),
         (true, _) => (Target::Stdout, Format::Json),
@@ -389,14 +399,7 @@ fn plan(
         limits: Limits { max_concurrent, max_connections, ..Limits::default() },
         drain_time: drain_time.unwrap_or(default_drain_time),
         shutdown_grace,
-        validate: Arc::new(Rules {
-            settings: scanner.settings,
-            options: scanner.options,
-            audited,
-            enforcement,
-            stored: background.stored.clone(),
-            docs_url,
-        }),
+        validate: rules,
         attached: background.attached.clone(),
     };
     Ok((config, certs))

@@ -2,17 +2,19 @@
 //!
 //! A removed value keeps its form where rules read that: a variable still has a value, and a URL still has a user.
 
+mod older;
 mod place;
 mod urls;
 
 use std::borrow::Cow;
-use std::collections::HashSet;
+use std::collections::HashMap;
 
 use jsonptr::Pointer;
 use serde_json::Value;
 
-use crate::text::escaped;
+use crate::text::phrase::{bare, quote};
 use crate::tree::Tree;
+pub(crate) use older::SecretWords;
 use place::Place;
 pub(crate) use urls::without_credentials;
 
@@ -21,17 +23,19 @@ pub(crate) const REMOVED: &str = "(removed)";
 /// Replaces a stored value that an update changes, so that the two still differ.
 const REMOVED_OLD: &str = "(removed-old)";
 
-/// The words of the values that were removed from the objects of one review.
+/// What was removed from the objects of one review.
 #[derive(Debug, Default)]
 pub(crate) struct Credentials {
-    /// The words by the topic of the messages that can quote them. Other messages keep such common words as `true`.
-    words: Vec<(&'static str, HashSet<String>)>,
+    /// Each secret, with the topic of its place.
+    secrets: Vec<(&'static str, String)>,
+    /// The values with credentials in a URL, as messages quote them: from the original to what is left of it.
+    urls: HashMap<String, String>,
 }
 
 impl Credentials {
     /// Whether nothing was removed.
     pub(crate) fn is_empty(&self) -> bool {
-        self.words.is_empty()
+        self.secrets.is_empty()
     }
 
     /// Removes the credentials from an object.
@@ -57,7 +61,7 @@ impl Credentials {
             Tree::List(items) => items.iter_mut().for_each(|item| self.remove(place.child(""), item, mark)),
             Tree::Text(text) => self.remove_from_text(place, text, mark),
             Tree::Scalar(Value::Number(number)) if place.is_literal() => {
-                self.note(place.topic(), &number.to_string());
+                self.secrets.push((place.topic(), number.to_string()));
                 *value = Tree::Text(mark.into());
             }
             Tree::Scalar(_) => {}
@@ -67,7 +71,7 @@ impl Credentials {
     fn remove_from_text(&mut self, place: Place, text: &mut Cow<'_, str>, mark: &str) {
         if let Some(secret) = place.secret(text).filter(|secret| !is_mark(secret)) {
             let start = text.len() - secret.len();
-            self.note(place.topic(), secret);
+            self.secrets.push((place.topic(), secret.to_owned()));
             text.to_mut().replace_range(start.., mark);
         }
         let secrets = urls::find_in_value(text);
@@ -76,76 +80,65 @@ impl Credentials {
         }
         for secret in secrets.iter().filter_map(|range| text.get(range.clone())) {
             // The name of a user is often an ordinary word.
-            self.note("", secret.split_once(':').map_or(secret, |(_, password)| password));
+            let password = secret.split_once(':').map_or(secret, |(_, password)| password);
+            self.secrets.push(("", password.to_owned()));
         }
-        *text = urls::replaced(text, &secrets, mark).into();
+        let clean = urls::replaced(text, &secrets, mark);
+        for show in [quote, |text: &str| bare(text)] {
+            self.urls.entry(show(text).quoted_text()).or_insert_with(|| show(&clean).quoted_text());
+        }
+        *text = clean.into();
     }
 
-    fn note(&mut self, topic: &'static str, secret: &str) {
-        let (plain, shown) = (secret.to_lowercase(), escaped(secret).to_lowercase());
-        let words = [&plain, &shown].into_iter().flat_map(|text| text.split(is_separator));
-        // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
-        let words = words.filter(|word| !["", "http", "https"].contains(word)).map(str::to_owned);
-        match self.words.iter_mut().find(|(known, _)| *known == topic) {
-            Some((_, known)) => known.extend(words),
-            None => self.words.push((topic, words.collect())),
+    /// Returns what a record shows instead of a quote in a message, or `None` if the quote can stay.
+    ///
+    /// A message quotes whole values of any field, and parts of values only of its own. So all its quotes are suspect if
+    /// it is about a field with a credential, and otherwise only those that are a value with one.
+    pub(crate) fn replace_quote(&self, quote: &str, is_at_credential: bool) -> Option<&str> {
+        match self.urls.get(quote) {
+            Some(clean) => Some(clean),
+            None => is_at_credential.then_some(REMOVED),
         }
     }
-
-    /// Removes the credentials from a message about a field. Call it after they were removed from the objects.
-    pub(crate) fn remove_from_message(&self, field: &str, message: &mut String) {
-        if let Cow::Owned(clean) = without_credentials(message) {
-            *message = clean;
-        }
-        let (sentence, id) = message.split_at(message.rfind(" [").unwrap_or(message.len()));
-        let is_about = |topic: &str| field.contains(topic) || sentence.contains(topic);
-        let known: Vec<_> = self.words.iter().filter(|(topic, _)| is_about(topic)).collect();
-        if !known.is_empty() {
-            let is_secret = |word: &str| known.iter().any(|(_, words)| words.contains(&word.to_lowercase()));
-            *message = without_words(sentence, is_secret) + id;
-        }
-    }
-}
-
-/// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
-/// words next to one are incomplete, so they count as secret.
-fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
-    let (mut clean, mut rest, mut follows_secret) = (String::new(), text, false);
-    while let Some(start) = rest.find(|character| !is_separator(character)) {
-        let (gap, from_word) = rest.split_at(start);
-        let (word, after) = from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
-        let is_removed = is_secret(word) || gap.ends_with('…') || after.starts_with('…');
-        match (is_removed, follows_secret && !gap.contains(": ")) {
-            (true, true) => {}
-            (true, false) => clean.extend([gap, REMOVED]),
-            (false, _) => clean.extend([gap, word]),
-        }
-        (rest, follows_secret) = (after, is_removed);
-    }
-    clean + rest
-}
-
-fn is_separator(character: char) -> bool {
-    !character.is_alphanumeric()
 }
 
 fn is_mark(text: &str) -> bool {
     [REMOVED, REMOVED_OLD].contains(&text)
 }
 
+/// Whether a value was removed at the field of a finding or below it, or the field's path is too garbled to tell.
+pub(crate) fn may_be_removed_at(object: &Tree<'_>, field: &str) -> bool {
+    field.contains(['…', '\\']) || is_removed_within(object, field)
+}
+
 /// Whether a value was removed at a field such as `spec.etcd.env[0]`, or below it.
-pub(crate) fn is_removed_within(object: &Value, field: &str) -> bool {
-    let field = field.trim_start_matches(['.', '[', ']']);
-    let below = |name: &str, child| {
-        let rest =
-            field.strip_prefix(name).filter(|rest| rest.is_empty() || rest.starts_with(['.', '[', ']']));
-        rest.or_else(|| field.is_empty().then_some("")).is_some_and(|rest| is_removed_within(child, rest))
-    };
+pub(crate) fn is_removed_within(object: &Tree<'_>, field: &str) -> bool {
+    const SEPARATORS: [char; 3] = ['.', '[', ']'];
     match object {
-        Value::Object(fields) => fields.iter().any(|(name, child)| below(name, child)),
-        Value::Array(items) => items.iter().enumerate().any(|(index, item)| below(&index.to_string(), item)),
-        Value::String(text) => text.contains(REMOVED) || text.contains(REMOVED_OLD),
-        Value::Number(_) | Value::Bool(_) | Value::Null => false,
+        Tree::Scalar(_) => false,
+        Tree::Text(text) => text.contains(REMOVED) || text.contains(REMOVED_OLD),
+        Tree::List(items) if field.is_empty() => items.iter().any(|item| is_removed_within(item, "")),
+        Tree::Object(fields) if field.is_empty() => {
+            fields.iter().any(|(_, child)| is_removed_within(child, ""))
+        }
+        Tree::List(items) => {
+            let Some((index, rest)) = field.trim_start_matches('[').split_once(']') else { return false };
+            let item = index.parse().ok().and_then(|index: usize| items.get(index));
+            item.is_some_and(|item| is_removed_within(item, rest))
+        }
+        Tree::Object(fields) => {
+            let (field, end) = match field.strip_prefix('[') {
+                Some(key) => (key, "]"),
+                None => (field.strip_prefix('.').unwrap_or(field), ""),
+            };
+            // A key of a map may contain separators, so several can match.
+            fields.iter().any(|(name, child)| {
+                let Some(rest) = field.strip_prefix(&**name).and_then(|rest| rest.strip_prefix(end)) else {
+                    return false;
+                };
+                (rest.is_empty() || rest.starts_with(SEPARATORS)) && is_removed_within(child, rest)
+            })
+        }
     }
 }
 
@@ -159,15 +152,6 @@ mod tests {
         let mut manifest = Tree::of(manifest);
         Credentials::default().remove_from_manifest(&mut manifest);
         manifest.to_value()
-    }
-
-    #[test]
-    fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
-        let mut credentials = Credentials::default();
-        credentials.remove_from_manifest(&mut Tree::of(json!("https://a:2379,https://root:hunter22@b:2379")));
-        let mut message = "hunter22: write \"https://\" [rule]".to_owned();
-        credentials.remove_from_message("spec", &mut message);
-        assert_eq!(message, "(removed): write \"https://\" [rule]");
     }
 
     #[test]
@@ -204,24 +188,11 @@ mod tests {
     }
 
     #[test]
-    fn only_messages_about_variables_lose_their_values() {
-        let mut found = Credentials::default();
-        found.remove_from_manifest(&mut Tree::of(json!({"env": ["KEY=true/ports"]})));
-        for (field, message, expected) in [
-            ("spec.etcd.env[0]", "\"KEY=true/ports\": no [ports]", "\"(removed)\": no [ports]"),
-            ("spec.runAsRoot", "write true [type]", "write true [type]"),
-        ] {
-            let mut message = message.to_owned();
-            found.remove_from_message(field, &mut message);
-            assert_eq!(message, expected);
-        }
-    }
-
-    #[test]
     fn removed_value_is_found_at_its_field_and_above() {
-        let object =
-            json!({"spec": {"env": [{"name": "A"}, {"value": REMOVED}]}, "notes": {"a.b/c": REMOVED}});
-        for field in ["spec", "spec.env", "spec.env[1]", "spec.env[1].value", "notes[a.b/c]"] {
+        let object = Tree::of(
+            json!({"spec": {"env": [{"name": "A"}, {"value": REMOVED}]}, "notes": {"a.b/c": REMOVED, ".[]": REMOVED}}),
+        );
+        for field in ["spec", "spec.env", "spec.env[1]", "spec.env[1].value", "notes[a.b/c]", "notes[.[]]"] {
             assert!(is_removed_within(&object, field), "{field}");
         }
         for field in ["spec.env[0]", "spec.env[10]", "spec.environment", "notes[a.b/d]", "status"] {

@@ -75,19 +75,31 @@ impl Finding {
         self.help = Some(self.help.take().map_or_else(|| more.to_owned(), |help| format!("{help}; {more}")));
     }
 
-    /// Returns the finding of a rule about a field. `message` is the server's, with or without the rule's id at its
-    /// end.
+    /// Returns the finding of a rule about a field, from a message that is only text. `message` is the server's, with or
+    /// without the rule's id at its end.
     pub fn of_field(level: Level, rule: &str, field: &str, message: &str, place: Location) -> Self {
         let message = message.strip_prefix(field).and_then(|rest| rest.strip_prefix(": ")).unwrap_or(message);
-        let Sentence { what, help } = Sentence::read(message, rule);
-        let place = if is_about_its_key(field, &what) { place.at_key() } else { place };
+        let sentence = Sentence::read(message, rule);
+        let place = if is_about_its_key(field, &sentence.what) { place.at_key() } else { place };
+        Self::at_field(level, rule, field, sentence, place)
+    }
+
+    /// Returns the finding of a rule about a field. Only a text shows whether a required value is missing or empty.
+    pub(crate) fn at_field(
+        level: Level,
+        rule: &str,
+        field: &str,
+        sentence: Sentence,
+        place: Location,
+    ) -> Self {
+        let Sentence { what, help } = sentence;
         let message = if what == sentence::REQUIRED_VALUE { required(field, place) } else { what };
         Self { field: Some(field.to_owned()), place: Some(place), ..Self::new(level, rule, message, help) }
     }
 }
 
 /// Whether a message rejects the key in the brackets of the field, and not the value.
-fn is_about_its_key(field: &str, what: &str) -> bool {
+pub(crate) fn is_about_its_key(field: &str, what: &str) -> bool {
     let key = field.strip_suffix(']').and_then(|field| field.split_once('['));
     let value = what.split_once("Invalid value: ").map(|(_, rest)| rest);
     key.zip(value).is_some_and(|((_, key), value)| value.starts_with(&format!("{}: ", quoted(key))))

@@ -1,4 +1,4 @@
-//! Splits a rule's message: what is wrong, and how to fix it.
+//! Splits a message of an older audit log, whose records have problem and fix only as one text.
 
 /// What is wrong, and how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq)]

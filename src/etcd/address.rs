@@ -1,14 +1,12 @@
 //! Parses and compares peer and client URLs in the same way as etcd and DNS resolvers.
 
+use super::fault::{Fault, URL_MAX};
 use super::names::{LABEL_MAX, is_rfc1123_subdomain};
 use std::cmp::Ordering;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 use std::net::{Ipv4Addr, Ipv6Addr};
 use url::Host;
-
-/// Maximum length of a URL in characters, as in the CRD.
-const URL_MAX: usize = 2048;
 
 /// A URL that has a scheme, a host and optionally a port, and nothing else. Two are equal if they have the same scheme and
 /// the same [`Place`].
@@ -20,71 +18,6 @@ pub struct Address {
     host: Host<String>,
     /// Port, if the URL has one.
     pub port: Option<u16>,
-}
-
-/// Why a text isn't such a URL. Displays as the second half of a message: what is wrong, and how to fix it.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
-    /// More than 2,048 characters.
-    #[error("has {0} characters; a URL here has at most {URL_MAX}")]
-    Long(usize),
-    /// White space or a control character.
-    #[error("contains white space or a control character; remove it")]
-    Blank,
-    /// A comma. etcd joins URLs with commas, so one entry would become two.
-    #[error("contains a comma, which separates URLs in etcd; write each URL as a separate entry")]
-    Comma,
-    /// A letter beyond ASCII.
-    #[error("contains \"{0}\", which is not ASCII; write an internationalized name in its xn-- form")]
-    NotAscii(char),
-    /// No `://`.
-    #[error("doesn't begin with \"http://\" or \"https://\"; write one of them before the host")]
-    NoScheme,
-    /// Neither `http` nor `https`.
-    #[error("has the scheme {scheme:?}; write http or https", scheme = .0)]
-    Scheme(String),
-    /// `user:password@`.
-    #[error("contains a user before the host; remove it, because etcd ignores it")]
-    UserInfo,
-    /// A path, even if it is only `/`.
-    #[error("has the path {path:?}; end the URL after the port, without even a \"/\": etcd rejects a path", path = .0)]
-    Path(String),
-    /// `?…`.
-    #[error("has a query; end the URL after the port")]
-    Query,
-    /// `#…`.
-    #[error("has a fragment; end the URL after the port")]
-    Fragment,
-    /// No host.
-    #[error("has no host; write the name or the IP address at which other pods reach it")]
-    NoHost,
-    /// No port, although one is required.
-    #[error("has no port; etcd refuses to start on a URL without one, write e.g. \"{0}:2380\"")]
-    NoPort(String),
-    /// An invalid port.
-    #[error("has the port {port:?}; a port is 1 to 65535, without sign or leading zero", port = .0)]
-    Port(String),
-    /// An IPv6 address that isn't in brackets.
-    #[error(
-        "contains an IPv6 address without brackets; write brackets around it, as in \"[2001:db8::1]:2380\""
-    )]
-    Bare6,
-    /// Text in brackets that isn't an IPv6 address.
-    #[error("has {host:?} for its host, and no IPv6 address in the brackets; zone ids are not taken", host = .0)]
-    NotIpv6(String),
-    /// A host that resolvers read as an IPv4 address, but that isn't four decimal numbers.
-    #[error(
-        "has the host {host:?}, which resolvers read as an IPv4 address but which isn't one in full; write four \
-         numbers of 0 to 255 without leading zeros, such as \"10.0.0.1\"",
-        host = .0
-    )]
-    NotIpv4(String),
-    /// A host that isn't an RFC 1123 name.
-    #[error(
-        "has the host {host:?}, which is no DNS name: labels of a-z 0-9 -, at most 63 characters each, joined with dots",
-        host = .0
-    )]
-    NotName(String),
 }
 
 impl Address {

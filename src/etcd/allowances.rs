@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use super::json::raw::at;
-use crate::text::quoted;
+use crate::text::phrase::{Phrase, bare, phrase, quote};
 
 /// The types of volumes that give a pod nothing but objects of its own namespace.
 pub(crate) const VOLUME_TYPES: [&str; 5] = ["configMap", "downwardAPI", "emptyDir", "projected", "secret"];
@@ -52,26 +52,33 @@ impl Default for Allowances {
 
 impl Allowances {
     /// Says why the pods of an Etcd don't run as an account. The namespace is empty if a manifest doesn't name it.
-    pub(crate) fn refuse_account(&self, namespace: &str, etcd: &str, account: &str) -> Option<String> {
+    pub(crate) fn refuse_account(&self, namespace: &str, etcd: &str, account: &str) -> Option<Phrase> {
         let is_allowed = self.service_accounts.iter().any(|allowed| {
             let (place, name) = allowed.split_once('/').unwrap_or(("*", allowed));
             (namespace.is_empty() || ["*", namespace].contains(&place)) && ["*", account].contains(&name)
         });
         let slash = if namespace.is_empty() { "" } else { "/" };
         (!is_allowed).then(|| {
-            format!("spec.serviceAccountName: the pods run as {etcd}, until the controller's --service-accounts allows {namespace}{slash}{account}")
+            phrase!(
+                "spec.serviceAccountName: the pods run as {}, until the controller's --service-accounts allows {}{}{}",
+                bare(etcd),
+                bare(namespace),
+                slash,
+                bare(account)
+            )
         })
     }
 
     /// Says why pods don't get a volume.
-    pub(crate) fn refuse_volume(&self, volume: &Value) -> Option<String> {
+    pub(crate) fn refuse_volume(&self, volume: &Value) -> Option<Phrase> {
         let mut types =
             volume.as_object()?.iter().filter(|(key, source)| *key != "name" && !source.is_null());
         let (kind, _) = types.find(|(kind, _)| !self.volume_types.contains(kind))?;
-        let name = quoted(at(volume, "name").as_str().unwrap_or_default());
-        Some(format!(
-            "spec.volumes: {name} is left out, until the controller's --volume-types allows {}",
-            quoted(kind)
+        let name = quote(at(volume, "name").as_str().unwrap_or_default());
+        Some(phrase!(
+            "spec.volumes: {} is left out, until the controller's --volume-types allows {}",
+            name,
+            quote(kind)
         ))
     }
 }

@@ -1,5 +1,7 @@
 //! The cipher suites that etcd knows: those of Go's `crypto/tls`.
 
+use crate::text::phrase::{Mistake, phrase, quote};
+
 /// HTTP/2 requires one of these, and etcd serves no client over TLS without.
 pub(crate) const OF_HTTP2: [&str; 2] =
     ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"];
@@ -35,7 +37,7 @@ pub(crate) const SUITES: &[&str] = &[
 ];
 
 /// Names the first unknown suite in a list with commas, and the one that was probably meant.
-pub(super) fn explain_unknown(list: &str) -> Option<String> {
+pub(super) fn explain_unknown(list: &str) -> Option<Mistake> {
     let unknown = crate::text::shortened(list.split(',').find(|name| !SUITES.contains(name))?, 80);
     // OpenSSL has other names for the same suites.
     let spelt = unknown.to_uppercase().replace('-', "_");
@@ -43,8 +45,6 @@ pub(super) fn explain_unknown(list: &str) -> Option<String> {
         let known = if spelt.contains("WITH") { (**known).to_owned() } else { known.replace("WITH_", "") };
         strsim::levenshtein(&known, &spelt)
     })?;
-    Some(format!(
-        "etcd knows no cipher suite {}; write {nearest}, if that is meant",
-        crate::text::quoted(&unknown)
-    ))
+    let problem = phrase!("etcd knows no cipher suite {}", quote(&unknown));
+    Some(Mistake::new(problem, phrase!("write {}, if that is meant", *nearest)))
 }

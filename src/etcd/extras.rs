@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::json::raw::{at, items_of};
+use crate::text::phrase::{Phrase, phrase, quote};
 use crate::text::{VALUE_MAX, escaped, quoted, shortened};
 
 const VARIABLES: [&str; 7] =
@@ -43,20 +44,20 @@ const PATHS: [&str; 22] = [
 
 /// Says why a container doesn't get a variable.
 pub(crate) fn reserved_variable(variable: &Value) -> Option<String> {
-    reserved_name(variable).or_else(|| malformed::<EnvVar>(variable))
+    reserved_name(variable).map(|why| why.to_string()).or_else(|| malformed::<EnvVar>(variable))
 }
 
 /// Says why no variable may have the name of this one.
-pub(crate) fn reserved_name(variable: &Value) -> Option<String> {
+pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     let name = at(variable, "name").as_str().unwrap_or_default();
     if name.is_empty() {
-        return Some("a variable has no name".to_owned());
+        return Some("a variable has no name".into());
     }
     let is_reserved =
         VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
         if name.starts_with("ETCD_") { "; etcd's settings belong in spec.etcd.settings" } else { "" };
-    is_reserved.then(|| format!("the variable {} is reserved{remedy}", quoted(name)))
+    is_reserved.then(|| phrase!("the variable {} is reserved{}", quote(name), remedy))
 }
 
 /// Says why a pod doesn't get a volume, whatever the administrator allows.
@@ -87,19 +88,20 @@ fn malformed<T: DeserializeOwned + Serialize>(entry: &Value) -> Option<String> {
 
 /// Says why a container doesn't get a mount.
 pub(crate) fn reserved_mount(mount: &Value) -> Option<String> {
-    reserved_path(mount).or_else(|| malformed::<VolumeMount>(mount))
+    reserved_path(mount).map(|why| why.to_string()).or_else(|| malformed::<VolumeMount>(mount))
 }
 
 /// Says why no mount may have the path of this one.
-pub(crate) fn reserved_path(mount: &Value) -> Option<String> {
+pub(crate) fn reserved_path(mount: &Value) -> Option<Phrase> {
     let text = at(mount, "mountPath").as_str().unwrap_or_default();
     let path = Path::new(text);
     if !path.has_root() || path.components().any(|part| part == Component::ParentDir) {
-        return Some(format!("the mountPath {} must begin with /, and have no ..", quoted(text)));
+        return Some(phrase!("the mountPath {} must begin with /, and have no ..", quote(text)));
     }
     let reserved =
         PATHS.iter().find(|reserved| path.starts_with(reserved) || Path::new(reserved).starts_with(path));
-    reserved.map(|reserved| format!("the mountPath {} overlaps {reserved}, which is reserved", quoted(text)))
+    reserved
+        .map(|reserved| phrase!("the mountPath {} overlaps {}, which is reserved", quote(text), *reserved))
 }
 
 /// Lists the fields of an Etcd with a reserved entry, each with the reason.

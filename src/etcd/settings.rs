@@ -8,6 +8,7 @@ use super::checks::Duration;
 use super::ciphers;
 use super::json::schema::Schema;
 use super::release::Minor;
+use crate::text::phrase::{Mistake, Phrase, choice, choices, key, phrase, plain, removal};
 
 pub(crate) const HEARTBEAT: &str = "heartbeat-interval";
 pub(crate) const ELECTION: &str = "election-timeout";
@@ -144,13 +145,13 @@ impl Values {
         }
     }
 
-    fn describe(self) -> String {
+    fn describe(self) -> Phrase {
         match self {
-            Number(least, most) => format!("a number from {least} to {most}"),
-            Time(least, most) => format!("a duration from {least} to {most}"),
-            Word(words) => format!("one of {}", words.join(", ")),
-            Switch => "true or false".to_owned(),
-            Ciphers => "a list of cipher suites, by their names in Go".to_owned(),
+            Number(least, most) => phrase!("a number from {} to {}", choice(least), choice(most)),
+            Time(least, most) => phrase!("a duration from {} to {}", choice(least), choice(most)),
+            Word(words) => phrase!("one of {}", choices(words)),
+            Switch => phrase!("{} or {}", choice("true"), choice("false")),
+            Ciphers => "a list of cipher suites, by their names in Go".into(),
         }
     }
 
@@ -193,15 +194,16 @@ pub(super) fn json_schema() -> Value {
 
 /// Lists each setting with its allowed values in words, and the first and the last of them.
 pub fn known() -> impl Iterator<Item = (&'static str, String, [Value; 2])> {
-    TABLE.iter().map(|(name, values, _)| (*name, values.describe(), values.extremes()))
+    TABLE.iter().map(|(name, values, _)| (*name, values.describe().to_string(), values.extremes()))
 }
 
-fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), String> {
+fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spelling), Mistake> {
     let Some((_, values, spelling)) = TABLE.iter().find(|(known, ..)| *known == name) else {
         return Err(unknown(name));
     };
     if let (New, Some(minor)) = (spelling, minor.filter(|minor| *minor < V3_6)) {
-        return Err(format!("etcd {minor} doesn't have it; remove it, or write an image of {V3_6} or newer"));
+        let fix = phrase!("{}, or write an image of {} or newer", removal("remove it"), plain(V3_6));
+        return Err(Mistake::new(phrase!("etcd {} doesn't have it", plain(minor)), fix));
     }
     let unit = match name {
         HEARTBEAT | ELECTION => ", in milliseconds",
@@ -213,20 +215,26 @@ fn read(name: &str, value: &Value, minor: Option<Minor>) -> Result<(Value, Spell
         suites
             .as_deref()
             .and_then(ciphers::explain_unknown)
-            .unwrap_or_else(|| format!("write {}{unit}", values.describe()))
+            .unwrap_or_else(|| Mistake::new("", phrase!("write {}{}", values.describe(), unit)))
     };
     Ok((values.read(value).ok_or_else(explain)?, *spelling))
 }
 
-fn unknown(name: &str) -> String {
+fn unknown(name: &str) -> Mistake {
     let bare = name.trim_start_matches('-').trim_start_matches("experimental-");
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
     let similar = TABLE.iter().find(|(known, ..)| strsim::levenshtein(&letters(known), &letters(bare)) <= 2);
     match (OWNED.iter().find(|(begin, _)| bare.starts_with(begin)), similar) {
-        (Some((_, Some(field))), _) => format!("the agent sets it; write {field} instead"),
-        (Some((_, None)), _) => "the agent owns it, to keep the cluster whole; remove it".to_owned(),
-        (None, Some((known, ..))) => format!("isn't a supported setting; write {known}"),
-        (None, None) => "isn't a supported setting; etcd-warden explain etcd-settings lists them".to_owned(),
+        (Some((_, Some(field))), _) => Mistake::new("the agent sets it", phrase!("write {} instead", *field)),
+        (Some((_, None)), _) => {
+            Mistake::new("the agent owns it, to keep the cluster whole", removal("remove it"))
+        }
+        (None, Some((known, ..))) => {
+            Mistake::new("isn't a supported setting", phrase!("write {}", key(*known)))
+        }
+        (None, None) => {
+            Mistake::new("isn't a supported setting", "etcd-warden explain etcd-settings lists them")
+        }
     }
 }
 
@@ -238,23 +246,30 @@ pub(crate) fn times(settings: &Settings) -> [u64; 2] {
 }
 
 /// Lists the settings that can't be used, each with the reason. Without a minor, those of all minors can.
-pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, String)> {
+pub(crate) fn faults(settings: &Settings, minor: Option<Minor>) -> Vec<(&str, Mistake)> {
     let set = || settings.iter().filter(|(_, value)| !value.is_null());
-    let mut found: Vec<(&str, String)> =
+    let mut found: Vec<(&str, Mistake)> =
         set().filter_map(|(name, value)| Some((name.as_str(), read(name, value, minor).err()?))).collect();
     let [heartbeat, election] = times(settings);
     if election < HEARTBEATS * heartbeat
         && found.iter().all(|(name, _)| ![HEARTBEAT, ELECTION].contains(name))
     {
-        let why = format!(
-            "{ELECTION} ({election}) must be at least {HEARTBEATS} times {HEARTBEAT} ({heartbeat}); write a longer timeout or a shorter interval"
+        let problem = phrase!(
+            "{} ({}) must be at least {} times {} ({})",
+            ELECTION,
+            election,
+            HEARTBEATS,
+            HEARTBEAT,
+            heartbeat
         );
+        let why = Mistake::new(problem, "write a longer timeout or a shorter interval");
         found.push((if set().any(|(name, _)| name == ELECTION) { ELECTION } else { HEARTBEAT }, why));
     }
     if set().any(|(name, _)| name == CIPHERS)
         && settings.get(TLS_MINIMUM).is_some_and(|least| least == "TLS1.3")
     {
-        found.push((CIPHERS, format!("those of TLS 1.3 can't be chosen; remove {CIPHERS} or {TLS_MINIMUM}")));
+        let fix = phrase!("{} or {}", removal(phrase!("remove {}", CIPHERS)), TLS_MINIMUM);
+        found.push((CIPHERS, Mistake::new("those of TLS 1.3 can't be chosen", fix)));
     }
     found
 }

@@ -7,6 +7,7 @@ use super::checks::Duration;
 use super::json::raw::items_of;
 use super::names::is_rfc1123_label;
 pub(crate) use super::resource::security::OwnedUser;
+use crate::text::phrase::{Mistake, phrase, value};
 
 pub(crate) const USERS: &str = "spec.security.authentication.users";
 /// The default lifetime of a token. It is short, since only a change of a user revokes one.
@@ -38,19 +39,18 @@ pub(crate) struct Fault {
     pub(crate) entry: usize,
     pub(crate) field: String,
     pub(crate) value: String,
-    /// The reason, and the fix.
-    pub(crate) why: String,
+    pub(crate) why: Mistake,
 }
 
 pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (index, user) in users.iter().enumerate().take(USERS_MAX + 1) {
-        let mut add = |field: &str, value: &str, why: &str| {
+        let mut add = |field: &str, value: &str, why: Mistake| {
             faults.push(Fault {
                 entry: index,
                 field: format!("{USERS}[{index}]{field}"),
                 value: value.to_owned(),
-                why: why.to_owned(),
+                why,
             });
         };
         let name = user.name.as_str();
@@ -58,30 +58,39 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
             add(
                 "",
                 name,
-                &format!("an Etcd can declare {USERS_MAX} users; create further ones with etcdctl"),
+                Mistake::new(
+                    phrase!("an Etcd can declare {} users", USERS_MAX),
+                    "create further ones with etcdctl",
+                ),
             );
         } else if !is_rfc1123_label(name) {
             add(
                 ".name",
                 name,
-                "is a part of a Secret's name; write 1 to 63 of a-z, 0-9 and -, without - at either end",
+                Mistake::new(
+                    "is a part of a Secret's name",
+                    "write 1 to 63 of a-z, 0-9 and -, without - at either end",
+                ),
             );
         } else if name == "root" || name.starts_with("etcd-warden") {
-            add(".name", name, "root and names that begin with etcd-warden are reserved; write another");
+            add(
+                ".name",
+                name,
+                Mistake::new("root and names that begin with etcd-warden are reserved", "write another"),
+            );
         } else if users.iter().take(index).any(|earlier| earlier.name == name) {
-            add(".name", name, "an earlier entry has this name; merge the two");
+            add(".name", name, Mistake::new("an earlier entry has this name", "merge the two"));
         }
         if !(1..=PREFIXES_MAX).contains(&user.prefixes().count()) {
-            add(
-                "",
-                name,
-                &format!("list 1 to {PREFIXES_MAX} prefixes in read and readWrite, such as [/orders/]"),
-            );
+            let example = value("[/orders/]").at(format!("{USERS}[{index}].readWrite"));
+            let fix =
+                phrase!("list 1 to {} prefixes in read and readWrite, such as {}", PREFIXES_MAX, example);
+            add("", name, Mistake::new("", fix));
         }
         for (list, prefixes) in [("read", &user.read), ("readWrite", &user.read_write)] {
             for (at, prefix) in prefixes.iter().enumerate().take(PREFIXES_MAX) {
                 if let Some(why) = prefix_fault(prefix) {
-                    add(&format!(".{list}[{at}]"), prefix, &why);
+                    add(&format!(".{list}[{at}]"), prefix, why);
                 }
             }
         }
@@ -89,16 +98,24 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
     faults
 }
 
-fn prefix_fault(prefix: &str) -> Option<String> {
-    Some(if prefix.is_empty() {
-        "would grant all keys; write a prefix such as /orders/, or use the Secret <name>-binding".to_owned()
+fn prefix_fault(prefix: &str) -> Option<Mistake> {
+    if prefix.is_empty() {
+        let fix = phrase!("write a prefix such as {}, or use the Secret <name>-binding", value("/orders/"));
+        Some(Mistake::new("would grant all keys", fix))
     } else if prefix.ends_with('*') {
-        "etcd has no wildcards, and a prefix covers all keys that begin with it; remove the *".to_owned()
+        Some(Mistake::new(
+            "etcd has no wildcards, and a prefix covers all keys that begin with it",
+            "remove the *",
+        ))
     } else if prefix.len() > PREFIX_BYTES_MAX || prefix.contains(char::is_control) {
-        format!("write at most {PREFIX_BYTES_MAX} bytes, without line breaks and other control characters")
+        let fix = phrase!(
+            "write at most {} bytes, without line breaks and other control characters",
+            PREFIX_BYTES_MAX
+        );
+        Some(Mistake::new("", fix))
     } else {
-        return None;
-    })
+        None
+    }
 }
 
 impl OwnedUser {

@@ -11,7 +11,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 
 use super::watched::Watched;
-use crate::admission::{Asked, Lookup, Neighbours, Scanner, Stored};
+use crate::admission::{Asked, Lookup, Neighbours, ReviewSettings, Stored};
 use crate::etcd::{BackupPlace, BackupPlaces};
 use crate::rules::Level;
 
@@ -85,7 +85,7 @@ pub struct Etcds {
     bounds: Bounds,
     metrics: Metrics,
     /// Checks each Etcd that comes in.
-    scanner: Option<Scanner>,
+    scanner: Option<ReviewSettings>,
     inner: RwLock<Inner>,
 }
 
@@ -146,7 +146,7 @@ impl Etcds {
     }
 
     /// Creates an empty cache that also checks its Etcds against the rules.
-    pub(crate) fn scanning(metrics: Metrics, scanner: Scanner) -> Self {
+    pub(crate) fn scanning(metrics: Metrics, scanner: ReviewSettings) -> Self {
         Self { scanner: Some(scanner), ..Self::new(metrics) }
     }
 
@@ -158,8 +158,8 @@ impl Etcds {
 
     fn entry(&self, watched: &Watched) -> Entry {
         let json = Some(watched.json()).filter(|json| json.len() <= self.bounds.object_bytes);
-        let check = |(scanner, json): (&Scanner, &str)| {
-            let found = scanner.check(json, watched.key()?.0, Neighbours::default(), CHECKED_VALUES)?;
+        let check = |(scanner, json): (&ReviewSettings, &str)| {
+            let found = scanner.scan(json, watched.key()?.0, Neighbours::default(), CHECKED_VALUES)?;
             let broken: BTreeSet<_> = found.iter().map(|found| (found.rule, found.level)).collect();
             Some(broken.into_iter().collect())
         };
@@ -176,7 +176,7 @@ impl Etcds {
     pub(super) fn count_findings(&self) -> Option<Counts> {
         let inner = self.read();
         let scanner = self.scanner.as_ref().filter(|_| inner.synced)?;
-        let in_use = scanner.options.levels.in_use().filter(|(_, level)| *level != Level::Off);
+        let in_use = scanner.levels.in_use().filter(|(_, level)| *level != Level::Off);
         let mut counts = Counts {
             by_rule: in_use.map(|series| (series, 0)).collect(),
             unchecked: i64::try_from(inner.kept.left_out.len()).unwrap_or(i64::MAX),
@@ -193,7 +193,7 @@ impl Etcds {
                 .map(|place| scanner.neighbours(place, key, &places))
                 .unwrap_or_default();
             let own = entry.broken.iter().flatten().copied();
-            for series in own.chain(scanner.check_neighbours(namespace, &neighbours)) {
+            for series in own.chain(scanner.scan_neighbours(namespace, &neighbours)) {
                 *counts.by_rule.entry(series).or_default() += 1;
             }
             counts.unchecked += i64::from(entry.broken.is_none());

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 
 use super::own::ALWAYS;
-use crate::admission::Options;
+use crate::admission::ReviewSettings;
 use crate::rules::Entry;
 
 /// Selects the rules that are applied. The default is all of them.
@@ -11,8 +11,8 @@ use crate::rules::Entry;
 pub struct Filter {
     only: Vec<&'static str>,
     skipped: Vec<&'static str>,
-    /// The levels of the rules, and what the controller allows.
-    pub(crate) options: Options,
+    /// The levels of the rules, and what the controller allows. [`super::Lint::settings`] replaces its `rules`.
+    pub(crate) settings: ReviewSettings,
     stricter: OnceLock<Vec<(String, Vec<&'static str>)>>,
 }
 
@@ -25,7 +25,7 @@ impl Filter {
 
     /// Lists the namespaces in which something rejects that doesn't elsewhere, each with these ids.
     pub(super) fn stricter_namespaces(&self) -> &[(String, Vec<&'static str>)] {
-        let found = || self.options.levels.stricter_namespaces();
+        let found = || self.settings.levels.stricter_namespaces();
         self.stricter.get_or_init(|| found().map(|(namespace, ids)| (namespace.to_owned(), ids)).collect())
     }
 

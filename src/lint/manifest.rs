@@ -1,16 +1,19 @@
 //! Validates an Etcd in a manifest as a cluster would.
 
+use std::collections::HashMap;
+
+use serde_json::Value;
+
+use super::locate::locate;
 use super::select::described;
 use super::unknown::Unknowns;
 use super::{Lint, Validated, advice, metadata, own, placeholder};
-use crate::admission::{mutate, validate_write};
-use crate::diagnostics::{Finding, Level};
-use crate::etcd::crd::{self, TYPE_RULE};
-use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator};
+use crate::admission::{ReviewSettings, rewrite, validate_write};
+use crate::diagnostics::Finding;
+use crate::etcd::{BackupPlace, BackupPlaces, Etcd, Operator, crd};
 use crate::manifest::Part;
-use crate::rules::{self, Findings, Settings, Verdict, View, Violation, bare_keys, overlapping_prefix};
-use serde_json::Value;
-use std::collections::HashMap;
+use crate::rules::{self, Findings, NAMESPACE, View, bare_keys, overlapping_prefix};
+use crate::text::phrase::{Mistake, phrase, plain, quote};
 
 /// The metadata that an update keeps if the manifest doesn't contain it: the API server's own fields, and finalizers,
 /// because `kubectl apply` doesn't remove those of others.
@@ -21,6 +24,7 @@ impl Lint {
     /// places of other Etcds' backups, and `found_backups` gets that of this one.
     pub(super) fn manifest(
         &self,
+        settings: &ReviewSettings,
         part: Part<'_>,
         old: Option<&Value>,
         backups: &BackupPlaces,
@@ -32,10 +36,9 @@ impl Lint {
             crd::fill_in(&mut old);
             old
         });
-        let validated_with = |settings: &Settings, manifest: Value| {
-            self.verdict(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
+        let validate_with = |settings: &ReviewSettings, manifest: Value| {
+            find(settings, as_sent(manifest, old.as_ref()), old.as_ref(), &namespace, backups)
         };
-        let validated = |manifest| validated_with(&self.settings, manifest);
         if manifest.pointer("/spec/backup/store").is_some() {
             let text = manifest.to_string();
             let etcd = Etcd::parse(&text);
@@ -43,99 +46,45 @@ impl Lint {
             let name = etcd.as_ref().map(|etcd| name(&View::new(etcd, &namespace)));
             found_backups.extend(place.zip(name));
         }
-        let verdict = validated(manifest);
+        let mut found = validate_with(settings, manifest);
+        if namespace.is_empty() {
+            found.all.retain(|finding| !finding.is_violation() || finding.related != Some(NAMESPACE));
+        }
+        found.all.extend(check_metadata(part));
+        advise_quotes(&mut found, part, |manifest| validate_with(settings, manifest));
+
         let object = described(part, self.namespace.as_deref());
-        let finding = |level, rule: &str, field: &str, message: &str| {
-            Finding::of_field(level, rule, field, message, part.at_field(field)).about(&object)
-        };
-        let violations = verdict.violations.iter();
-        let known = violations.filter(|violation| !namespace.is_empty() || !violation.needs_namespace());
-        let known = known
-            .map(|found| finding(self.level(found, &namespace), found.rule, &found.field, &found.message));
-        let mut findings: Vec<Finding> = known.collect();
-        findings.extend(metadata::wrong_types(part).into_iter().map(
-            |(field, message)| match placeholder::find(part.written(part.at_field(&field).span)) {
-                Some(found) => finding(Level::Warning, own::VARIABLE, &field, &own::not_replaced(found)),
-                None => finding(Level::Error, TYPE_RULE, &field, &message),
-            },
-        ));
-        advise_quotes(&mut findings, part, validated);
-        advice::offer_values(&mut findings, part);
+        let locate = |finding| locate(finding, part).about(&object);
+        let mut findings: Vec<Finding> = found.violations().map(locate).collect();
         advice::name_enforcers(&mut findings, &self.settings);
         if namespace.is_empty() {
-            let found = self.find_stricter_namespace(part, old.as_ref());
-            findings.extend(found.map(|found| found.about(&object)));
+            let stricter = self.find_stricter_namespace(settings, part, old.as_ref());
+            findings.extend(stricter.map(|finding| finding.about(&object)));
         }
-        findings.extend(verdict.warnings.iter().map(|warning| {
-            finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
-        }));
+        findings.extend(found.warnings().map(locate));
         if self.settings.operator() == Operator::Druid && !findings.is_empty() {
-            let ours = Settings { controller_user: Some(String::new()), ..self.settings.clone() };
-            advice::name_controller_flag(&mut findings, &verdict, &validated_with(&ours, part.value()));
+            let mut ours = settings.clone();
+            ours.rules.controller_user = Some(String::new());
+            let mut for_controller = validate_with(&ours, part.value());
+            for_controller.all.extend(check_metadata(part));
+            advice::name_controller_flag(&mut findings, &found, &for_controller);
         }
-        Validated { findings, left_out: verdict.more_violations, is_rejected: false }
+        Validated { findings, left_out: found.left_out, is_rejected: false }
     }
 
     /// Reports a manifest without a namespace that the levels of some namespace would reject.
-    fn find_stricter_namespace(&self, part: Part<'_>, old: Option<&Value>) -> Option<Finding> {
+    fn find_stricter_namespace(
+        &self,
+        settings: &ReviewSettings,
+        part: Part<'_>,
+        old: Option<&Value>,
+    ) -> Option<Finding> {
         self.filter.stricter_namespaces().iter().find_map(|(namespace, raised)| {
-            let sent = as_sent(part.value(), old);
-            let verdict = self.verdict(&self.settings, sent, old, namespace, &BackupPlaces::default());
-            let mut broken = verdict.violations.iter().map(|found| found.rule);
+            let found = find(settings, as_sent(part.value(), old), old, namespace, &BackupPlaces::default());
+            let mut broken = found.rejecting().map(|finding| finding.id);
             let rule = broken.find(|rule| raised.contains(rule) && self.filter.lets(rule))?;
             Some(own::level_unknown(part, namespace, rule))
         })
-    }
-
-    /// Validates a manifest. Its violations include those of the rules with the level `warn`.
-    fn verdict(
-        &self,
-        settings: &Settings,
-        mut new: Value,
-        old: Option<&Value>,
-        namespace: &str,
-        backups: &BackupPlaces,
-    ) -> Verdict {
-        let text = new.to_string();
-        let old_text = old.map(Value::to_string);
-        let old_etcd = old_text.as_deref().and_then(Etcd::parse);
-        let Some(mut etcd) = Etcd::parse(&text) else { return Verdict::default() };
-        let mutation = mutate(&mut etcd, old_etcd.as_ref());
-        // The patch was made from this object, so every path exists.
-        let _ = json_patch::patch(&mut new, &mutation.patch);
-        let mut view = View::new(&etcd, namespace);
-        let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
-        let place = view.new_backup_place(old_view.as_ref());
-        let own = name(&view);
-        let is_other = |name: &&String| !placeholder::may_equal(name, &own);
-        view.backup_place_of =
-            place.as_ref().and_then(|place| backups.names_at(place).find(is_other).cloned());
-        let near =
-            place.filter(|_| settings.operator() == Operator::Druid).and_then(|place| backups.near(&place));
-        let validate = |old: Option<&View<'_>>, more_warnings| {
-            let Findings { mut verdict, tolerated } =
-                validate_write(&view, old, "", (settings, &self.filter.options), more_warnings);
-            verdict.violations.extend(tolerated);
-            verdict
-        };
-        let more_warnings =
-            near.iter().map(|other| overlapping_prefix(other)).chain(bare_keys(&new, old)).collect();
-        let mut verdict = validate(old_view.as_ref(), more_warnings);
-        if old.is_some_and(|old| old.get("spec") != new.get("spec")) {
-            verdict.warnings.append(&mut verdict.ratcheted);
-        }
-        verdict.warnings.splice(..0, mutation.warnings);
-        Unknowns::of(&new, old).excuse(&mut verdict, || validate(None, Vec::new()));
-        if verdict.violations.iter().any(|found| self.level(found, namespace) == Level::Error) {
-            verdict.enforce();
-        }
-        verdict
-    }
-
-    /// Returns the level of a violation in a namespace.
-    fn level(&self, violation: &Violation, namespace: &str) -> Level {
-        let changed = self.filter.options.levels.in_namespace(namespace).changed(violation.rule);
-        if changed == Some(rules::Level::Warn) { Level::Warning } else { Level::Error }
     }
 
     /// Returns the namespace of a manifest, or an empty text if it isn't known.
@@ -144,6 +93,55 @@ impl Lint {
             manifest.pointer("/metadata/namespace").and_then(Value::as_str).filter(|text| !text.is_empty());
         own.or(self.namespace.as_deref()).unwrap_or_default().to_owned()
     }
+}
+
+/// Validates a manifest as the API server sends it.
+fn find(
+    settings: &ReviewSettings,
+    mut new: Value,
+    old: Option<&Value>,
+    namespace: &str,
+    backups: &BackupPlaces,
+) -> Findings {
+    let text = new.to_string();
+    let old_text = old.map(Value::to_string);
+    let old_etcd = old_text.as_deref().and_then(Etcd::parse);
+    let Some(mut etcd) = Etcd::parse(&text) else { return Findings::default() };
+    let mutation = rewrite(&mut etcd, old_etcd.as_ref());
+    // The patch was made from this object, so every path exists.
+    let _ = json_patch::patch(&mut new, &mutation.patch);
+
+    let mut view = View::new(&etcd, namespace);
+    let old_view = old_etcd.as_ref().map(|old| View::new(old, namespace));
+    let mut more_warnings = Vec::new();
+    if let Some(place) = view.new_backup_place(old_view.as_ref()) {
+        let own = name(&view);
+        view.backup_place_of =
+            backups.names_at(&place).find(|other| !placeholder::may_equal(other, &own)).cloned();
+        if settings.rules.operator() == Operator::Druid {
+            more_warnings.extend(backups.near(&place).map(|other| overlapping_prefix(&other)));
+        }
+    }
+    more_warnings.extend(bare_keys(&new, old));
+
+    let mut found = validate_write(&view, old_view.as_ref(), "", settings, more_warnings);
+    if old.is_some_and(|old| old.get("spec") == new.get("spec")) {
+        found.remove_ratcheted();
+    }
+    found.all.splice(..0, mutation.warnings);
+    Unknowns::of(&new, old).excuse(&mut found, || validate_write(&view, None, "", settings, Vec::new()));
+    found.enforce();
+    found
+}
+
+/// Finds the wrong types in the metadata that no rule reads.
+fn check_metadata(part: Part<'_>) -> impl Iterator<Item = rules::Finding> {
+    metadata::wrong_types(part).into_iter().map(move |finding| {
+        match placeholder::find(part.written(part.at_field(&finding.field).span)) {
+            Some(placeholder) => own::variable_at(&finding.field, own::not_replaced(placeholder)),
+            None => finding,
+        }
+    })
 }
 
 /// Returns namespace and name of an Etcd, or its name if the namespace isn't known.
@@ -177,48 +175,39 @@ fn as_sent(mut manifest: Value, old: Option<&Value>) -> Value {
 
 /// Advises quotes for values that YAML reads as another type than a string. If the value would also be invalid in
 /// quotes, explains why. Validates all such values at once.
-fn advise_quotes(findings: &mut [Finding], part: Part<'_>, validated: impl Fn(Value) -> Verdict) {
-    let bare: Vec<Option<&str>> = findings.iter().map(|finding| bare(finding, part)).collect();
-    if bare.iter().all(Option::is_none) {
+fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) -> Findings) {
+    let mut unquoted = Vec::new();
+    for finding in found.all.iter_mut().filter(|finding| finding.needs_string && finding.is_violation()) {
+        let written = part.written(part.at_field(&finding.field).span);
+        // Anything else can't simply be put in quotes.
+        if !written.contains(['"', '\'', '{', '[', '\n']) {
+            unquoted.push((finding, written));
+        }
+    }
+    if unquoted.is_empty() {
         return;
     }
     let mut quoted = part.value();
-    for (finding, written) in findings.iter().zip(&bare) {
-        let pointer = finding.field.as_deref().map(|field| part.pointer(field));
-        let value = pointer.and_then(|pointer| quoted.pointer_mut(pointer.as_str()));
-        if let (Some(value), Some(written)) = (value, written) {
+    for (finding, written) in &unquoted {
+        if let Some(value) = quoted.pointer_mut(part.pointer(&finding.field).as_str()) {
             *value = Value::from(*written);
         }
     }
-    let violations = validated(quoted).violations;
-    // If a field has several violations, the first one counts.
-    let still: HashMap<&str, &str> =
-        violations.iter().rev().map(|found| (found.field.as_str(), found.message.as_str())).collect();
-    for (finding, written) in findings.iter_mut().zip(bare) {
-        let Some(written) = written else { continue };
-        finding.help = Some(match finding.field.as_deref().and_then(|field| still.get(field)) {
-            Some(still) => format!("{WRITE_A_STRING}, but not \"{written}\": {}", detail(still, written)),
-            None => format!("{WRITE_A_STRING}: \"{written}\""),
-        });
+    let in_quotes = validate(quoted);
+    let mut still_wrong = HashMap::new();
+    for violation in in_quotes.violations() {
+        still_wrong.entry(violation.field.as_str()).or_insert(violation);
+    }
+    for (finding, written) in unquoted {
+        finding.fix = match still_wrong.get(finding.field.as_str()) {
+            Some(wrong) => {
+                let why = Mistake::new(&wrong.problem, &wrong.fix);
+                phrase!("{}, but not {}: {}", &finding.fix, quote(written), plain(why))
+            }
+            None => phrase!("{}: {}", &finding.fix, quote(written)),
+        };
     }
 }
-
-/// Returns the text of a value that should be a string. Returns `None` if it contains quotes or something else that
-/// can't simply be put in quotes.
-fn bare<'d>(finding: &Finding, part: Part<'d>) -> Option<&'d str> {
-    let field = finding.field.as_deref().filter(|_| finding.help.as_deref() == Some(WRITE_A_STRING))?;
-    let written = part.written(part.at_field(field).span);
-    (!written.contains(['"', '\'', '{', '[', '\n'])).then_some(written)
-}
-
-/// Returns a message without the value and the rule's id.
-fn detail<'m>(message: &'m str, value: &str) -> &'m str {
-    let message = message.rsplit_once(" [").map_or(message, |(message, _)| message);
-    message.split_once(&format!("\"{value}\": ")).map_or(message, |(_, detail)| detail)
-}
-
-/// The help for a value that should be a string.
-const WRITE_A_STRING: &str = "write a string";
 
 #[cfg(test)]
 mod tests {
@@ -266,20 +255,18 @@ mod tests {
         let text = "spec:\n  annotations: {a: 1, b: 2, c: [3]}\n";
         let file = crate::manifest::read(text);
         let part = file.documents[0].root(text);
-        let mut findings: Vec<Finding> = ["a", "b", "c"]
-            .map(|key| {
-                let field = format!("spec.annotations[{key}]");
-                let message = "Invalid value: 1: write a string; this is a number";
-                Finding::of_field(Level::Error, TYPE_RULE, &field, message, part.at_field(&field))
-            })
-            .into();
+        let value = part.value().to_string();
+        let etcd = Etcd::parse(&value).unwrap();
+        let mut found =
+            validate_write(&View::new(&etcd, ""), None, "", &ReviewSettings::default(), Vec::new());
+        found.all.retain(|finding| finding.id == rules::TYPE);
         let seen = std::cell::RefCell::new(Vec::new());
-        advise_quotes(&mut findings, part, |manifest| {
+        advise_quotes(&mut found, part, |manifest| {
             seen.borrow_mut().push(manifest["spec"]["annotations"].clone());
-            Verdict::default()
+            Findings::default()
         });
         assert_eq!(seen.into_inner(), [serde_json::json!({"a": "1", "b": "2", "c": [3]})]);
-        let help: Vec<&str> = findings.iter().filter_map(|finding| finding.help.as_deref()).collect();
+        let help: Vec<&str> = found.all.iter().map(|finding| finding.fix.as_str()).collect();
         assert_eq!(help, ["write a string: \"1\"", "write a string: \"2\"", "write a string"]);
     }
 

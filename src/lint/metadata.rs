@@ -3,19 +3,19 @@
 use crate::etcd::Path;
 use crate::etcd::shape::{Misfit, Shape};
 use crate::manifest::Part;
+use crate::rules::{Finding, TYPE, wrong_type};
 
-/// Returns the fields that have a wrong type, each with the message that the rule `type` would have.
-pub(super) fn wrong_types(etcd: Part<'_>) -> Vec<(String, String)> {
+/// Returns what the rule `type` would find in them.
+pub(super) fn wrong_types(etcd: Part<'_>) -> Vec<Finding> {
     let owners = etcd.field("metadata").and_then(|metadata| metadata.field("ownerReferences"));
     let Some(owners) = owners.filter(|owners| !owners.is_null()) else { return Vec::new() };
     let shape = Shape::List(Shape::Map(Shape::Any.into()).into());
     let field = Path::Field(&Path::Root, "metadata.ownerReferences");
     let mut found = Vec::new();
     shape.find_misfits(&owners.value(), &field, &mut |path, misfit| {
-        let Misfit::Type(wrong) = misfit else { return };
-        let message =
-            format!("Invalid value: {}: write {}; this is {}", wrong.shown, wrong.expected, wrong.found);
-        found.push((path.to_string(), message));
+        if let Misfit::Type(wrong) = misfit {
+            found.push(wrong_type(path, &wrong).with_id(TYPE));
+        }
     });
     found
 }

@@ -12,6 +12,7 @@ pub(crate) mod discovery;
 mod entries;
 mod fields;
 mod filter;
+mod locate;
 mod manifest;
 mod metadata;
 mod moves;
@@ -35,7 +36,7 @@ pub(crate) use removed::Removed;
 pub(crate) use stored::Key;
 pub use stored::Stored;
 
-use crate::admission::VALUES_MAX;
+use crate::admission::{ReviewSettings, VALUES_MAX};
 use crate::diagnostics::{Finding, Level, Report, Source};
 use crate::etcd::BackupPlaces;
 use crate::etcd::json::path::is_within;
@@ -175,6 +176,7 @@ impl Lint {
 /// The state while one text is validated.
 struct Run<'l> {
     lint: &'l Lint,
+    settings: ReviewSettings,
     stored: &'l Stored,
     /// The places of all backups in the text, once it is known that two Etcds share one. Manifests in different files may be
     /// for different clusters, where equal names of Secrets mean nothing.
@@ -225,13 +227,21 @@ impl<'l> Run<'l> {
         stored: &'l Stored,
         backups: &'l BackupPlaces,
     ) -> Self {
-        let (found_backups, findings, counts) = (BackupPlaces::default(), Vec::new(), Counts::default());
-        let mut run =
-            Self { lint, stored, backups, found_backups, keys: Vec::new(), findings, counts, is_full: false };
+        let mut run = Self {
+            lint,
+            settings: ReviewSettings { rules: lint.settings.clone(), ..lint.filter.settings.clone() },
+            stored,
+            backups,
+            found_backups: BackupPlaces::default(),
+            keys: Vec::new(),
+            findings: Vec::new(),
+            counts: Counts::default(),
+            is_full: false,
+        };
         for document in &file.documents {
             run.document(document, source);
         }
-        run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.options.levels));
+        run.findings.extend(allow::apply(Vec::new(), &file.loose, source, &lint.filter.settings.levels));
         run
     }
 
@@ -254,7 +264,7 @@ impl<'l> Run<'l> {
                 }
                 Subject::Etcd(etcd) => found.extend(self.all_of_etcd(etcd, document, source)),
                 Subject::Review(part) => {
-                    let validated = review::validated(self.lint, part);
+                    let validated = review::validated(&self.settings, part);
                     found.extend(self.counted(validated, part));
                     found.extend(own::replaced_bytes(document, part));
                 }
@@ -271,7 +281,7 @@ impl<'l> Run<'l> {
             }
         }
         found.extend(own::replaced_etcd(document, document.root(text), source));
-        let levels = &self.lint.filter.options.levels;
+        let levels = &self.lint.filter.settings.levels;
         self.findings.extend(allow::apply(found, &document.comments, source, levels));
     }
 
@@ -310,7 +320,8 @@ impl<'l> Run<'l> {
         };
         self.counts.updates += usize::from(old.is_some());
         self.counts.creations += usize::from(old.is_none());
-        let mut validate = |old| self.lint.manifest(part, old, self.backups, &mut self.found_backups);
+        let mut validate =
+            |old| self.lint.manifest(&self.settings, part, old, self.backups, &mut self.found_backups);
         let joined = old.filter(|_| self.stored.lacks_status).and_then(stored::as_joined);
         let mut validated = match &joined {
             Some(joined) => validate(Some(joined)).or_while_joining(validate(old)),
@@ -320,8 +331,13 @@ impl<'l> Run<'l> {
             let key = stored::key(etcd, self.lint.namespace.as_deref());
             let candidates = self.stored.candidates(&key);
             for (_, candidate) in candidates.iter().take(CANDIDATES_MAX) {
-                let update =
-                    self.lint.manifest(part, Some(candidate), self.backups, &mut BackupPlaces::default());
+                let update = self.lint.manifest(
+                    &self.settings,
+                    part,
+                    Some(candidate),
+                    self.backups,
+                    &mut BackupPlaces::default(),
+                );
                 validated.keep_errors_of(&update);
             }
             if let Some((placeholder, _)) = candidates.first() {

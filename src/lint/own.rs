@@ -2,10 +2,11 @@
 
 use super::placeholder;
 use super::select::{Foreign, described, narrow};
-use crate::diagnostics::{Finding, Level, Sentence, Source};
+use crate::diagnostics::{Finding, Level, Source};
 use crate::etcd::{BOOTSTRAPPED, GROUP, KIND, VERSION};
 use crate::manifest::{Document, Location, Part, REPLACE_VARIABLES, Span, SyntaxError};
-use crate::rules::{Entry, Kind, NOT_VALIDATED};
+use crate::rules::{self, Entry, Kind, NOT_VALIDATED};
+use crate::text::phrase::{Mistake, phrase, plain};
 use crate::text::{counted, escaped, quoted, shortened};
 use serde_json::Value;
 
@@ -148,39 +149,44 @@ pub(super) const ENCRYPTED: &str = "SOPS has encrypted values of this file: they
 const PLACEHOLDER_MAX: usize = 60;
 
 /// Returns the message about a file that SOPS has encrypted.
-pub(super) fn encrypted() -> String {
-    format!("{ENCRYPTED}; lint the output of `sops -d`")
+pub(super) fn encrypted() -> Mistake {
+    Mistake::new(ENCRYPTED, "lint the output of `sops -d`")
 }
 
 /// Returns the message about a value with a placeholder.
-pub(super) fn not_replaced(placeholder: &str) -> String {
+pub(super) fn not_replaced(placeholder: &str) -> Mistake {
     about(placeholder, "isn't replaced yet: this value isn't validated")
 }
 
 /// Returns the message about a value whose former one has a placeholder.
-pub(super) fn was_not_replaced(placeholder: &str) -> String {
+pub(super) fn was_not_replaced(placeholder: &str) -> Mistake {
     about(placeholder, "isn't replaced in the former value: this change isn't validated")
 }
 
 /// Returns the message about an Etcd that can't be told from another one.
-pub(super) fn may_be_renamed(placeholder: &str) -> String {
+pub(super) fn may_be_renamed(placeholder: &str) -> Mistake {
     about(
         placeholder,
         "isn't replaced yet: this Etcd may be renamed or removed, and its change isn't validated",
     )
 }
 
-fn about(placeholder: &str, what: &str) -> String {
+fn about(placeholder: &str, what: &'static str) -> Mistake {
     if placeholder::is_encrypted(placeholder) {
         return encrypted();
     }
-    format!("{} {what}; {REPLACE_VARIABLES}", escaped(&shortened(placeholder, PLACEHOLDER_MAX)))
+    let shown = escaped(&shortened(placeholder, PLACEHOLDER_MAX));
+    Mistake::new(phrase!("{} {}", plain(shown), what), REPLACE_VARIABLES)
 }
 
 /// Reports one of these messages at a place.
-pub(super) fn variable(span: Span, message: &str) -> Finding {
-    let Sentence { what, help } = Sentence::read(message, VARIABLE);
-    at(Level::Warning, VARIABLE, span, what, help)
+pub(super) fn variable(span: Span, why: &Mistake) -> Finding {
+    at(Level::Warning, VARIABLE, span, why.problem.to_string(), Some(why.fix.to_string()))
+}
+
+/// Reports one of them at a field.
+pub(super) fn variable_at(field: &str, why: Mistake) -> rules::Finding {
+    rules::warning(field, "").explain(why).with_id(VARIABLE)
 }
 
 /// Reports a manifest that a placeholder keeps from being paired with a stored object.

@@ -3,12 +3,14 @@
 use std::collections::HashSet;
 use std::path::Path;
 
+use super::locate::locate;
 use super::select::{self, Subject, described};
 use super::stored::{Key, Stored, hiding_placeholder, key, shown};
 use super::{Counts, Lint, Linted, own};
-use crate::diagnostics::{Finding, Level, Source};
+use crate::diagnostics::Source;
 use crate::manifest as reader;
-use crate::text::{escaped, quoted};
+use crate::rules::warning;
+use crate::text::phrase::{Mistake, phrase, plain, quote};
 
 const ID: &str = "etcd-removed";
 const NAME: &str = "metadata.name";
@@ -38,30 +40,34 @@ impl Removed {
     }
 
     /// Says what has become of an Etcd, and what to do.
-    fn fate(&self, gone: &Key) -> String {
+    fn fate(&self, gone: &Key) -> Mistake {
         const SKIP: &str = "if you mean that, lint with --skip etcd-removed";
         if let Some(file) = &self.elsewhere {
-            let file = quoted(file);
-            return format!(
-                "moves to {file}, which isn't checked: a tool that prunes these files deletes its cluster; {SKIP}"
+            let problem = phrase!(
+                "moves to {}, which isn't checked: a tool that prunes these files deletes its cluster",
+                quote(file)
             );
+            return Mistake::new(problem, SKIP);
         }
         let namesakes: Vec<&Key> = self.added.iter().filter(|added| added.1 == gone.1).collect();
         let successor = match (namesakes.as_slice(), self.added.as_slice()) {
             ([namesake], _) => *namesake,
             (_, [only]) if self.gone.len() == 1 => only,
-            _ => return format!("is removed: a tool that prunes deletes its cluster; {SKIP}"),
+            _ => return Mistake::new("is removed: a tool that prunes deletes its cluster", SKIP),
         };
-        let new = quoted(&shown(successor));
+        let new = quote(&shown(successor));
         if successor.1 == gone.1 && (successor.0.is_empty() || gone.0.is_empty()) {
-            return format!(
-                "becomes {new}: if that is another namespace, a tool that prunes deletes its cluster; give the namespace of \
-                 manifests without one with --namespace"
+            let problem = phrase!(
+                "becomes {}: if that is another namespace, a tool that prunes deletes its cluster",
+                new
             );
+            return Mistake::new(problem, "give the namespace of manifests without one with --namespace");
         }
-        format!(
-            "is renamed to {new}: that is a new cluster without this one's data, and a tool that prunes deletes this one; {SKIP}"
-        )
+        let problem = phrase!(
+            "is renamed to {}: that is a new cluster without this one's data, and a tool that prunes deletes this one",
+            new
+        );
+        Mistake::new(problem, SKIP)
     }
 }
 
@@ -76,12 +82,15 @@ impl Lint {
             let Subject::Etcd(manifest) = subject else { return None };
             let gone = removed.gone.get(&key(manifest, namespace))?;
             let object = described(manifest.part, namespace);
-            let (id, message) = match removed.added.iter().find_map(|added| hiding_placeholder(added, gone)) {
-                Some(placeholder) => (own::VARIABLE, own::may_be_renamed(placeholder)),
-                None => (ID, format!("{} {}", escaped(&object), removed.fate(gone))),
+            let finding = if let Some(placeholder) =
+                removed.added.iter().find_map(|added| hiding_placeholder(added, gone))
+            {
+                own::variable_at(NAME, own::may_be_renamed(placeholder))
+            } else {
+                let Mistake { problem, fix } = removed.fate(gone);
+                warning(NAME, phrase!("{} {}", plain(&object), problem)).fix(fix).with_id(ID)
             };
-            let place = manifest.part.at_field(NAME);
-            Some(Finding::of_field(Level::Warning, id, NAME, &message, place).about(&object))
+            Some(locate(&finding, manifest.part).about(&object))
         });
         let findings = findings.collect();
         self.report(former, findings, Counts::default(), &reader::File::default())

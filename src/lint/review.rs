@@ -1,40 +1,28 @@
 //! Validates an AdmissionReview as the server would.
 
-use super::select::described;
-use super::{Lint, Validated};
-use crate::admission::check_review;
-use crate::diagnostics::{Finding, Level, Sentence};
-use crate::manifest::Part;
-use crate::rules::{NOT_VALIDATED, Violation};
 use serde::de::IgnoredAny;
 
+use super::Validated;
+use super::locate::locate;
+use super::select::described;
+use crate::admission::{ReviewSettings, check_review};
+use crate::diagnostics::{Finding, Level};
+use crate::manifest::Part;
+use crate::rules::NOT_VALIDATED;
+use crate::text::phrase::Mistake;
+
 /// Returns what the server would find in a review.
-pub(super) fn validated(lint: &Lint, part: Part<'_>) -> Validated {
-    let checked = match check_review(body(part).as_bytes(), &lint.settings, &lint.filter.options) {
-        Ok(checked) => checked,
-        Err(no_review) => {
-            let findings = vec![not_validated(part, &no_review.to_string())];
-            return Validated { findings, left_out: 0, is_rejected: true };
-        }
+pub(super) fn validated(settings: &ReviewSettings, part: Part<'_>) -> Validated {
+    let found = match check_review(body(part).as_bytes(), settings, None) {
+        Ok(Ok(found)) => found,
+        Ok(Err(rejection)) => return not_validated(part, &rejection.why),
+        Err(no_review) => return not_validated(part, &no_review.explain()),
     };
     let object = object(part).unwrap_or(part);
     let namespace = part.field("request").and_then(|request| request.text_of("namespace"));
     let name = described(object, namespace);
-    let finding = |level, rule: &str, field: &str, message: &str| {
-        Finding::of_field(level, rule, field, message, object.at_field(field)).about(&name)
-    };
-    let rejection = checked.not_validated().map(|message| not_validated(part, message));
-    let violation = |level, found: &Violation| finding(level, found.rule, &found.field, &found.message);
-    let violations = checked.violations.iter().map(|found| violation(Level::Error, found));
-    let tolerated = checked.tolerated.iter().map(|found| violation(Level::Warning, found));
-    let warnings = checked.warnings.iter().map(|warning| {
-        finding(Level::Warning, warning.id, warning.field.as_deref().unwrap_or_default(), &warning.text)
-    });
-    Validated {
-        is_rejected: rejection.is_some(),
-        findings: rejection.into_iter().chain(violations).chain(tolerated).chain(warnings).collect(),
-        left_out: checked.more_violations,
-    }
+    let findings = found.all.iter().map(|finding| locate(finding, object).about(&name)).collect();
+    Validated { findings, left_out: found.left_out, is_rejected: false }
 }
 
 /// Returns the body of the request. Keeps the text of a JSON file, which may contain more than a value parsed from it.
@@ -53,7 +41,12 @@ fn object(part: Part<'_>) -> Option<Part<'_>> {
     is_object("object").or_else(|| is_object("oldObject"))
 }
 
-fn not_validated(part: Part<'_>, message: &str) -> Finding {
-    let Sentence { what, help } = Sentence::read(message, NOT_VALIDATED);
-    Finding { place: Some(part.location()), ..Finding::new(Level::Error, NOT_VALIDATED, what, help) }
+fn not_validated(part: Part<'_>, why: &Mistake) -> Validated {
+    let finding =
+        Finding::new(Level::Error, NOT_VALIDATED, why.problem.to_string(), Some(why.fix.to_string()));
+    Validated {
+        findings: vec![Finding { place: Some(part.location()), ..finding }],
+        left_out: 0,
+        is_rejected: true,
+    }
 }

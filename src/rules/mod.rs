@@ -1,77 +1,36 @@
-//! The catalogue of rules: pure functions from (old, new, settings) to violations and warnings.
+//! The catalogue of rules: pure functions from (old, new, settings) to findings.
 //!
-//! [`RULES`] and [`WARNINGS`] are the tables. A function that serves one rule is named after its id. [`validate()`] runs the
-//! tables on a [`Request`]. If two rules find the same mistake, only one reports it. `levels` has the
-//! administrator's choice of what rejects, what warns and what is off.
+//! Each part imports only those above it, and no rule imports another. `tests/layers.rs` checks both.
+//!
+//! | part | contents |
+//! |---|---|
+//! | `finding` | a finding as data, the one function that prints it, and the reports that collect findings |
+//! | `input` | what rules read: an Etcd, its change, the settings, and what is derived from them |
+//! | `common` | checks that several rules share |
+//! | `catalogue` | the rules and warnings, with a folder for each chapter of the manual |
+//! | `engine` | runs the catalogue on a request, at the administrator's levels |
+//! | `verdict` | the printed findings that users of the library get |
 
-/// Includes the page that explains a rule or a warning.
-macro_rules! page {
-    ($id:literal) => {
-        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/rules/", $id, ".md"))
-    };
-}
-
-mod advertise;
-mod annotations;
-mod backup;
 mod catalogue;
-mod change;
-mod druid_fields;
-mod embedded;
-mod end;
-mod entry;
-mod fields;
-mod freeze;
-mod hash;
-mod image;
-mod immutable;
-mod level;
-mod levels;
-mod node;
-mod object;
-mod own;
-mod page;
-mod pod;
-mod ports;
-mod production;
-mod references;
-mod report;
-mod resources;
-mod scheduling;
-mod secrets;
-mod security;
-mod settings;
-mod size;
-mod source;
-mod source_names;
-mod source_urls;
-mod status;
-mod takeover;
-mod tuning;
-mod validate;
-mod view;
-mod warnings;
+mod common;
+mod engine;
+mod finding;
+mod input;
+mod verdict;
 
-pub(crate) use catalogue::BACKUP_STORE_SHARED;
-pub use catalogue::{Check, Group, RULES, Rule};
-pub use change::Change;
-pub use entry::{Entry, Kind, entries};
-pub(crate) use level::Level;
-pub(crate) use levels::{Levels, Setting, SettingError, list_enforcers, still_enforced};
-pub(crate) use object::NAME_MAX;
-pub use page::{Block, Page, Section};
-pub use report::{Cause, Report, Violation, Warning, WarningCollector};
-pub use settings::Settings;
-pub(crate) use size::hibernated_size;
-pub(crate) use validate::{Findings, find};
-pub use validate::{Request, Verdict, validate};
-pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
-pub(crate) use warnings::{
-    ANNOUNCEMENTS, BARE_KEY, DRUID_PREFIX, bare_keys, not_allowed, overlapping_prefix,
+pub(crate) use catalogue::{
+    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, TYPE, bare_keys, not_allowed,
+    overlapping_prefix,
 };
-pub use warnings::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED, WARNINGS, WarningCheck, WarningRule};
-
-/// Returns the ids of all rules and warnings, for metric labels.
-pub fn ids() -> impl Iterator<Item = &'static str> {
-    RULES.iter().map(|rule| rule.id).chain(WARNINGS.iter().map(|warning| warning.id))
-}
+pub use catalogue::{Block, Entry, Kind, Page, Section, entries};
+pub use catalogue::{CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED};
+pub use catalogue::{Check, Group, RULES, Rule, WARNINGS, WarningCheck, WarningRule, ids};
+pub(crate) use common::types::wrong_type;
+pub use engine::Request;
+pub(crate) use engine::{Levels, Setting, SettingError, find, list_enforcers, still_enforced};
+pub use finding::{Cause, Report, WarningCollector};
+pub(crate) use finding::{Finding, Findings, Level, warning};
+pub(crate) use input::NAMESPACE;
+pub(crate) use input::replicas::{REPLICAS, hibernated_size};
+pub use input::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, Change, PEER_TLS, Settings, UrlAt, UrlPlace, View};
+pub use verdict::{Verdict, Violation, Warning, validate};

@@ -6,11 +6,8 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 
-use crate::admission::Outcome;
-use crate::audit::{
-    Bounds, Counters, Decision, Failure, Format, Key, OpenError, Record, RecordedLevels, Seen, Sink,
-};
-use crate::rules::{Level, Levels};
+use crate::admission::Reply;
+use crate::audit::{Bounds, Counters, Decision, Failure, Format, Key, OpenError, Seen, Sink};
 
 use super::Config;
 use super::config::Audit;
@@ -33,7 +30,6 @@ pub enum AuditLogError {
 pub(super) struct AuditLog {
     sink: Sink,
     format: Format,
-    levels: Levels,
     seen: Mutex<Seen>,
 }
 
@@ -49,43 +45,34 @@ impl AuditLog {
     pub(super) fn open(
         config: &Config,
         audit: &Audit,
-        levels: &Levels,
     ) -> Result<(Self, oneshot::Receiver<()>), AuditLogError> {
         // A request that waits for the log blocks no other request, so every connection may wait.
         let bounds = Bounds { queue_bytes: AUDIT_QUEUE_BYTES, waiters: config.limits.max_connections };
         let (sink, end) = Sink::start(audit.target.open()?, bounds)?;
-        Ok((Self { sink, format: audit.format, levels: levels.clone(), seen: Mutex::default() }, end))
+        Ok((Self { sink, format: audit.format, seen: Mutex::default() }, end))
     }
 
     pub(super) fn counters(&self) -> &Counters {
         self.sink.counters()
     }
 
-    /// Returns the record of an outcome as a line. Returns `None` if there is no record, or if the log already has it.
-    pub(super) async fn line(&self, call: &Call, outcome: &mut Outcome) -> Option<Line> {
-        let mut record = outcome.record.take()?;
+    /// Returns the record of a reply as a line. Returns `None` if there is no record, or if the log already has it.
+    pub(super) async fn line(&self, call: &Call, reply: &mut Reply) -> Option<Line> {
+        let mut record = reply.record.take()?;
         record.time = format!("{:.3}", jiff::Timestamp::now());
         record.duration_micros = u64::try_from(call.started.elapsed().as_micros()).unwrap_or(u64::MAX);
-        let dedup_key = (record.decision == Decision::Found).then(|| Key::of(&record));
+        let dedup_key = (record.decision == Decision::Found)
+            .then(|| Key::new(&record.object, &record.user, record.dry_run));
         if dedup_key.as_ref().is_some_and(|key| !self.seen().is_new(key, Instant::now())) {
             return None;
         }
-        let (format, levels) = (self.format, self.changed_levels(&record));
-        let Ok(Ok(text)) = call.run(move || format.line_with_levels(&record, &levels)).await else {
+        let format = self.format;
+        let Ok(Ok(text)) = call.run(move || format.print(&record)).await else {
             self.counters().failed(Failure::io);
-            tracing::error!(uid = %outcome.facts.uid, "audit record can't be written as JSON");
+            tracing::error!(uid = %reply.facts.uid, "audit record can't be written as JSON");
             return None;
         };
         Some(Line { text, dedup_key })
-    }
-
-    /// Returns the changed levels that a record shows. A rule that is off has no violation, but may have let the request in.
-    fn changed_levels(&self, record: &Record) -> RecordedLevels {
-        let is_shown = |(rule, level): &(&str, Level)| {
-            *level == Level::Off || record.violations.iter().any(|violation| violation.rule == *rule)
-        };
-        let changed = self.levels.in_namespace(&record.object.namespace).all_changed().filter(is_shown);
-        changed.map(|(rule, level)| (rule.to_owned(), level.word().to_owned())).collect()
     }
 
     /// Writes the line of a review, and waits for it briefly. If writing fails, the response is sent unchanged.

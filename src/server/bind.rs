@@ -13,6 +13,7 @@ use super::attached::{AttachedTask, Work};
 use super::audit_log::{AuditLog, AuditLogError};
 use super::config::Config;
 use super::connections::Connections;
+use super::decide::{Reviewer, Rules};
 use super::descriptors;
 use super::handler::Webhooks;
 use super::limits::{BACKLOG, PROBE_CONNECTIONS, SHORT_AT_ONCE};
@@ -90,14 +91,20 @@ pub struct Server {
 impl Server {
     /// Listens on both addresses, reads the certificates and opens the audit log. Needs a tokio runtime.
     pub fn bind(config: Config) -> Result<Self, StartError> {
-        Self::bind_with_levels(config, &Levels::default())
+        let reviewer = Reviewer::Other(Arc::clone(&config.validate));
+        Self::bind_with(config, reviewer, &Levels::default())
     }
 
-    /// Does the same, and shows these levels of the rules in audit records and metrics.
-    pub(crate) fn bind_with_levels(config: Config, levels: &Levels) -> Result<Self, StartError> {
+    /// Does the same with the program's own rules.
+    pub(crate) fn bind_with_rules(config: Config, rules: Arc<Rules>) -> Result<Self, StartError> {
+        let levels = rules.settings.levels.clone();
+        Self::bind_with(config, Reviewer::Rules(rules), &levels)
+    }
+
+    fn bind_with(config: Config, reviewer: Reviewer, levels: &Levels) -> Result<Self, StartError> {
         let (https, https_address) = listen(config.listen, "--listen")?;
         let (probes, probes_address) = listen(config.probes_listen, "--probes-listen")?;
-        let opened = config.audit.as_ref().map(|audit| AuditLog::open(&config, audit, levels));
+        let opened = config.audit.as_ref().map(|audit| AuditLog::open(&config, audit));
         let (audit_log, trail_end) = opened.transpose()?.unzip();
         let audit_log = audit_log.map(Arc::new);
         let metrics =
@@ -118,7 +125,7 @@ impl Server {
             handshakes: Turns::new(half_of_the_workers()),
             addresses: Addresses { https: https_address, probes: probes_address },
             webhooks: Arc::new(Webhooks {
-                validate: Arc::clone(&config.validate),
+                reviewer,
                 audit_log: audit_log.clone(),
                 short: Turns::new(half_of_the_workers()),
                 long: Turns::new(config.limits.max_concurrent),

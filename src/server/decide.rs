@@ -8,9 +8,8 @@ use bytes::Bytes;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admission::{Audited, Enforcement, FullPolicy, NoReview, Options, Outcome, Stored};
+use crate::admission::{NoReview, Outcome, Reply, ReviewSettings, Stored, reply, reply_too_late};
 use crate::audit::Stage;
-use crate::rules::Settings;
 
 use super::answer::Rejection;
 use super::limits::SHORT_BODY_BYTES;
@@ -25,36 +24,46 @@ pub trait Validator: Send + Sync {
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview>;
 }
 
-/// Validates reviews with the catalogue of rules. It owns what a [`FullPolicy`] borrows.
+/// Validates reviews with the catalogue of rules.
 pub(crate) struct Rules {
-    pub(crate) settings: Settings,
-    pub(crate) options: Options,
-    pub(crate) audited: Audited,
-    pub(crate) enforcement: Enforcement,
+    pub(crate) settings: ReviewSettings,
+    /// `None` if there is no cluster.
     pub(crate) stored: Option<Arc<dyn Stored>>,
-    pub(crate) docs_url: Option<String>,
-}
-
-impl Rules {
-    fn policy(&self) -> FullPolicy<'_> {
-        FullPolicy {
-            settings: &self.settings,
-            options: &self.options,
-            audited: self.audited,
-            enforcement: self.enforcement,
-            stored: self.stored.as_deref(),
-            docs_url: self.docs_url.as_deref(),
-        }
-    }
 }
 
 impl Validator for Rules {
     fn review(&self, stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
-        self.policy().review(stage, body)
+        reply(stage, body, &self.settings, self.stored.as_deref()).map(Outcome::of)
     }
 
     fn timed_out(&self, stage: Stage, body: &[u8], limit: Duration) -> Result<Outcome, NoReview> {
-        self.policy().timed_out(stage, body, limit)
+        reply_too_late(stage, body, limit, &self.settings).map(Outcome::of)
+    }
+}
+
+/// Who validates a server's reviews. An [`Outcome`] has no room for the fixes and the levels of an audit record, so the
+/// program's own rules don't answer through [`Validator`].
+#[derive(Clone)]
+pub(super) enum Reviewer {
+    Rules(Arc<Rules>),
+    Other(Arc<dyn Validator>),
+}
+
+impl Reviewer {
+    fn reply(&self, call: &Call) -> Result<Reply, NoReview> {
+        match self {
+            Self::Rules(rules) => reply(call.stage, &call.body, &rules.settings, rules.stored.as_deref()),
+            Self::Other(other) => other.review(call.stage, &call.body).map(Outcome::into_reply),
+        }
+    }
+
+    fn reply_too_late(&self, call: &Call) -> Result<Reply, NoReview> {
+        match self {
+            Self::Rules(rules) => reply_too_late(call.stage, &call.body, call.limit, &rules.settings),
+            Self::Other(other) => {
+                other.timed_out(call.stage, &call.body, call.limit).map(Outcome::into_reply)
+            }
+        }
     }
 }
 
@@ -72,7 +81,7 @@ pub(super) struct Call {
 
 /// The decision on a request.
 pub(super) struct Decided {
-    pub(super) outcome: Outcome,
+    pub(super) reply: Reply,
     /// Whether the deadline passed before the review was validated.
     pub(super) late: bool,
 }
@@ -83,21 +92,21 @@ impl Call {
     }
 
     /// Validates the review. If the deadline passes first, returns the answer for that case.
-    pub(super) async fn decide(&self, validate: &Arc<dyn Validator>) -> Result<Decided, Rejection> {
-        let (validating, call) = (Arc::clone(validate), self.clone());
-        let validated = self.run(move || validating.review(call.stage, &call.body));
+    pub(super) async fn decide(&self, reviewer: &Reviewer) -> Result<Decided, Rejection> {
+        let own = reviewer.clone();
+        let call = self.clone();
+        let validated = self.run(move || own.reply(&call));
         match timeout_at(self.deadline(), validated).await {
-            Ok(outcome) if Instant::now() < self.deadline() => {
-                Ok(Decided { outcome: outcome??, late: false })
-            }
-            _ => self.give_up(validate).await,
+            Ok(reply) if Instant::now() < self.deadline() => Ok(Decided { reply: reply??, late: false }),
+            _ => self.give_up(reviewer).await,
         }
     }
 
-    async fn give_up(&self, validate: &Arc<dyn Validator>) -> Result<Decided, Rejection> {
-        let (validating, call) = (Arc::clone(validate), self.clone());
-        let answered = self.run(move || validating.timed_out(call.stage, &call.body, call.limit));
-        Ok(Decided { outcome: answered.await??, late: true })
+    async fn give_up(&self, reviewer: &Reviewer) -> Result<Decided, Rejection> {
+        let own = reviewer.clone();
+        let call = self.clone();
+        let answered = self.run(move || own.reply_too_late(&call));
+        Ok(Decided { reply: answered.await??, late: true })
     }
 
     /// Runs `work` on this thread, or on a thread for blocking work if the body is long. That thread can't be

@@ -15,7 +15,7 @@ use super::answer::{self, Rejection};
 use super::audit_log::AuditLog;
 use super::body::{self, Received};
 use super::deadline::time_for;
-use super::decide::{Call, Decided, Validator};
+use super::decide::{Call, Decided, Reviewer};
 use super::listener::Peer;
 use super::log;
 use super::metrics::Metrics;
@@ -23,7 +23,7 @@ use super::turns::{Turn, Turns};
 
 /// State that both webhooks share.
 pub(super) struct Webhooks {
-    pub(super) validate: Arc<dyn Validator>,
+    pub(super) reviewer: Reviewer,
     pub(super) audit_log: Option<Arc<AuditLog>>,
     /// Places for the short reviews that are validated at once.
     pub(super) short: Arc<Turns>,
@@ -98,18 +98,18 @@ impl Webhooks {
     }
 
     async fn validate(&self, call: Call) -> Result<Response, Rejection> {
-        let Decided { mut outcome, late } = call.decide(&self.validate).await?;
-        self.metrics.decided(&outcome.facts, late);
+        let Decided { mut reply, late } = call.decide(&self.reviewer).await?;
+        self.metrics.decided(&reply.facts, late);
         let (started, deadline) = (call.started, call.deadline());
         if let Some(audit_log) = &self.audit_log {
-            let line = audit_log.line(&call, &mut outcome).await;
+            let line = audit_log.line(&call, &mut reply).await;
             // Frees the place: other reviews needn't wait for the audit log as well.
             drop(call);
             if let Some(line) = line {
-                audit_log.write(line, deadline, &outcome.facts.uid).await;
+                audit_log.write(line, deadline, &reply.facts.uid).await;
             }
         }
-        log::decision(&outcome.facts, started.elapsed());
-        Ok(answer::review(outcome.body))
+        log::decision(&reply.facts, started.elapsed());
+        Ok(answer::review(reply.body))
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::credentials::Credentials;
+use crate::credentials::{Credentials, SecretWords};
 use crate::tree::{Tree, parse_value};
 
 /// Returns the line of a record without its credentials, or `None` if it has none.
@@ -20,10 +20,11 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
             credentials.remove_from_stored(&path, value);
         }
     }
+    let words = SecretWords::of(&credentials);
     let mut clean = |field: &str, message: Option<&mut Value>| {
         if let Some(Value::String(message)) = message {
             let former = message.clone();
-            credentials.remove_from_message(field, message);
+            words.remove_from_message(field, message);
             is_changed |= former != *message;
         }
     };

@@ -163,7 +163,7 @@ impl Decision {
 #[cfg(test)]
 pub(in crate::audit) mod tests {
     use super::*;
-    use crate::audit::record::tests::record;
+    use crate::audit::released::tests::record;
     use crate::audit::{Finding, Manifest, Record};
     use serde_json::json;
 

@@ -191,7 +191,7 @@ fn why(text: &[u8], error: &serde_json::Error) -> Why {
 #[cfg(test)]
 pub(in crate::audit) mod tests {
     use super::*;
-    use crate::audit::record::tests::record;
+    use crate::audit::released::tests::record;
     use crate::audit::{Format, Manifest};
 
     /// Returns a record as it is read from the log. `change` edits it before it is written.

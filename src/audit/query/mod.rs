@@ -12,6 +12,7 @@
 //! | `merged` | merges several logs by time |
 //! | `filter` | selects records |
 //! | `moment` | parses times as people write them |
+//! | `explained` | the problem and the fix of each violation |
 //! | `newest` | keeps the newest records |
 //! | `pairs` | finds the requests that only `/mutate` has seen |
 //! | `window` | sorts records by time, as far as bounded memory allows |
@@ -23,6 +24,7 @@
 mod collected;
 mod credentials;
 mod entry;
+mod explained;
 mod filter;
 pub(super) mod item;
 mod lines;
@@ -39,6 +41,7 @@ mod timeline;
 mod window;
 
 pub use entry::{Entry, Evidence, Found, Time};
+pub(crate) use explained::Explained;
 pub use filter::{Filter, Pattern};
 pub use item::{Recorded, Skipped, Why};
 pub use lines::{LINE_MAX, Line, Lines};

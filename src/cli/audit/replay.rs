@@ -114,15 +114,15 @@ struct Difference<'e> {
 /// Validates the records again, and prints the verdicts that changed.
 pub(super) fn run(args: &Args) -> Result<(), Failure> {
     args.rules.check().map_err(usage)?;
-    let options = args.rules.levels.options(&args.allowed)?;
+    let mut settings = args.rules.levels.review_settings(&args.allowed)?;
+    settings.rules = args.rules.settings(None);
     let mut filter = args.selection.filter()?;
     filter.decisions = args.selection.decisions(&VALIDATED);
     let mut reader = args.logs.open(filter, false)?;
-    let settings = args.rules.settings(None);
     let (mut counts, mut printer) = (Counts::default(), Printer::new(args.output));
     written(printer.begin())?;
     while let Some(recorded) = reader.next_by_time()? {
-        let now = decide_again(&recorded.entry, recorded.evidence(), &settings, &options);
+        let now = decide_again(&recorded.entry, recorded.evidence(), &settings);
         if let Some(difference) = counts.add(&recorded, now) {
             written(printer.print(&difference))?;
         }

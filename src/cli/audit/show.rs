@@ -7,7 +7,7 @@ use std::path::Path;
 use clap::ValueEnum;
 
 use crate::audit::Before;
-use crate::audit::query::{Entry, Evidence, Filter, Found, Newest, Recorded};
+use crate::audit::query::{Entry, Evidence, Explained, Filter, Found, Newest, Recorded};
 use crate::cli::format::yaml;
 use crate::cli::output::{ColorArgs, written};
 use crate::cli::{Failure, usage};
@@ -112,7 +112,9 @@ fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
     text += &block("Warnings", entry.warnings.iter().map(|warning| escaped(warning)));
     text += &block("Stored before", before.iter().flatten().map(stored));
     match manifest {
-        Some(manifest) => text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, entry, style) + "\n",
+        Some(manifest) => {
+            text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, recorded, style) + "\n"
+        }
         None => text += &block("Violations", entry.violations.iter().map(sentence)),
     }
     if let Some(bytes) = manifest_bytes {
@@ -130,19 +132,18 @@ fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
 
 /// Returns the manifest with its violations underlined. Lists the violations before the manifest if that can't be
 /// parsed.
-fn underlined(yaml: &str, entry: &Entry, style: Style) -> String {
+fn underlined(yaml: &str, recorded: &Recorded, style: Style) -> String {
     let source = Source::new("manifest", yaml);
     let file = manifest::read(source.text());
     let Some(root) = file.documents.first().map(|document| document.root(source.text())) else {
-        return block("Violations", entry.violations.iter().map(sentence)) + yaml;
+        return block("Violations", recorded.entry.violations.iter().map(sentence)) + yaml;
     };
-    let findings: Vec<Finding> = entry
-        .violations
-        .iter()
-        .map(|Found { rule, field, message, .. }| {
-            Finding::of_field(Level::Error, rule, field, message, root.at_field(field))
-        })
-        .collect();
+    let locate = |Explained { found, sentence, is_at_key }| {
+        let place = root.at_field(&found.field);
+        let place = if is_at_key { place.at_key() } else { place };
+        Finding::at_field(Level::Error, &found.rule, &found.field, sentence, place)
+    };
+    let findings: Vec<Finding> = recorded.explain_violations().into_iter().map(locate).collect();
     annotated(&source, &findings, style)
 }
 

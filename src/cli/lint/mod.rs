@@ -182,7 +182,7 @@ fn lint(args: &Args) -> Result<Lint, Failure> {
     };
     let mut lint = Lint::new(settings, filter);
     lint.namespace.clone_from(&args.namespace);
-    lint.filter.options = args.levels.options(&args.allowed)?;
+    lint.filter.settings = args.levels.review_settings(&args.allowed)?;
     lint.deny_warnings = args.deny.is_some();
     Ok(lint)
 }

@@ -100,10 +100,8 @@ async fn check(common: &Common, named: &Named, etcd: &Etcd, image: Option<String
         ("spec.etcd.defragmentationSchedule", &etcd.spec.etcd.defragmentation_schedule),
         ("spec.backup.fullSnapshotSchedule", &etcd.spec.backup.full_snapshot_schedule),
     ] {
-        if let Some(difference) =
-            schedule.as_deref().and_then(|text| Schedule::describe_difference(field, text))
-        {
-            common.wait.say(&format!("WARNING {difference}\n"))?;
+        if let Some(difference) = schedule.as_deref().and_then(Schedule::find_difference) {
+            common.wait.say(&format!("WARNING {field} {difference}\n"))?;
         }
     }
     print_checks(common, &checks)?;

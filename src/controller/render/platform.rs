@@ -11,6 +11,7 @@ use crate::controller::etcd::Etcd;
 use crate::etcd::allowances::Allowances;
 use crate::etcd::desired;
 use crate::etcd::raw::at;
+use crate::text::phrase::Phrase;
 use crate::text::sha256;
 
 /// The administrator's settings for pods.
@@ -39,14 +40,14 @@ impl Platform {
         etcd.desired().account().filter(|_| self.refuse_account(etcd).is_none())
     }
 
-    fn refuse_account(&self, etcd: &Etcd) -> Option<String> {
+    fn refuse_account(&self, etcd: &Etcd) -> Option<Phrase> {
         self.allowances.refuse_account(&etcd.namespace, &etcd.name, etcd.desired().account()?)
     }
 
     /// Lists what a spec asks for, and the administrator doesn't allow.
     pub(in crate::controller) fn refusals(&self, etcd: &Etcd) -> Vec<String> {
         let volumes = etcd.desired().volumes().filter_map(|volume| self.allowances.refuse_volume(&volume));
-        self.refuse_account(etcd).into_iter().chain(volumes).collect()
+        self.refuse_account(etcd).into_iter().chain(volumes).map(|why| why.to_string()).collect()
     }
 }
 

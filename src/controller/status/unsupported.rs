@@ -37,7 +37,8 @@ pub(super) fn unsupported_fields(etcd: &Etcd, target: &Target) -> Vec<String> {
     let written = |names: &[&str]| names.iter().try_fold(&spec, Value::get).cloned().unwrap_or_default();
     let provider = etcd.spec.backup.store.as_ref().and_then(|store| store.provider.as_deref());
     let ignored = effects::ignored_fields(written, provider);
-    let fields = ignored.into_iter().chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
+    let ignored = ignored.into_iter().map(|(field, why)| (field, why.to_string()));
+    let fields = ignored.chain(reserved(&spec)).map(|(field, why)| format!("{field}: {why}"));
     let unknown = etcd.unknown.iter().map(|field| format!("{field}: not known to this version"));
     let settings = faults(&etcd.spec.etcd.settings, None).into_iter();
     let settings = settings.map(|(name, why)| format!("spec.etcd.settings.{name}: {why}"));

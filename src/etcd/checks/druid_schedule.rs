@@ -1,6 +1,7 @@
 //! The schedules that etcd-druid's CRD accepts, which are fewer than those of a `CronJob`.
 
 use crate::etcd::names::ordinal;
+use crate::text::phrase::{Phrase, phrase, quote};
 
 /// The values that one field of a schedule accepts. The source is etcd-druid's CRD, whose pattern compares numbers
 /// digit by digit: a range may run backwards within one group of numbers, but never into an earlier group.
@@ -106,11 +107,11 @@ pub(in crate::etcd) fn schedule_pattern() -> String {
     format!("^{}$", fields.join(r"[ \t\n\f\r]+"))
 }
 
-pub(super) fn split_fields(text: &str) -> Result<[&str; 5], String> {
+pub(super) fn split_fields(text: &str) -> Result<[&str; 5], Phrase> {
     let parts: Vec<&str> = text.split_ascii_whitespace().collect();
     parts
         .try_into()
-        .map_err(|parts: Vec<_>| format!("a schedule has five fields, this one has {}", parts.len()))
+        .map_err(|parts: Vec<_>| phrase!("a schedule has five fields, this one has {}", parts.len()))
 }
 
 fn within(text: &str, (low, high): (u64, u64)) -> Option<u64> {
@@ -118,12 +119,12 @@ fn within(text: &str, (low, high): (u64, u64)) -> Option<u64> {
 }
 
 /// Checks that etcd-druid's CRD accepts a schedule. The error names the invalid field.
-pub(crate) fn check_druid_schedule(text: &str) -> Result<(), String> {
+pub(crate) fn check_druid_schedule(text: &str) -> Result<(), Phrase> {
     if text.trim_ascii() != text {
-        return Err("a schedule has no blanks around it".to_owned());
+        return Err("a schedule has no blanks around it".into());
     }
     let invalid = FIELDS.iter().zip(split_fields(text)?).find(|(field, part)| !field.accepts(part));
-    invalid.map_or(Ok(()), |(field, part)| Err(format!("\"{part}\" can't be the {}", field.name)))
+    invalid.map_or(Ok(()), |(field, part)| Err(phrase!("{} can't be the {}", quote(part), field.name)))
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! Durations in the format of the CRD's pattern: `1h2m3s`, `1.5h`, `300ms`.
 
-use super::{Checked, invalid};
+use super::{Checked, invalid, take_the_default};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
+use crate::text::phrase::{choice, phrase, string};
 
 /// Longer names come before their prefixes, such as `ms` before `m`. Go accepts both spellings of `µs`; the CRD's pattern accepts U+00B5 only.
 const UNITS: [(&str, u128); 8] = [
@@ -96,24 +97,33 @@ pub fn durations_or_off(text: &Field<Text<'_>>) -> Checked {
 /// Checks that a field is a duration above 0, which may have days.
 pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
-    let detail = "not a duration: write numbers with the units s, m, h or d, such as \"90d\" or \"1h30m\"";
-    check_range(Duration::read_with_days(text).ok_or_else(|| invalid("durations", detail))?, false)
+    let Some(duration) = Duration::read_with_days(text) else {
+        let fix = phrase!(
+            ": write numbers with the units s, m, h or d, such as {} or {}",
+            string("90d"),
+            string("1h30m")
+        );
+        return Err(invalid("durations", "not a duration", fix));
+    };
+    check_range(duration, false)
 }
-
-const ABOVE_0: &str = "must be above 0; remove the field for the default";
 
 fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     let is_negative = || text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some());
     match Duration::read(text) {
         None if is_negative() && zero => {
-            Err(invalid("durations", "must not be negative; \"0s\" turns it off"))
+            Err(invalid("durations", "must not be negative", phrase!("{} turns it off", string("0s"))))
         }
-        None if is_negative() => Err(invalid("durations", ABOVE_0)),
+        None if is_negative() => Err(invalid("durations", "must be above 0", take_the_default())),
         None => Err(invalid(
             "durations",
-            "not a duration: write numbers with the units ns, us, ms, s, m or h, such as \"30s\" or \"1h30m\" \
-             (a day is \"24h\")",
+            "not a duration",
+            phrase!(
+                ": write numbers with the units ns, us, ms, s, m or h, such as {} or {} (a day is \"24h\")",
+                choice("\"30s\""),
+                choice("\"1h30m\"")
+            ),
         )),
         Some(duration) => check_range(duration, zero),
     }
@@ -121,9 +131,9 @@ fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
 
 fn check_range(duration: Duration, zero: bool) -> Checked {
     if duration.is_zero() && !zero {
-        Err(invalid("durations", ABOVE_0))
+        Err(invalid("durations", "must be above 0", take_the_default()))
     } else if duration >= Duration::TOO_LONG {
-        Err(invalid("durations", "must be below \"1000000h\""))
+        Err(invalid("durations", "must be below \"1000000h\"", ""))
     } else {
         Ok(())
     }

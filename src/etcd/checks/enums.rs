@@ -3,6 +3,7 @@
 use super::{Checked, reject};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
+use crate::text::phrase::{Mistake, Phrase, choice, phrase};
 
 /// The supported values of each field. The CRD uses them too.
 pub mod words {
@@ -20,7 +21,7 @@ pub mod words {
     pub const TRAFFIC_DISTRIBUTION: &[&str] = &["PreferSameZone", "PreferSameNode", "PreferClose"];
 }
 
-fn one_of(text: &Field<Text<'_>>, words: &[&str]) -> Checked {
+fn one_of(text: &Field<Text<'_>>, words: &[&'static str]) -> Checked {
     match text.text() {
         Some(text) if !words.contains(&text) => Err(unsupported("enums", words)),
         _ => Ok(()),
@@ -28,9 +29,9 @@ fn one_of(text: &Field<Text<'_>>, words: &[&str]) -> Checked {
 }
 
 /// Returns the error for a value that isn't supported.
-pub(super) fn unsupported(rule: &'static str, words: &[&str]) -> validator::ValidationError {
-    let listed: Vec<String> = words.iter().map(|word| format!("\"{word}\"")).collect();
-    reject(rule, "FieldValueNotSupported", format!("supported values: {}", listed.join(", ")))
+pub(super) fn unsupported(rule: &'static str, words: &[&'static str]) -> validator::ValidationError {
+    let listed = Phrase::list(words.iter().map(|word| choice(phrase!("\"{}\"", *word))));
+    reject(rule, "FieldValueNotSupported", &Mistake::new("", phrase!("supported values: {}", listed)))
 }
 
 pub(in crate::etcd) fn metrics(text: &Field<Text<'_>>) -> Checked {

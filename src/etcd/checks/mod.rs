@@ -18,7 +18,7 @@ pub(super) use enums::{
     auto_compaction_mode, compression_policy, freelist_type, garbage_collection_policy, metrics,
     traffic_distribution,
 };
-pub(crate) use quantity::{ABOVE_QUOTA_MAX, QUOTA_MAX};
+pub(crate) use quantity::{QUOTA_MAX, above_quota_max};
 pub use quantity::{Quantity, quantities};
 pub(super) use quantity::{quota, storage_capacity};
 pub(super) use schedule::own_schedule_pattern;
@@ -29,32 +29,47 @@ pub(super) use store::{container, endpoint_override, provider};
 
 use super::json::field::Field;
 use super::json::scalar::{Int, Int32};
+use crate::text::phrase::{Mistake, Phrase, phrase, plain, removal, value};
+use serde::Deserialize as _;
 use std::borrow::Cow;
 use validator::ValidationError;
 
 /// The parameter of a [`ValidationError`] that holds the cause type.
 pub const CAUSE: &str = "cause";
 
+/// The parameter that holds problem and fix as data.
+const MISTAKE: &str = "mistake";
+
 /// The result of a check.
 type Checked = Result<(), ValidationError>;
 
-/// Creates the error for a value that violates a rule. `detail` explains what is wrong and how to fix it, without the
-/// value.
-fn reject(rule: &'static str, cause: &'static str, detail: impl Into<Cow<'static, str>>) -> ValidationError {
-    let mut error = ValidationError::new(rule).with_message(detail.into());
+/// Creates the error for a value that violates a rule. The mistake doesn't repeat the value.
+fn reject(rule: &'static str, cause: &'static str, mistake: &Mistake) -> ValidationError {
+    let mut error = ValidationError::new(rule).with_message(mistake.to_string().into());
     error.params.insert(Cow::Borrowed(CAUSE), cause.into());
+    error.add_param(Cow::Borrowed(MISTAKE), mistake);
     error
 }
 
-fn invalid(rule: &'static str, detail: impl Into<Cow<'static, str>>) -> ValidationError {
-    reject(rule, "FieldValueInvalid", detail)
+fn invalid(rule: &'static str, problem: impl Into<Phrase>, fix: impl Into<Phrase>) -> ValidationError {
+    reject(rule, "FieldValueInvalid", &Mistake::new(problem, fix))
+}
+
+/// Returns problem and fix of an error of these checks.
+pub(crate) fn mistake_of(error: &ValidationError) -> Mistake {
+    let mistake = error.params.get(MISTAKE).and_then(|mistake| Mistake::deserialize(mistake).ok());
+    mistake.unwrap_or_else(|| Mistake::new("", plain(error)))
+}
+
+fn take_the_default() -> Phrase {
+    removal("remove the field for the default")
 }
 
 /// Checks that a port is 1 to 65535.
 pub(super) fn ports(port: &Field<Int32>) -> Checked {
     match port.number() {
         Some(number) if !(1..=65535).contains(&number) => {
-            Err(invalid("ports", "a port is 1 to 65535; write one, or remove the field for the default"))
+            Err(invalid("ports", "a port is 1 to 65535", phrase!("write one, or {}", take_the_default())))
         }
         _ => Ok(()),
     }
@@ -63,9 +78,11 @@ pub(super) fn ports(port: &Field<Int32>) -> Checked {
 /// Checks that a count is above 0.
 pub(super) fn numbers<const BITS: u32>(count: &Field<Int<BITS>>) -> Checked {
     match count.number() {
-        Some(number) if number < 1 => {
-            Err(invalid("numbers", "must be above 0; remove the field for the default, or write 1 or more"))
-        }
+        Some(number) if number < 1 => Err(invalid(
+            "numbers",
+            "must be above 0",
+            phrase!("{}, or write {} or more", take_the_default(), value("1")),
+        )),
         _ => Ok(()),
     }
 }

@@ -1,8 +1,9 @@
 //! Quantities in the format of Kubernetes: `8Gi`, `500m`, `1e9`, `8589934592`.
 
-use super::{Checked, invalid};
+use super::{Checked, invalid, take_the_default};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
+use crate::text::phrase::{Mistake, Phrase, phrase, string};
 use serde_json::Value;
 use std::cmp::Ordering;
 
@@ -148,42 +149,59 @@ fn shift(value: i128, tens: i32) -> i128 {
 
 /// Checks that a field is a quantity above 0.
 pub fn quantities(quantity: &Field<IntOrText<'_>>) -> Checked {
+    check_quantity(quantity, "512Mi")
+}
+
+fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
     let Some(quantity) = quantity.get() else { return Ok(()) };
     match Quantity::read(&quantity.as_text()) {
-        None => Err(invalid(
-            "quantities",
-            "not a quantity: write a number with a unit, such as \"8Gi\" or \"512Mi\"",
-        )),
+        None => {
+            Err(invalid("quantities", "not a quantity", phrase!(": write a number {}", with_unit(example))))
+        }
         Some(read) if !read.is_positive() => {
-            Err(invalid("quantities", "must be above 0; remove the field for the default"))
+            Err(invalid("quantities", "must be above 0", take_the_default()))
         }
         Some(read) if read >= Quantity::TOO_MANY => {
-            Err(invalid("quantities", "must be below \"8Ei\": Kubernetes can't count further"))
+            let problem = "must be below \"8Ei\": Kubernetes can't count further";
+            Err(invalid("quantities", problem, ""))
         }
         Some(_) => Ok(()),
     }
 }
 
-/// Checks that a field is the size of a volume or a database.
+fn with_unit(example: &'static str) -> Phrase {
+    let _ = example;
+    phrase!("with a unit, such as {} or {}", string("8Gi"), string("512Mi"))
+}
+
+/// Checks that a field is the size of a volume. The example has room for the default quota.
 pub(in crate::etcd) fn storage_capacity(size: &Field<IntOrText<'_>>) -> Checked {
-    quantities(size)?;
+    check_size(size, "16Gi")
+}
+
+fn check_size(size: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
+    check_quantity(size, example)?;
     if read(size).is_some_and(|size| size < Quantity::units(1_000_000)) {
-        let detail = "is less than a megabyte, too little for etcd; write more, with a unit, such as \"8Gi\" or \"512Mi\"";
-        return Err(invalid("quantities", detail));
+        let problem = "is less than a megabyte, too little for etcd";
+        return Err(invalid("quantities", problem, phrase!("write more, {}", with_unit(example))));
     }
     Ok(())
 }
 
 /// The largest quota with which etcd starts.
 pub(crate) const QUOTA_MAX: Quantity = Quantity::gibibytes(16 << 10);
-pub(crate) const ABOVE_QUOTA_MAX: &str =
-    "is above \"16Ti\", and etcd maps its whole quota into memory; write a size such as \"8Gi\"";
+
+pub(crate) fn above_quota_max() -> Mistake {
+    let problem = "is above \"16Ti\", and etcd maps its whole quota into memory";
+    Mistake::new(problem, phrase!("write a size such as {}", string("8Gi")))
+}
 
 /// Checks that a field is a quota with which etcd starts.
 pub(in crate::etcd) fn quota(size: &Field<IntOrText<'_>>) -> Checked {
-    storage_capacity(size)?;
+    check_size(size, "8Gi")?;
     if read(size).is_some_and(|size| size > QUOTA_MAX) {
-        return Err(invalid("quantities", ABOVE_QUOTA_MAX));
+        let Mistake { problem, fix } = above_quota_max();
+        return Err(invalid("quantities", problem, fix));
     }
     Ok(())
 }

@@ -4,7 +4,7 @@ use super::druid_schedule::{check_druid_schedule, split_fields};
 use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
-use crate::text::quoted;
+use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use croner::parser::CronParser;
 use croner::{CivilDateTime, CronDateTime, CronError, Resolution, Weekday};
 use jiff::Timestamp;
@@ -98,7 +98,7 @@ pub struct Schedule {
 
 impl Schedule {
     /// Parses a schedule. The error names the invalid field.
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, Phrase> {
         let parts @ [_, _, day, _, weekday] = split_fields(expand_macro(text))?;
         // Only etcd-druid's CRD lets a range run backwards.
         let is_valid = |numbers: &u64| *numbers != 0 || check_druid_schedule(text).is_ok();
@@ -106,7 +106,7 @@ impl Schedule {
         for ((field, part), numbers) in FIELDS.iter().zip(parts).zip(&mut numbers) {
             for item in part.split(',') {
                 let read = field.read_item(item).filter(is_valid);
-                *numbers |= read.ok_or_else(|| format!("\"{item}\" can't be the {}", field.name))?;
+                *numbers |= read.ok_or_else(|| phrase!("{} can't be the {}", quote(item), field.name))?;
             }
         }
         Ok(Self {
@@ -116,12 +116,12 @@ impl Schedule {
         })
     }
 
-    /// Says that the schedule in a field means something else in a `CronJob` and under etcd-druid, if it does.
-    pub(crate) fn describe_difference(field: &str, text: &str) -> Option<String> {
-        let (there, text) = (Self::elsewhere(text)?.for_kubernetes(), quoted(text));
-        Some(format!(
-            "{field} {text} is due on other days here than in a CronJob or under etcd-druid: for theirs, write \"{there}\""
-        ))
+    /// Says that a schedule means something else in a `CronJob` and under etcd-druid, if it does.
+    pub(crate) fn find_difference(text: &str) -> Option<Mistake> {
+        let theirs = Self::elsewhere(text)?.for_kubernetes();
+        let problem =
+            phrase!("{} is due on other days here than in a CronJob or under etcd-druid", quote(text));
+        Some(Mistake::new(problem, phrase!(": for theirs, write {}", value(quote(&theirs)))))
     }
 
     /// Returns what a `CronJob` and etcd-druid make of a text, if that is due on other days than it is here. Their weekdays
@@ -267,13 +267,12 @@ impl CronDateTime for Utc {
 /// Checks that a field is a five-field cron expression.
 pub fn schedules(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
-    Schedule::parse(text).map(drop).map_err(|fault| {
-        invalid(
-            "schedules",
-            format!(
-                "{fault}: write minute, hour, day of month, month and day of week, such as \"0 3 * * 1-5\""
-            ),
-        )
+    Schedule::parse(text).map(drop).map_err(|problem| {
+        let fix = phrase!(
+            ": write minute, hour, day of month, month and day of week, such as {}",
+            string("0 3 * * 1-5")
+        );
+        invalid("schedules", problem, fix)
     })
 }
 

@@ -5,6 +5,7 @@ use super::{Checked, invalid};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::Text;
 use crate::etcd::store_type::StoreType;
+use crate::text::phrase::{phrase, string};
 use url::Url;
 
 /// Checks that etcd-druid supports the provider, if there is one.
@@ -31,6 +32,7 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     }
     Err(invalid(
         "backup-store",
+        "",
         "a container's name is 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
     ))
 }
@@ -47,7 +49,8 @@ pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> Checked {
     }
     Err(invalid(
         "backup-store",
-        "must be an http or https URL with a host, such as \"https://minio.example:9000\"",
+        "must be an http or https URL with a host",
+        phrase!(", such as {}", string("https://minio.example:9000")),
     ))
 }
 

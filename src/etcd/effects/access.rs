@@ -8,7 +8,7 @@ use crate::etcd::desired::{Desired, Issuer, Port, PortTls, TlsSource};
 use crate::etcd::json::declaration::Effect::{ClientAccess, PeerTrust, ProtectionLowered, Restart};
 use crate::etcd::settings::{CIPHERS, TLS_MINIMUM, TOKEN_LIFETIME};
 use crate::etcd::users::{self, USERS};
-use crate::text::quoted;
+use crate::text::phrase::{bare, phrase, plain, quote};
 
 const PLAIN_CLIENTS: &str = "spec.security.plainClients";
 const SETTINGS: &str = "spec.etcd.settings";
@@ -45,7 +45,8 @@ impl<'a> TlsChange<'a> {
 
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
     if let Some([old, new]) = edit.change(Desired::client_port) {
-        let sentence = format!("clients that use port {old} are locked out: they need port {new}");
+        let sentence =
+            phrase!("clients that use port {} are locked out: they need port {}", plain(old), plain(new));
         effects.add(ClientAccess, "spec.etcd.clientPort", sentence);
     }
     if edit.both(|desired| desired.spec.etcd.enable_grpc_gateway) == [true, false] {
@@ -82,13 +83,13 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
     {
         let field = TlsChange::of(edit, port).field;
         let sentence =
-            format!("when the cluster has woken, its members may restart one at a time ({field} changed)");
+            phrase!("when the cluster has woken, its members may restart one at a time ({} changed)", field);
         effects.add(Restart, field, sentence);
     }
 }
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
-    const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
+    const PERIOD: &str = ": for a period with both schemes, set spec.security.plainClients first";
     let TlsChange { tls, field, keeps_ca } = TlsChange::of(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Clients)) {
@@ -97,20 +98,22 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
     match tls {
         [None, new] => {
             if new.is_some() && !is_plain {
-                effects.add(
+                effects.add_with_advice(
                     ClientAccess,
                     field,
-                    format!("clients that use http are locked out within minutes: {PERIOD}"),
+                    "clients that use http are locked out within minutes",
+                    PERIOD,
                 );
             }
             return;
         }
         [_, None] => {
-            let remedy = if was_plain { "move them to http first" } else { PERIOD };
-            effects.add(
+            let remedy = if was_plain { ": move them to http first" } else { PERIOD };
+            effects.add_with_advice(
                 ClientAccess,
                 field,
-                format!("clients that use https are locked out within minutes: {remedy}"),
+                "clients that use https are locked out within minutes",
+                remedy,
             );
             return effects.add(
                 ProtectionLowered,
@@ -126,8 +129,9 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
         _ => effects.add(
             ClientAccess,
             field,
-            format!(
-                "clients need the new CA and a certificate of it, or they are locked out ({field} changed)"
+            phrase!(
+                "clients need the new CA and a certificate of it, or they are locked out ({} changed)",
+                field
             ),
         ),
     }
@@ -136,20 +140,17 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
         if is_plain {
             effects.add(ProtectionLowered, PLAIN_CLIENTS, "the client port is opened to clients without TLS");
         } else {
-            effects.add(
-                ClientAccess,
-                PLAIN_CLIENTS,
-                "clients that use http are locked out: move them to https first",
-            );
+            let sentence = "clients that use http are locked out";
+            effects.add_with_advice(ClientAccess, PLAIN_CLIENTS, sentence, ": move them to https first");
         }
     }
     if let [Some(PortTls::Issued(_, old)), Some(PortTls::Issued(_, new))] = tls {
         let kept: BTreeSet<&String> = new.extra_names.iter().collect();
-        if let Some(lost) =
-            old.extra_names.iter().filter(|name| !kept.contains(name)).map(|name| quoted(name)).min()
-        {
-            let sentence =
-                format!("clients that connect to {lost} are locked out: the certificate loses that name");
+        if let Some(lost) = old.extra_names.iter().filter(|name| !kept.contains(name)).min() {
+            let sentence = phrase!(
+                "clients that connect to {} are locked out: the certificate loses that name",
+                quote(lost)
+            );
             effects.add(ClientAccess, "spec.security.tls.extraNames", sentence);
         }
     }
@@ -181,7 +182,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
         let state = if was_encrypted { "encrypted" } else { "unencrypted" };
         return effects.add_ineffective(
             field,
-            &format!("the peers stay {state} while the cluster has members of others"),
+            phrase!("the peers stay {} while the cluster has members of others", state),
         );
     }
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Peers)) {
@@ -195,11 +196,11 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
             "TLS between members is switched off: any pod that reaches the peer port can act as a member";
         effects.add(ProtectionLowered, field, sentence);
     } else if !keeps_ca {
-        let sentence = format!(
-            "the members get another CA ({field} changed), and reject each other unless each side trusts both: \
-             otherwise switch peer TLS off in between"
+        let sentence = phrase!(
+            "the members get another CA ({} changed), and reject each other unless each side trusts both",
+            field
         );
-        effects.add(PeerTrust, field, sentence);
+        effects.add_with_advice(PeerTrust, field, sentence, ": otherwise switch peer TLS off in between");
     }
     if edit.both(Desired::skips_san_verification) == [false, true] {
         effects.add(ProtectionLowered, field, "members accept a peer's certificate whatever names it has");
@@ -235,10 +236,10 @@ fn find_for_declared_users(edit: &Edit<'_>, effects: &mut Effects) {
     }
     for user in old {
         let loss = match new.iter().find(|next| next.name == user.name).map(|next| user.lost_access(next)) {
-            None => "is deleted: clients with its Secret are locked out".to_owned(),
-            Some(Some((verb, prefix))) => format!("may no longer {verb} all keys under {}", quoted(prefix)),
+            None => "is deleted: clients with its Secret are locked out".into(),
+            Some(Some((verb, prefix))) => phrase!("may no longer {} all keys under {}", verb, quote(prefix)),
             Some(None) => continue,
         };
-        effects.add(ClientAccess, USERS, format!("the user {} {loss}", user.name));
+        effects.add(ClientAccess, USERS, phrase!("the user {} {}", bare(&user.name), loss));
     }
 }

@@ -6,6 +6,7 @@ use crate::etcd::checks::Duration;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
 use crate::etcd::{Operator, OwnedStore, StoreType};
+use crate::text::phrase::{phrase, plain};
 
 /// A store to which backups are taken.
 type Used<'a> = (StoreType, &'a OwnedStore);
@@ -53,8 +54,9 @@ fn arguments((kind, store): Used<'_>) -> (StoreType, [Option<&str>; 4]) {
 }
 
 fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
-    let mut add =
-        |field, what: &str| effects.add(Effect::BackupsDeleted, field, format!("{what} ({field} changed)"));
+    let mut add = |field: &'static str, what: &str| {
+        effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field))
+    };
     match edit.both(Desired::keeps_all_backups) {
         [_, true] => return,
         [true, false] => {

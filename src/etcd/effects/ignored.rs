@@ -10,6 +10,7 @@ use crate::etcd::json::path::is_within;
 use crate::etcd::json::raw::at;
 use crate::etcd::resource::declared::declared;
 use crate::etcd::store_type::StoreType;
+use crate::text::phrase::{Phrase, bare, phrase};
 
 /// The fields that the controller doesn't act on, and what that means.
 static NOT_ACTED_ON: LazyLock<Vec<(&Declared, &str)>> = LazyLock::new(|| {
@@ -32,7 +33,7 @@ pub(crate) fn why_ignored(path: &str) -> Option<&'static str> {
 pub(crate) fn ignored_fields(
     written: impl Fn(&[&str]) -> Value,
     provider: Option<&str>,
-) -> Vec<(&'static str, String)> {
+) -> Vec<(&'static str, Phrase)> {
     let set = NOT_ACTED_ON.iter().filter(|(field, _)| {
         let value = written(&field.names);
         !value.is_null() && !is_default(&value, spec_schema(&field.path))
@@ -41,9 +42,10 @@ pub(crate) fn ignored_fields(
         !provider.is_empty() && !StoreType::of(provider).is_some_and(StoreType::is_supported)
     };
     let provider = provider.filter(is_unsupported);
-    let provider = provider
-        .map(|provider| ("spec.backup.store.provider", format!("no backups are taken to {provider}")));
-    set.map(|(field, why)| (field.path.as_str(), (*why).to_owned())).chain(provider).collect()
+    let provider = provider.map(|provider| {
+        ("spec.backup.store.provider", phrase!("no backups are taken to {}", bare(provider)))
+    });
+    set.map(|(field, why)| (field.path.as_str(), Phrase::from(*why))).chain(provider).collect()
 }
 
 fn is_default(value: &Value, schema: &Value) -> bool {

@@ -10,6 +10,7 @@ use crate::etcd::json::declaration::Effect;
 use crate::etcd::json::path::Path;
 use crate::etcd::json::schema::Schema as _;
 use crate::etcd::{Minor, OwnedSpec};
+use crate::text::phrase::{phrase, plain};
 
 /// Finds the fields for which pods restart, and those for which they are resized.
 pub(super) fn find(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects) {
@@ -54,7 +55,7 @@ fn find_autoscaling(edit: &Edit<'_>, effects: &mut Effects) {
     ];
     for (field, is_changed) in bounds {
         if is_changed && !edit.replicas().contains(&0) {
-            let sentence = format!("the members may be resized or restart one at a time ({field} changed)");
+            let sentence = phrase!("the members may be resized or restart one at a time ({} changed)", field);
             effects.add(Effect::Autoscaling, field, sentence);
         }
     }
@@ -64,10 +65,10 @@ pub(super) fn find_downgrade(edit: &Edit<'_>, effects: &mut Effects) {
     const BACKUPS: &str = "this Etcd can't restore the backups from before";
     let sentence = match edit.change(|desired| Minor::of_image(desired.spec.etcd.image.as_deref()?)) {
         Some([Some(old), Some(new)]) if new < old => {
-            format!("etcd is downgraded from {old} to {new}: {BACKUPS}")
+            phrase!("etcd is downgraded from {} to {}: {}", plain(old), plain(new), BACKUPS)
         }
         Some([None, _] | [_, None]) if edit.new_spec().etcd.allow_downgrade => {
-            format!("etcd is downgraded if the new image has an earlier minor: {BACKUPS}")
+            phrase!("etcd is downgraded if the new image has an earlier minor: {}", BACKUPS)
         }
         _ => return,
     };

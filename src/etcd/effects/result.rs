@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use crate::etcd::json::declaration::Effect;
+use crate::text::phrase::{Phrase, phrase};
 
 /// The effects of a change.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,16 +26,32 @@ pub(crate) struct Effects {
 pub(crate) struct Consequence {
     pub(crate) effect: Effect,
     pub(crate) field: &'static str,
-    pub(crate) sentence: String,
+    pub(crate) sentence: Phrase,
+    /// How to prepare for it. Mostly empty.
+    pub(crate) advice: &'static str,
 }
 
 impl Effects {
-    pub(super) fn add(&mut self, effect: Effect, field: &'static str, sentence: impl Into<String>) {
-        self.consequences.push(Consequence { effect, field, sentence: sentence.into() });
+    pub(super) fn add(&mut self, effect: Effect, field: &'static str, sentence: impl Into<Phrase>) {
+        self.add_with_advice(effect, field, sentence, "");
     }
 
-    pub(super) fn add_ineffective(&mut self, field: &'static str, why: &str) {
-        self.add(Effect::Ineffective, field, format!("the change of {field} has no effect: {why}"));
+    pub(super) fn add_with_advice(
+        &mut self,
+        effect: Effect,
+        field: &'static str,
+        sentence: impl Into<Phrase>,
+        advice: &'static str,
+    ) {
+        self.consequences.push(Consequence { effect, field, sentence: sentence.into(), advice });
+    }
+
+    pub(super) fn add_ineffective(&mut self, field: &'static str, why: impl Into<Phrase>) {
+        self.add(
+            Effect::Ineffective,
+            field,
+            phrase!("the change of {} has no effect: {}", field, why.into()),
+        );
     }
 
     pub(super) fn add_restart(&mut self, field: &str) {

@@ -4,6 +4,7 @@ use super::edit::Edit;
 use super::result::Effects;
 use crate::etcd::desired::Desired;
 use crate::etcd::json::declaration::Effect;
+use crate::text::phrase::phrase;
 
 const CLASS: &str = "spec.storageClass";
 const CAPACITY: &str = "spec.storageCapacity";
@@ -39,6 +40,6 @@ pub(super) fn find(edit: &Edit<'_>, effects: &mut Effects) {
     effects.add(
         Effect::VolumesDeleted,
         field,
-        format!("{who} moves to a new volume, and its old PVC is deleted ({field} changed)"),
+        phrase!("{} moves to a new volume, and its old PVC is deleted ({} changed)", who, field),
     );
 }

@@ -1,0 +1,76 @@
+//! What a review is about, apart from what the rules find.
+
+use std::cell::OnceCell;
+use std::sync::Arc;
+
+use json_patch::PatchOperation;
+
+use super::case::Target;
+use super::manifest::Manifests;
+use super::review::{NoReview, Request};
+use crate::audit::{Stage, User};
+use crate::etcd::{Field, Metadata, Text};
+
+/// The object of a review, and the user who sent the request.
+pub(super) struct About<'a> {
+    pub(super) body: &'a str,
+    /// The whole objects, which most reviews don't need.
+    pub(super) manifests: OnceCell<Manifests<'a>>,
+    pub(super) stage: Stage,
+    pub(super) target: Target,
+    pub(super) operation: String,
+    pub(super) subresource: Option<String>,
+    pub(super) uid: String,
+    pub(super) namespace: String,
+    pub(super) name: String,
+    pub(super) user: User,
+    pub(super) dry_run: bool,
+    pub(super) object_uid: Option<String>,
+    pub(super) generation: Option<i64>,
+    /// What `/mutate` changes in the object.
+    pub(super) patch: Vec<PatchOperation>,
+    /// The stored Etcd that a Scale belongs to, as JSON.
+    pub(super) scaled: Option<Arc<str>>,
+}
+
+impl<'a> About<'a> {
+    pub(super) fn read(stage: Stage, body: &'a [u8]) -> Result<(Request<'a>, Self), NoReview> {
+        let (request, body) = Request::read(body)?;
+        let object = request.object.get().or_else(|| request.old_object.get());
+        let no_metadata = Metadata::default();
+        let metadata = object.and_then(|object| object.metadata.get()).unwrap_or(&no_metadata);
+        let user = request.user_info.get();
+        let groups = user.and_then(|user| user.groups.get()).into_iter().flatten();
+        let about = Self {
+            body,
+            manifests: OnceCell::new(),
+            stage,
+            target: Target::of(&request),
+            operation: request.operation.text().unwrap_or_default().to_owned(),
+            subresource: first_text(&[&request.subresource]),
+            uid: request.uid.text().unwrap_or_default().to_owned(),
+            namespace: first_text(&[&request.namespace, &metadata.namespace]).unwrap_or_default(),
+            name: first_text(&[&request.name, &metadata.name, &metadata.generate_name]).unwrap_or_default(),
+            user: User {
+                name: user.and_then(|user| user.username.text()).unwrap_or_default().to_owned(),
+                groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
+            },
+            dry_run: request.dry_run.is_true(),
+            object_uid: metadata.uid.text().map(str::to_owned),
+            generation: metadata.generation.number(),
+            patch: Vec::new(),
+            scaled: None,
+        };
+        Ok((request, about))
+    }
+
+    /// Whether an update leaves `spec` as it is.
+    pub(super) fn keeps_spec(&self) -> bool {
+        self.manifests.get_or_init(|| Manifests::of(self.body)).same_spec()
+    }
+}
+
+/// Returns the first text that isn't empty.
+fn first_text(fields: &[&Field<Text<'_>>]) -> Option<String> {
+    fields.iter().filter_map(|field| field.text()).find(|text| !text.is_empty()).map(str::to_owned)
+}

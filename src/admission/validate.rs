@@ -1,0 +1,120 @@
+//! Runs the rules on the request of a review.
+
+use super::about::About;
+use super::answer::Rejection;
+use super::bare::bare_keys;
+use super::case::{Case, Change};
+use super::mutate::{Rewrite, rewrite};
+use super::review::{NoReview, Request};
+use super::settings::{Enforcement, ReviewSettings};
+use super::stored::{Stored, look_up, validate_scale};
+use crate::audit::Stage;
+use crate::etcd::Operator;
+use crate::rules::{self, Finding, Findings, View};
+
+/// Returns what `/validate` finds in a review, or why it rejects the review without a rule.
+pub(crate) fn check_review(
+    body: &[u8],
+    settings: &ReviewSettings,
+    stored: Option<&dyn Stored>,
+) -> Result<Result<Findings, Rejection>, NoReview> {
+    let (request, mut about) = About::read(Stage::Validate, body)?;
+    Ok(validate(request, &mut about, settings, stored))
+}
+
+/// Mutates the object at `/mutate`, and validates the request.
+pub(super) fn validate(
+    request: Request<'_>,
+    about: &mut About<'_>,
+    settings: &ReviewSettings,
+    stored: Option<&dyn Stored>,
+) -> Result<Findings, Rejection> {
+    let mut case = Case::of(request, about.target).map_err(Rejection::bad_request)?;
+    if let Case::UpdateScale(change) = &case {
+        about.scaled = look_up(change, &about.namespace, stored).map_err(Rejection::not_yet)?;
+    }
+    if about.stage == Stage::Mutate {
+        let Rewrite { patch, warnings, .. } = mutate(&mut case);
+        about.patch = patch;
+        let mut found = find(&case, about, settings, stored)?;
+        // Only `/validate`, which decides, returns the other warnings, so that each is given once.
+        found.all.retain(Finding::is_violation);
+        found.all.extend(warnings);
+        return Ok(found);
+    }
+    let mut found = find(&case, about, settings, stored)?;
+    if found.has_ratcheted() && about.keeps_spec() {
+        found.remove_ratcheted();
+    }
+    if settings.enforcement == Enforcement::Deny {
+        found.enforce();
+    }
+    Ok(found)
+}
+
+fn mutate(case: &mut Case<'_>) -> Rewrite {
+    match case {
+        Case::Create(new) => rewrite(new, None),
+        Case::Update(Change { old, new }) => rewrite(new, Some(old)),
+        Case::UpdateStatus(_) | Case::UpdateScale(_) | Case::Delete(_) => Rewrite::default(),
+    }
+}
+
+fn find(
+    case: &Case<'_>,
+    about: &About<'_>,
+    settings: &ReviewSettings,
+    stored: Option<&dyn Stored>,
+) -> Result<Findings, Rejection> {
+    let user = about.user.name.as_str();
+    let levels = settings.levels.in_namespace(&about.namespace);
+    let view = |etcd| View::new(etcd, &about.namespace);
+    let run = |request: &rules::Request<'_>| rules::find(request, &settings.rules, user, levels, Vec::new());
+    let write = |new, old: Option<&View<'_>>| {
+        let mut new = view(new);
+        let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
+        let more_warnings = overlap.into_iter().chain(bare_keys(about.body)).collect();
+        validate_write(&new, old, user, settings, more_warnings)
+    };
+    Ok(match case {
+        Case::Create(new) => write(new, None),
+        Case::Update(Change { old, new }) => write(new, Some(&view(old))),
+        Case::UpdateStatus(Change { old, new }) => {
+            run(&rules::Request::UpdateStatus { old: &view(old), new: &view(new) })
+        }
+        Case::UpdateScale(change) => validate_scale(change, &about.namespace, about.scaled.as_deref(), run)
+            .map_err(Rejection::not_yet)?,
+        Case::Delete(old) => run(&rules::Request::Delete(&view(old))),
+    })
+}
+
+/// Validates an Etcd that `user` creates, or that replaces `old`. `more_warnings` are those that need more than the two.
+pub(crate) fn validate_write(
+    new: &View<'_>,
+    old: Option<&View<'_>>,
+    user: &str,
+    settings: &ReviewSettings,
+    more_warnings: Vec<Finding>,
+) -> Findings {
+    let request = old.map_or(rules::Request::Create(new), |old| rules::Request::Update { old, new });
+    let mut warnings = rules::not_allowed(new, old, &settings.rules, &settings.allowances);
+    warnings.extend(more_warnings);
+    rules::find(&request, &settings.rules, user, settings.levels.in_namespace(new.namespace), warnings)
+}
+
+/// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a
+/// warning if etcd-druid would confuse them with those of one nearby.
+fn find_other_backups(
+    new: &mut View<'_>,
+    old: Option<&View<'_>>,
+    stored: &dyn Stored,
+    settings: &ReviewSettings,
+) -> Option<Finding> {
+    let place = new.new_backup_place(old)?;
+    let own = (new.namespace, new.name());
+    new.backup_place_of = stored.with_backups_at(&place, own);
+    if settings.rules.operator() == Operator::Warden {
+        return None;
+    }
+    stored.with_backups_near(&place, own).map(|near| rules::overlapping_prefix(&near))
+}

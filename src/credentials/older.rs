@@ -1,0 +1,97 @@
+//! Removes credentials from the messages in an audit log that was written with them. Such a message is only text, so each
+//! of its words is suspect.
+
+use std::borrow::Cow;
+use std::collections::{HashMap, HashSet};
+
+use super::{Credentials, REMOVED, without_credentials};
+use crate::text::escaped;
+
+/// The words of the credentials of one record, by the topic of the messages that can quote them. Other messages keep
+/// such common words as `true`.
+pub(crate) struct SecretWords(HashMap<&'static str, HashSet<String>>);
+
+impl SecretWords {
+    pub(crate) fn of(credentials: &Credentials) -> Self {
+        let mut by_topic: HashMap<_, HashSet<String>> = HashMap::new();
+        for (topic, secret) in &credentials.secrets {
+            let spellings = [secret.to_lowercase(), escaped(secret).to_lowercase()];
+            let words = spellings.iter().flat_map(|text| text.split(is_separator));
+            // Several URLs in one value make a scheme look like a part of a password, and many fixes name one.
+            let words = words.filter(|word| !["", "http", "https"].contains(word));
+            by_topic.entry(*topic).or_default().extend(words.map(str::to_owned));
+        }
+        Self(by_topic)
+    }
+
+    /// Removes them from a message about a field.
+    pub(crate) fn remove_from_message(&self, field: &str, message: &mut String) {
+        if let Cow::Owned(clean) = without_credentials(message) {
+            *message = clean;
+        }
+        let (sentence, id) = message.split_at(message.rfind(" [").unwrap_or(message.len()));
+        let is_about = |topic: &str| field.contains(topic) || sentence.contains(topic);
+        let known: Vec<_> = self.0.iter().filter(|(topic, _)| is_about(topic)).collect();
+        if !known.is_empty() {
+            let is_secret = |word: &str| known.iter().any(|(_, words)| words.contains(&word.to_lowercase()));
+            *message = without_words(sentence, is_secret) + id;
+        }
+    }
+}
+
+/// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
+/// words next to one are incomplete, so they count as secret.
+fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
+    let (mut clean, mut rest, mut follows_secret) = (String::new(), text, false);
+    while let Some(start) = rest.find(|character| !is_separator(character)) {
+        let (gap, from_word) = rest.split_at(start);
+        let (word, after) = from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));
+        let is_removed = is_secret(word) || gap.ends_with('…') || after.starts_with('…');
+        match (is_removed, follows_secret && !gap.contains(": ")) {
+            (true, true) => {}
+            (true, false) => clean.extend([gap, REMOVED]),
+            (false, _) => clean.extend([gap, word]),
+        }
+        (rest, follows_secret) = (after, is_removed);
+    }
+    clean + rest
+}
+
+fn is_separator(character: char) -> bool {
+    !character.is_alphanumeric()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::tree::Tree;
+
+    fn words_of(manifest: Value) -> SecretWords {
+        let mut credentials = Credentials::default();
+        credentials.remove_from_manifest(&mut Tree::of(manifest));
+        SecretWords::of(&credentials)
+    }
+
+    #[test]
+    fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
+        let words = words_of(json!("https://a:2379,https://root:hunter22@b:2379"));
+        let mut message = "hunter22: write \"https://\" [rule]".to_owned();
+        words.remove_from_message("spec", &mut message);
+        assert_eq!(message, "(removed): write \"https://\" [rule]");
+    }
+
+    #[test]
+    fn only_messages_about_variables_lose_their_values() {
+        let words = words_of(json!({"env": ["KEY=true/ports"]}));
+        for (field, message, expected) in [
+            ("spec.etcd.env[0]", "\"KEY=true/ports\": no [ports]", "\"(removed)\": no [ports]"),
+            ("spec.runAsRoot", "write true [type]", "write true [type]"),
+        ] {
+            let mut message = message.to_owned();
+            words.remove_from_message(field, &mut message);
+            assert_eq!(message, expected);
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Why a text is no peer URL and no client URL, and what to write instead.
+
+use std::fmt;
+
+use super::resource::config::PEER_PORT;
+use crate::text::phrase::{Mistake, phrase, quote, value};
+
+/// Maximum length of a URL in characters, as in the CRD.
+pub(super) const URL_MAX: usize = 2048;
+
+/// Why a text isn't such a URL. Displays as the second half of a message: what is wrong, and how to fix it.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Fault {
+    /// More than 2,048 characters.
+    Long(usize),
+    /// White space or a control character.
+    Blank,
+    /// A comma. etcd joins URLs with commas, so one entry would become two.
+    Comma,
+    /// A letter beyond ASCII.
+    NotAscii(char),
+    /// No `://`.
+    NoScheme,
+    /// Neither `http` nor `https`.
+    Scheme(String),
+    /// `user:password@`.
+    UserInfo,
+    /// A path, even if it is only `/`.
+    Path(String),
+    /// `?…`.
+    Query,
+    /// `#…`.
+    Fragment,
+    /// No host.
+    NoHost,
+    /// No port, although one is required.
+    NoPort(String),
+    /// An invalid port.
+    Port(String),
+    /// An IPv6 address that isn't in brackets.
+    Bare6,
+    /// Text in brackets that isn't an IPv6 address.
+    NotIpv6(String),
+    /// A host that resolvers read as an IPv4 address, but that isn't four decimal numbers.
+    NotIpv4(String),
+    /// A host that isn't an RFC 1123 name.
+    NotName(String),
+}
+
+impl Fault {
+    /// Explains it. `usual_port` is the one to suggest.
+    pub(crate) fn explain(&self, usual_port: u16) -> Mistake {
+        const END_AFTER_PORT: &str = "end the URL after the port";
+        match self {
+            Self::Long(length) => Mistake::new(
+                phrase!("has {} characters", *length),
+                phrase!("a URL here has at most {}", URL_MAX),
+            ),
+            Self::Blank => Mistake::new("contains white space or a control character", "remove it"),
+            Self::Comma => Mistake::new(
+                "contains a comma, which separates URLs in etcd",
+                "write each URL as a separate entry",
+            ),
+            Self::NotAscii(character) => Mistake::new(
+                phrase!("contains {}, which is not ASCII", quote(&character.to_string())),
+                "write an internationalized name in its xn-- form",
+            ),
+            Self::NoScheme => Mistake::new(
+                "doesn't begin with \"http://\" or \"https://\"",
+                "write one of them before the host",
+            ),
+            Self::Scheme(scheme) => {
+                Mistake::new(phrase!("has the scheme {}", quote(scheme)), "write http or https")
+            }
+            Self::UserInfo => {
+                Mistake::new("contains a user before the host", "remove it, because etcd ignores it")
+            }
+            Self::Path(path) => Mistake::new(
+                phrase!("has the path {}", quote(path)),
+                phrase!("{}, without even a \"/\": etcd rejects a path", END_AFTER_PORT),
+            ),
+            Self::Query => Mistake::new("has a query", END_AFTER_PORT),
+            Self::Fragment => Mistake::new("has a fragment", END_AFTER_PORT),
+            Self::NoHost => {
+                Mistake::new("has no host", "write the name or the IP address at which other pods reach it")
+            }
+            Self::NoPort(url) => Mistake::new(
+                "has no port",
+                phrase!(
+                    "etcd refuses to start on a URL without one, write e.g. {}",
+                    value(quote(&format!("{url}:{usual_port}")))
+                ),
+            ),
+            Self::Port(port) => Mistake::new(
+                phrase!("has the port {}", quote(port)),
+                "a port is 1 to 65535, without sign or leading zero",
+            ),
+            Self::Bare6 => Mistake::new(
+                "contains an IPv6 address without brackets",
+                "write brackets around it, as in \"[2001:db8::1]:2380\"",
+            ),
+            Self::NotIpv6(host) => Mistake::new(
+                phrase!("has {} for its host, and no IPv6 address in the brackets", quote(host)),
+                "zone ids are not taken",
+            ),
+            Self::NotIpv4(host) => Mistake::new(
+                phrase!(
+                    "has the host {}, which resolvers read as an IPv4 address but which isn't one in full",
+                    quote(host)
+                ),
+                "write four numbers of 0 to 255 without leading zeros, such as \"10.0.0.1\"",
+            ),
+            Self::NotName(host) => Mistake::new(
+                phrase!("has the host {}, which is no DNS name", quote(host)),
+                ": labels of a-z 0-9 -, at most 63 characters each, joined with dots",
+            ),
+        }
+    }
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.explain(PEER_PORT).fmt(formatter)
+    }
+}

@@ -1,0 +1,14 @@
+//! Gives a finding of the rules its place in a text.
+
+use crate::diagnostics::{Finding, Level, Sentence};
+use crate::manifest::Part;
+use crate::rules;
+
+/// Returns a finding in the object `part`.
+pub(super) fn locate(found: &rules::Finding, part: Part<'_>) -> Finding {
+    let level = if found.level == rules::Level::Reject { Level::Error } else { Level::Warning };
+    let place = part.at_field(&found.field);
+    let place = if found.is_at_key { place.at_key() } else { place };
+    let sentence = Sentence { what: found.describe_problem(), help: found.describe_fix() };
+    Finding::at_field(level, found.id, &found.field, sentence, place)
+}

@@ -1,0 +1,84 @@
+//! Edits of the source cluster after the join, and what a join leaves unused.
+
+use crate::rules::finding::{Report, WarningCollector, invalid, warning};
+use crate::rules::input::hash::{HashMap, HashSet};
+use crate::rules::input::source_edits::{endpoints_edit, members_edit};
+use crate::rules::input::{BOOTSTRAP, Change, STORE, UrlAt, View, by_address};
+use crate::text::phrase::{Phrase, bare, phrase, quote, value};
+
+/// Rejects another name for a source member that keeps a peer URL: the member would be removed from the cluster.
+pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report) {
+    let leaving: HashSet<&str> = change.effects().leaving_sources.iter().map(String::as_str).collect();
+    if leaving.is_empty() {
+        return;
+    }
+    let stored_names: HashMap<usize, &str> =
+        change.old.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?))).collect();
+    let stored_urls = by_address(&change.old.peer_urls);
+    let stored_name_of = |url: &&UrlAt<'_>| {
+        let stored = stored_urls.get(&url.address()?.place())?;
+        stored_names.get(&stored.place.owner()).copied()
+    };
+    let urls = change.new.urls_by_member();
+    for (index, member) in &change.new.members {
+        let Some(name) = member.name.text() else { continue };
+        let mut former_names = urls.get(index).into_iter().flatten().filter_map(stored_name_of);
+        let Some(former) = former_names.find(|former| leaving.contains(former)) else { continue };
+        let problem =
+            phrase!("has the peer URL of {}, which would be removed from the cluster", quote(former));
+        let fix = phrase!("Write {} again, or remove the whole entry", value(quote(former)));
+        let draft = invalid(format_args!("{BOOTSTRAP}.members[{index}].name"), name);
+        report.add(draft.because(problem).fix(fix).reads(&["../../[*].name"]));
+    }
+}
+
+/// Whether source members leave the cluster, at least under the newest etcd-druid.
+fn do_sources_leave(change: &Change<'_>) -> bool {
+    (change.takes_members_out() || change.is_run_by_druid()) && !change.effects().leaving_sources.is_empty()
+}
+
+pub(super) fn edit_after_join(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if !change.old.is_complete() || change.old.bootstrap().is_none() {
+        return;
+    }
+    let Some(new) = change.new.bootstrap() else { return };
+    if new.members.is_wrong() || new.client_endpoints.is_wrong() {
+        return;
+    }
+    let is_edited = members_edit(change).is_some() || endpoints_edit(change).is_some();
+    if is_edited && !do_sources_leave(change) {
+        warnings.announce(warning(
+            BOOTSTRAP,
+            "the join is complete: an edit of bootstrapWithExistingCluster has no effect",
+        ));
+    }
+}
+
+pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let leaving = &change.effects().leaving_sources;
+    if leaving.is_empty() {
+        return;
+    }
+    let names = Phrase::list(leaving.iter().map(bare));
+    if change.takes_members_out() {
+        let effect = phrase!("members of the source leave the cluster one by one: {}", names);
+        let advice = "Clients that use their endpoints need those of this Etcd now";
+        warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
+    } else if change.is_run_by_druid() {
+        let effect = phrase!(
+            "etcd-druid 0.39 and later remove these members from the cluster: {}. Under earlier releases they stay voters",
+            names
+        );
+        warnings.announce(warning(BOOTSTRAP, effect));
+    } else if change.new.bootstrap().is_none() {
+        let effect = "the source's members stay in the cluster: no controller here removes them";
+        warnings.announce(warning(BOOTSTRAP, effect));
+    }
+}
+
+pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.is_joining() && view.store().is_some() {
+        let problem = "spec.backup.store: its backups are not restored into a cluster that joins another";
+        warnings.add(warning(STORE, problem).fix(""));
+    }
+}

@@ -1,0 +1,105 @@
+//! The numbers of source members, peer URLs and client endpoints, and of the voters after the join.
+
+use crate::rules::common::lists::{
+    ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than, remove_excess,
+};
+use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::{BOOTSTRAP, Settings, View};
+use crate::text::phrase::phrase;
+
+/// The most voters that etcd's documentation advises.
+const VOTERS_MAX: usize = 7;
+
+/// Checks that there are 1 to 10 source members.
+pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(bootstrap) = view.bootstrap() else { return };
+    let field = format_args!("{BOOTSTRAP}.members");
+    if is_empty(&bootstrap.members) {
+        let fix = "list all members of the existing cluster, 1 to 10: etcd refuses to join if one is missing";
+        report.add(required(field).fix(fix));
+    } else if let Some(members) = longer_than(&bootstrap.members, ENTRIES_MAX) {
+        report.add(too_many(field, members).explain(remove_excess(members.len(), ENTRIES_MAX)));
+    }
+}
+
+/// Checks that each source member has 1 to 5 peer URLs.
+pub(super) fn bootstrap_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for (index, member) in &view.members {
+        let field = format_args!("{BOOTSTRAP}.members[{index}].peerUrls");
+        if is_empty(&member.peer_urls) {
+            let fix = "list all peer URLs of this member, 1 to 5: etcd compares them with those that the existing \
+                       cluster knows";
+            report.add(required(field).fix(fix).with(member.name.text().unwrap_or_default()));
+        } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
+            report.add(too_many(field, urls).explain(remove_excess(urls.len(), URLS_MAX)));
+        }
+    }
+}
+
+/// Checks that there are 1 to 10 client endpoints.
+pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(bootstrap) = view.bootstrap() else { return };
+    let field = format_args!("{BOOTSTRAP}.clientEndpoints");
+    if is_empty(&bootstrap.client_endpoints) {
+        let fix = "list 1 to 10 client URLs of the existing cluster, such as \"http://10.0.0.1:2379\": new members \
+                   join through them";
+        report.add(required(field).fix(fix));
+    }
+    report.add(check_length(field, &bootstrap.client_endpoints, ENTRIES_MAX));
+}
+
+/// The members of a combined cluster.
+struct Voters {
+    sources: usize,
+    own: usize,
+}
+
+impl Voters {
+    /// Returns `None` if the Etcd names no existing cluster, or if one of the numbers is 0.
+    fn of(view: &View<'_>) -> Option<Self> {
+        let sources = view.bootstrap()?.members.get()?.len();
+        let own = usize::try_from(view.replicas()?).ok()?;
+        (sources > 0 && own > 0).then_some(Self { sources, own })
+    }
+}
+
+pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(Voters { sources, own }) = Voters::of(view) else { return };
+    let voters = sources + own;
+    if !voters.is_multiple_of(2) {
+        return;
+    }
+    let problem = phrase!(
+        "{} source and {} own members make {} voters, which tolerate no more failures than {} do",
+        sources,
+        own,
+        voters,
+        voters - 1
+    );
+    let fix = "In a migration this is fine until the source members are removed";
+    warnings.add(warning(REPLICAS, problem).fix(fix));
+}
+
+pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(Voters { sources, own }) = Voters::of(view) else { return };
+    let voters = sources + own;
+    if voters <= VOTERS_MAX {
+        return;
+    }
+    let problem = phrase!(
+        "{} source and {} own members make {} voters: more than {} slow each write",
+        sources,
+        own,
+        voters,
+        VOTERS_MAX
+    );
+    warnings.add(warning(REPLICAS, problem).fix(""));
+}
+
+pub(super) fn nothing_joins_yet(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.is_joining() && view.replicas() == Some(0) {
+        let draft = field_warning(REPLICAS, "is 0: nothing joins the existing cluster until it is raised");
+        warnings.add(draft.fix(""));
+    }
+}

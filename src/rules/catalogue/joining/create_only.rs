@@ -1,0 +1,16 @@
+//! An Etcd joins an existing cluster only when it is created.
+
+use crate::rules::finding::{Report, forbidden};
+use crate::rules::input::{BOOTSTRAP, Change};
+use crate::text::phrase::{phrase, removal};
+
+/// Rejects adding an existing cluster after the Etcd was created.
+pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
+    if change.old.bootstrap().is_some() || change.new.bootstrap().is_none() {
+        return;
+    }
+    let problem = "an existing cluster can be named only when the Etcd is created: this one has its own cluster, or has \
+                   left the one that it joined";
+    let fix = phrase!("{}, or create another Etcd with it", removal("Remove the field"));
+    report.add(forbidden(BOOTSTRAP).because(problem).fix(fix));
+}

@@ -1,0 +1,136 @@
+//! What can't change until the join is complete: the existing cluster, and all settings whose change would move an
+//! address under a member that is joining.
+
+use std::fmt::Display;
+
+use crate::etcd::desired::Port;
+use crate::etcd::{BEFORE_JOINED, Bootstrap, EtcdConfig, Field, UrlsOfMembers};
+use crate::rules::common::lists::is_empty;
+use crate::rules::finding::{Finding, Report, forbidden};
+use crate::rules::input::ports::{ChangedPort, changed_ports};
+use crate::rules::input::replicas::{REPLICAS, replicas_changed};
+use crate::rules::input::security::{TLS_FIELDS, TlsUse};
+use crate::rules::input::source_edits::{advertised_edit, endpoints_edit, members_edit};
+use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, BOOTSTRAP, Change};
+use crate::text::phrase::{Phrase, phrase, value};
+
+/// Rejects changes of the source members and client endpoints before the join is complete.
+pub(super) fn bootstrap_frozen(change: &Change<'_>, report: &mut Report) {
+    let Some(new) = change.new.bootstrap() else { return };
+    if !change.old.is_joining() || is_emptied(new) || change.old.bootstrap() == Some(new) {
+        return;
+    }
+    if !is_left_to(change, "bootstrap-members", &new.members)
+        && let Some(edit) = members_edit(change)
+    {
+        report.add(frozen_list(change, "members", edit));
+    }
+    if !is_left_to(change, "bootstrap-client-endpoints", &new.client_endpoints)
+        && let Some(edit) = endpoints_edit(change)
+    {
+        report.add(frozen_list(change, "clientEndpoints", edit));
+    }
+}
+
+/// Whether another rule reports a list: `type` one of the wrong type, and `rule` an empty one.
+fn is_left_to<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool {
+    list.is_wrong() || (is_empty(list) && change.rejects(rule))
+}
+
+fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
+    let field = format!("{BOOTSTRAP}.{list}");
+    let fix = if change.was_wrong(&field) {
+        "The stored value breaks a rule itself, and only deleting the Etcd and creating it again can fix it"
+    } else {
+        "Restore the stored value, and edit it after the join, or delete the Etcd and create it again"
+    };
+    forbidden(field).because(phrase!("can't be changed {}: {}", BEFORE_JOINED, edit)).fix(fix)
+}
+
+/// Rejects removing the existing cluster before the join is complete.
+pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
+    if !change.old.is_joining() || !is_source_removed(change) {
+        return;
+    }
+    let problem = phrase!(
+        "can't be removed or emptied {}: members may already be learners of the existing cluster",
+        BEFORE_JOINED
+    );
+    report.add(forbidden(BOOTSTRAP).because(problem).fix("Put the field back, or delete the Etcd"));
+}
+
+fn is_source_removed(change: &Change<'_>) -> bool {
+    let Some(config) = change.new.config() else { return !change.rejects("required") };
+    match &config.bootstrap_with_existing_cluster {
+        Field::Absent => true,
+        Field::Wrong(_) => false,
+        // A block that was already stored empty, before there were rules, isn't emptied now.
+        Field::Set(bootstrap) => is_emptied(bootstrap) && !change.old.bootstrap().is_some_and(is_emptied),
+    }
+}
+
+fn is_emptied(bootstrap: &Bootstrap<'_>) -> bool {
+    is_empty(&bootstrap.members) && is_empty(&bootstrap.client_endpoints)
+}
+
+/// Rejects changes of the number of members before the join is complete, except from 0 to the first size.
+pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report) {
+    let Some((old, new)) = replicas_changed(change) else { return };
+    if !change.old.is_joining() || old == 0 {
+        return;
+    }
+    let problem = phrase!(
+        "can't change from {} to {} {}: each new member changes the quorum of the existing cluster",
+        old,
+        new,
+        BEFORE_JOINED
+    );
+    let fix = phrase!("Write {}, and scale after the join", value(old));
+    report.add(forbidden(REPLICAS).because(problem).fix(fix));
+}
+
+/// Rejects changes of ports, TLS and advertised peer URLs before the join is complete.
+pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report) {
+    let Some(old) = change.old.config() else { return };
+    let Some(new) = change.new.config() else { return };
+    if !change.old.is_joining() {
+        return;
+    }
+    for ChangedPort { field, old, new } in changed_ports(change) {
+        report.add(frozen_setting(field, phrase!("can't change from {} to {}", old, new)));
+    }
+    for port in Port::ALL {
+        report.add(check_tls(change.old.tls(port), change.new.tls(port)));
+    }
+    if !new.additional_advertise_peer_urls.is_wrong()
+        && new.additional_advertise_peer_urls != old.additional_advertise_peer_urls
+        && let Some(edit) = advertised_edit(change)
+    {
+        report.add(frozen_setting(ADVERTISED, phrase!("can't change ({})", edit)));
+    }
+    if additional_peer_urls(old) != additional_peer_urls(new) {
+        report.add(frozen_setting(format_args!("{ADDITIONAL_URLS}.peerURLs"), "can't change".into()));
+    }
+}
+
+fn additional_peer_urls<'c, 'a>(config: &'c EtcdConfig<'a>) -> Option<&'c UrlsOfMembers<'a>> {
+    config.additional_advertised_urls.get()?.peer_urls.get()
+}
+
+fn check_tls(old: TlsUse, new: TlsUse) -> Option<Finding> {
+    let finding = match (old.is_on?, new.is_on?) {
+        (false, true) => frozen_setting(new.field(), "TLS can't be switched on".into()),
+        (true, false) => frozen_setting(old.field(), "TLS can't be switched off".into()),
+        _ => return None,
+    };
+    Some(finding.reads(TLS_FIELDS))
+}
+
+fn frozen_setting(field: impl Display, edit: Phrase) -> Finding {
+    let problem = phrase!(
+        "{} {}: the existing cluster may already know members by these addresses",
+        edit,
+        BEFORE_JOINED
+    );
+    forbidden(field).because(problem).fix("Restore the stored value, and change it after the join")
+}

@@ -1,0 +1,67 @@
+//! The names of source members.
+
+use crate::etcd::is_rfc1123_label;
+use crate::rules::finding::{Report, duplicate, fingerprint, invalid, required};
+use crate::rules::input::hash::HashMap;
+use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
+use crate::text::phrase::{bare, phrase};
+
+fn field(member: usize) -> String {
+    format!("{BOOTSTRAP}.members[{member}].name")
+}
+
+/// Returns the names of the source members that have one, with the members' indices.
+fn names<'v>(view: &'v View<'_>) -> impl Iterator<Item = (usize, &'v str)> {
+    view.members.iter().filter_map(|(index, member)| Some((*index, member.name.text()?)))
+}
+
+/// Checks that the name of each source member is an RFC 1123 label.
+pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for (index, member) in view.members.iter().filter(|(_, member)| member.name.is_absent()) {
+        let fix = "write the name that etcd knows the member by (etcdctl member list)";
+        report.add(required(field(*index)).fix(fix).with(fingerprint(member)));
+    }
+    for (index, name) in names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
+        let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
+                       ending with a letter or a digit";
+        let fix = "Rename the member at the source (restart it with another --name)";
+        report.add(invalid(field(index), name).because(problem).fix(fix));
+    }
+}
+
+/// Checks that no source member is called `default`.
+pub(super) fn bootstrap_member_name_default(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for (index, name) in names(view).filter(|(_, name)| *name == "default") {
+        let problem =
+            "is etcd's name for a member that was started without one, so several members can have it";
+        let fix = "Restart the source member with its own --name";
+        report.add(invalid(field(index), name).because(problem).fix(fix));
+    }
+}
+
+/// Checks that no two source members have the same name.
+pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let mut seen = HashMap::default();
+    for (index, name) in names(view).filter(|(_, name)| !name.is_empty()) {
+        let first = *seen.entry(name).or_insert(index);
+        if first != index {
+            let problem = phrase!("members[{}] already has this name", first);
+            let fix = "give each member its own name";
+            report.add(duplicate(field(index), name).because(problem).fix(fix));
+        }
+    }
+}
+
+/// Checks that no source member has a name that a member of this Etcd may get.
+pub(super) fn bootstrap_member_name_collision(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(own) = view.member_names() else { return };
+    for (index, name) in names(view).filter(|(_, name)| own.ordinal(name).is_some()) {
+        let problem = phrase!(
+            "is a name that this Etcd gives to its own members ({}-0, {}-1, …)",
+            bare(own),
+            bare(own)
+        );
+        let fix = "rename the Etcd, or set spec.memberNamePrefix";
+        report.add(invalid(field(index), name).because(problem).fix(fix).with(own).about(MEMBER_NAME_PREFIX));
+    }
+}

@@ -1,0 +1,190 @@
+//! Joining an existing cluster: the rules that this program exists for.
+//!
+//! | file | what it checks |
+//! |---|---|
+//! | `create_only` | an Etcd joins only when it is created |
+//! | `frozen` | what can't change until the join is complete |
+//! | `counts` | the numbers of members, URLs and voters |
+//! | `member_names` | RFC 1123 names that no other member has |
+//! | `urls` | syntax, scheme against TLS, and hosts |
+//! | `after_join` | edits after the join |
+
+mod after_join;
+mod counts;
+mod create_only;
+mod frozen;
+mod member_names;
+mod urls;
+
+use super::row::Check::{Changed, Frozen, Object};
+use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, warning};
+
+const GROUP: Group = Group::Joining;
+
+pub(super) const RULES: &[Rule] = &[
+    rule!(
+        "bootstrap-create-only",
+        &[Frozen(create_only::bootstrap_create_only)],
+        "An Etcd can only join an existing cluster when it is created.",
+    ),
+    rule!(
+        "bootstrap-frozen",
+        &[Frozen(frozen::bootstrap_frozen)],
+        "`members` and `clientEndpoints` can't change until the join is complete.",
+    ),
+    rule!(
+        "bootstrap-no-removal",
+        &[Frozen(frozen::bootstrap_no_removal)],
+        "The existing cluster can't be removed from the spec until the join is complete.",
+    ),
+    rule!(
+        "bootstrap-members",
+        &[Object(counts::bootstrap_members)],
+        "An Etcd that joins names 1 to 10 source members."
+    ),
+    rule!(
+        "bootstrap-member-name",
+        &[Object(member_names::bootstrap_member_name)],
+        "A source member's name must be an RFC 1123 label.",
+    ),
+    rule!(
+        "bootstrap-member-name-default",
+        &[Object(member_names::bootstrap_member_name_default)],
+        "A source member can't be named `default`, since etcd gives that name to every member without one.",
+    ),
+    rule!(
+        "bootstrap-member-name-unique",
+        &[Object(member_names::bootstrap_member_name_unique)],
+        "Source members must have different names.",
+    ),
+    rule!(
+        "bootstrap-member-name-collision",
+        &[Object(member_names::bootstrap_member_name_collision)],
+        "A source member can't have a name that a member of this Etcd may get.",
+    ),
+    rule!(
+        "bootstrap-peer-urls",
+        &[Object(counts::bootstrap_peer_urls)],
+        "A source member has 1 to 5 peer URLs.",
+    ),
+    rule!(
+        "bootstrap-peer-url-syntax",
+        &[Object(urls::bootstrap_peer_url_syntax)],
+        "A peer URL must consist of scheme, host and port.",
+    ),
+    rule!(
+        "bootstrap-peer-url-scheme",
+        &[Object(urls::bootstrap_peer_url_scheme)],
+        "A peer URL must use `https` if peers use TLS, and `http` otherwise.",
+    ),
+    rule!(
+        "bootstrap-peer-url-unique",
+        &[Object(urls::bootstrap_peer_url_unique)],
+        "All peer URLs must be different.",
+    )
+    .beyond_crd(
+        "two spellings of one IPv6 address are not compared: the cost of 50 URLs with each other is bounded",
+    ),
+    rule!(
+        "bootstrap-peer-url-host",
+        &[Object(urls::bootstrap_peer_url_host)],
+        "Other pods must be able to reach the host of a peer URL.",
+    ),
+    rule!(
+        "bootstrap-peer-url-own",
+        &[Object(urls::bootstrap_peer_url_own)],
+        "A source member's peer URL can't be an address of this Etcd.",
+    )
+    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
+    rule!(
+        "bootstrap-client-endpoints",
+        &[Object(counts::bootstrap_client_endpoints)],
+        "An Etcd that joins names 1 to 10 client endpoints.",
+    ),
+    rule!(
+        "bootstrap-client-endpoint-syntax",
+        &[Object(urls::bootstrap_client_endpoint_syntax)],
+        "A client endpoint must consist of scheme, host and optionally a port.",
+    ),
+    rule!(
+        "bootstrap-client-endpoint-scheme",
+        &[Object(urls::bootstrap_client_endpoint_scheme)],
+        "A client endpoint must use `https` if clients use TLS, and `http` otherwise.",
+    ),
+    rule!(
+        "bootstrap-client-endpoint-unique",
+        &[Object(urls::bootstrap_client_endpoint_unique)],
+        "All client endpoints must be different.",
+    ),
+    rule!(
+        "bootstrap-client-endpoint-host",
+        &[Object(urls::bootstrap_client_endpoint_host)],
+        "Other pods must be able to reach the host of a client endpoint.",
+    ),
+    rule!(
+        "bootstrap-client-endpoint-own",
+        &[Object(urls::bootstrap_client_endpoint_own)],
+        "A client endpoint can't be an address of this Etcd.",
+    )
+    .beyond_crd("CEL sees no namespace: own names followed by one are not recognized"),
+    rule!(
+        "bootstrap-replicas-frozen",
+        &[Frozen(frozen::bootstrap_replicas_frozen)],
+        "Until the join is complete, `replicas` can only change from 0 to the first number of members.",
+    ),
+    rule!(
+        "bootstrap-settings-frozen",
+        &[Frozen(frozen::bootstrap_settings_frozen)],
+        "Ports, TLS and advertised peer URLs can't change until the join is complete.",
+    ),
+    rule!(
+        "bootstrap-member-renamed",
+        &[Changed(after_join::bootstrap_member_renamed)],
+        "After the join, a source member's peer URL can't get another name.",
+    )
+    .beyond_crd("the cost of comparing all stored URLs with all new ones is bounded"),
+];
+
+pub(super) const WARNINGS: &[WarningRule] = &[
+    warning!(
+        "even-voters",
+        On::Object(counts::even_voters),
+        "The combined cluster will have an even number of voters.",
+    ),
+    warning!(
+        "many-voters",
+        On::Object(counts::many_voters),
+        "The combined cluster will have more than 7 voters."
+    ),
+    warning!(
+        "nothing-joins-yet",
+        On::Object(counts::nothing_joins_yet),
+        "An Etcd that joins a cluster has 0 replicas.",
+    ),
+    warning!(
+        "backup-not-restored",
+        On::Object(after_join::backup_not_restored),
+        "An Etcd that joins a cluster has a backup store. Its backups aren't restored.",
+    ),
+    warning!(
+        "url-peer-and-client",
+        On::Object(urls::url_peer_and_client),
+        "A URL is both a peer URL and a client endpoint.",
+    ),
+    warning!(
+        "endpoint-without-port",
+        On::Object(urls::endpoint_without_port),
+        "A client endpoint has no port.",
+    ),
+    warning!(
+        "edit-after-join",
+        On::Changed(after_join::edit_after_join),
+        "`members` or `clientEndpoints` change after the join, which has no effect, except that members can be removed.",
+    ),
+    warning!(
+        "leave-source",
+        On::Changed(after_join::leave_source),
+        "The existing cluster, or a member of it, is removed from the spec after the join.",
+    ),
+    warning!("canonical-url", On::Elsewhere, "The mutating webhook changed the spelling of a URL."),
+];

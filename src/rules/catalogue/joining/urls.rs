@@ -1,0 +1,96 @@
+//! The peer URLs and client endpoints of the source cluster.
+
+use crate::etcd::Address;
+use crate::etcd::desired::Port;
+use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, check_unique};
+use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, warning};
+use crate::rules::input::own_names::OwnNames;
+use crate::rules::input::{Settings, UrlAt, View, by_address};
+use crate::text::phrase::{phrase, plain, quote};
+
+pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_syntax(&view.peer_urls, Urls::SourcePeers, report);
+}
+
+/// Checks that peer URLs use `https` exactly when peers use TLS.
+pub(super) fn bootstrap_peer_url_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_scheme(&view.peer_urls, Urls::SourcePeers, view.tls(Port::Peers), report);
+}
+
+pub(super) fn bootstrap_peer_url_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_unique(&view.peer_urls, Urls::SourcePeers, |one, other| one.owner() == other.owner(), report);
+}
+
+pub(super) fn bootstrap_peer_url_host(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_host(&view.peer_urls, Urls::SourcePeers, report);
+}
+
+/// Checks that no peer URL is an address of this Etcd itself.
+pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let advertised = by_address(&view.advertised_urls);
+    for url in &view.peer_urls {
+        if let Some(finding) = check_own_name(view, url) {
+            report.add(finding);
+        } else if let Some(own) = url.address().and_then(|address| advertised.get(&address.place())) {
+            let problem = phrase!("{} advertises this address for a member of this Etcd", plain(own.place));
+            let draft = invalid(url.place, url.text).because(problem);
+            report.add(draft.fix("write the address of the source member").with(own.text));
+        }
+    }
+}
+
+pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_syntax(&view.client_endpoints, Urls::SourceClients, report);
+}
+
+/// Checks that client endpoints use `https` exactly when clients use TLS.
+pub(super) fn bootstrap_client_endpoint_scheme(view: &View<'_>, _: &Settings, report: &mut Report) {
+    if !view.has_both_schemes() {
+        check_scheme(&view.client_endpoints, Urls::SourceClients, view.tls(Port::Clients), report);
+    }
+}
+
+pub(super) fn bootstrap_client_endpoint_unique(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_unique(&view.client_endpoints, Urls::SourceClients, |_, _| true, report);
+}
+
+pub(super) fn bootstrap_client_endpoint_host(view: &View<'_>, _: &Settings, report: &mut Report) {
+    check_host(&view.client_endpoints, Urls::SourceClients, report);
+}
+
+/// Checks that no client endpoint is an address of this Etcd itself.
+pub(super) fn bootstrap_client_endpoint_own(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for url in &view.client_endpoints {
+        report.add(check_own_name(view, url));
+    }
+}
+
+fn check_own_name(view: &View<'_>, url: &UrlAt<'_>) -> Option<Finding> {
+    let own = OwnNames { name: view.name(), namespace: view.namespace };
+    if !own.contains(url.address().and_then(Address::name)?) {
+        return None;
+    }
+    let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
+    Some(draft.fix("write an address of the existing cluster"))
+}
+
+pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {
+    let peers = by_address(&view.peer_urls);
+    for endpoint in &view.client_endpoints {
+        let Some(peer) = endpoint.address().and_then(|address| peers.get(&address.place())) else { continue };
+        let problem =
+            phrase!("is also a peer URL ({}): etcd serves one or the other there", plain(peer.place));
+        warnings.add(field_warning(endpoint.place, problem).fix(""));
+    }
+}
+
+pub(super) fn endpoint_without_port(view: &View<'_>, warnings: &mut WarningCollector) {
+    for url in &view.client_endpoints {
+        let Some(address) = url.address().filter(|address| address.port.is_none()) else { continue };
+        let port: u16 = if address.https { 443 } else { 80 };
+        let problem =
+            phrase!("{} has no port: {} is used, etcd mostly listens on 2379", quote(url.text), port);
+        let fix = "";
+        warnings.add(warning(url.place, problem).fix(fix));
+    }
+}

@@ -1,0 +1,68 @@
+//! The protection from deletion, and what a deletion does.
+
+use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Status};
+use crate::rules::finding::{Report, WarningCollector, forbidden, warning};
+use crate::rules::input::combined::{
+    Combined, is_protected, leaves_first, left_behind, quorum_lost_by_deletion,
+};
+use crate::rules::input::{NAME, Settings, View, items};
+use crate::text::phrase::{Phrase, bare, phrase, string};
+
+const PROTECTION_FIELD: &str = "metadata.annotations[etcd-warden.dev/deletion-protection]";
+
+/// Rejects the deletion of a protected Etcd.
+pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if view.is_terminating() || !is_protected(view, settings) {
+        return;
+    }
+    let by =
+        if settings.deletion_protection { "the server's --deletion-protection" } else { "its annotation" };
+    let fix =
+        phrase!("Annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
+    report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", by)).fix(fix));
+}
+
+pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
+    let Some(combined) = Combined::of(view) else { return };
+    if combined.targets == 0 || !leaves_first(view, settings) {
+        return;
+    }
+    let members = match combined.targets {
+        1 => "its member leaves the combined cluster".into(),
+        more => phrase!("its {} members leave the combined cluster one by one", more),
+    };
+    let rest = match view.annotation(ALLOW_QUORUM_LOSS) {
+        Some("true") => {
+            "; one that can't is given up after a minute, and stays in the cluster's list as a dead member"
+        }
+        _ => "",
+    };
+    warnings.announce(warning(NAME, phrase!("{} before the Etcd goes{}", members, rest)));
+}
+
+pub(super) fn dead_members_remain(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {
+    let is_rejected = quorum_lost_by_deletion(view, settings).is_some();
+    if view.is_terminating() || left_behind(view, settings).is_none() || is_rejected {
+        return;
+    }
+    let members = view.status().into_iter().flat_map(|status| items(&status.members));
+    let names = Phrase::list(members.filter_map(|(_, member)| member.name.text()).map(bare));
+    let who = if names.is_empty() { "its voters".into() } else { names };
+    let draft = warning(NAME, "dead members remain in the combined cluster's list");
+    warnings.announce_with_advice(draft.fix(phrase!(", remove them with etcdctl member remove: {}", who)));
+}
+
+pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
+    let has_reported = view.status().is_some_and(|status| status.member_count() > 0);
+    if view.is_joining() && !has_reported && !view.is_terminating() {
+        let draft = warning(NAME, "deleted before the join is complete");
+        warnings.announce_with_advice(draft.fix(": look for a learner of it at the source"));
+    }
+}
+
+pub(super) fn volumes_not_ready(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
+    if view.status().is_some_and(Status::has_unready_volume) && !view.is_terminating() {
+        let effect = "DataVolumesReady is False: if a PVC of this Etcd is being deleted, its data is lost with its pod";
+        warnings.announce(warning(NAME, effect));
+    }
+}

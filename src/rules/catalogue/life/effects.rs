@@ -1,0 +1,78 @@
+//! Warnings that announce what a change does to the members and their backups.
+
+use crate::etcd::effects::Backups;
+use crate::etcd::{Effect, RESTORE};
+use crate::rules::common::effects::announce;
+use crate::rules::finding::{WarningCollector, field_warning, warning};
+use crate::rules::input::sizes::{QUOTA, quota};
+use crate::rules::input::{Change, RESTORE_FIELD, STORE};
+use crate::text::phrase::{Phrase, bare, phrase, plain, removal};
+
+/// Most fields that a warning lists. It has room for 256 characters.
+const LISTED_MAX: usize = 4;
+
+fn list(fields: &[String]) -> Phrase {
+    let shown = Phrase::list(fields.iter().take(LISTED_MAX).map(plain));
+    match fields.len().saturating_sub(LISTED_MAX) {
+        0 => shown,
+        more => phrase!("{} and {} more", shown, more),
+    }
+}
+
+pub(super) fn restart(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let effects = change.effects();
+    if let Some(first) = effects.restart.first() {
+        let is_alone = change.new.replicas() == Some(1) && change.old.replicas() == Some(1);
+        let what = if is_alone {
+            "the only member restarts, and doesn't answer meanwhile"
+        } else {
+            "the members restart one at a time"
+        };
+        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list(&effects.restart))));
+    } else if let Some(first) = effects.resize.first() {
+        let what = "the members get other CPU or memory one at a time, and restart if Kubernetes can't resize their pods";
+        warnings.announce(warning(first, phrase!("{} ({} changed)", what, list(&effects.resize))));
+    } else {
+        announce(Effect::Restart, change, warnings);
+        announce(Effect::Autoscaling, change, warnings);
+    }
+}
+
+pub(super) fn quota_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let Some(old) = quota(change.old).amount() else { return };
+    let Some(new) = quota(change.new).amount() else { return };
+    if change.has_members() && new < old {
+        let draft =
+            field_warning(QUOTA, "is lowered: if the database is larger than that, etcd rejects all writes");
+        warnings.announce_with_advice(draft.fix("compare it with the size first"));
+    }
+}
+
+pub(super) fn backups_stop(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if change.effects().backups == Backups::Stop {
+        warnings
+            .announce(warning(STORE, "backups stop: nothing that is written from now on can be recovered"));
+    }
+}
+
+pub(super) fn store_moved(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if let Backups::Move(fields) = &change.effects().backups {
+        let effect = phrase!("moves ({} changed): an empty backup history begins", plain(fields.join(", ")));
+        warnings.announce(field_warning(STORE, effect));
+    }
+}
+
+pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let has_cluster = change.new.status().is_some_and(|status| status.member_count() > 0);
+    if !has_cluster || change.new.annotation(RESTORE).is_none() {
+        return;
+    }
+    let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
+    let fix = phrase!(
+        "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n {}",
+        removal("Remove it from your manifest"),
+        bare(change.new.name()),
+        bare(change.new.namespace)
+    );
+    warnings.add(warning(RESTORE_FIELD, problem).fix(fix));
+}

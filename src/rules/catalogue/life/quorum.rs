@@ -1,0 +1,98 @@
+//! Hibernation, deletion and the `leave` finalizer of an Etcd whose votes a combined cluster needs.
+
+use crate::etcd::annotations::SOURCES_REMOVED;
+use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
+use crate::rules::finding::{Report, forbidden};
+use crate::rules::input::combined::{Combined, Others, allows_quorum_loss, quorum_lost_by_deletion};
+use crate::rules::input::replicas::{REPLICAS, is_size_frozen, replicas_changed};
+use crate::rules::input::{Change, NAME, Settings, View};
+use crate::text::phrase::{Phrase, phrase, string};
+
+const ALLOW_QUORUM_LOSS_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-quorum-loss]";
+const SOURCES_REMOVED_FIELD: &str = "metadata.annotations[etcd-warden.dev/sources-removed]";
+
+/// Rejects the removal of the controller's finalizer by other users while the Etcd has members in the cluster.
+pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
+    let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
+    let is_removed = change.old.has_finalizer(LEAVE_FINALIZER) && !change.new.has_finalizer(LEAVE_FINALIZER);
+    let is_unreadable = change.new.etcd.metadata.get().is_none_or(|metadata| metadata.finalizers.is_wrong());
+    let is_left_to_others = is_unreadable && !change.waives_object_rules();
+    let is_by_controller = change.settings.controller_user.as_deref() == Some(change.user);
+    if !has_members || !is_removed || is_left_to_others || is_by_controller || allows_quorum_loss(change.new)
+    {
+        return;
+    }
+    let problem = phrase!(
+        "{} can't be removed while status.members lists members: their cluster could lose its quorum, or keep them as \
+         dead voters",
+        LEAVE_FINALIZER
+    );
+    let fix = match change.settings.operator() {
+        Operator::Warden => {
+            "The controller removes the members, and then the finalizer; the condition Left says what it waits for".into()
+        }
+        Operator::Druid => phrase!("Remove the members first (etcdctl member remove), and then {}", allow_loss()),
+    };
+    report.add(forbidden("metadata.finalizers").because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
+}
+
+/// Rejects the hibernation of a part of a combined cluster if the other members would lose their quorum.
+pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
+    let hibernates = replicas_changed(change).is_some_and(|(old, new)| old > 0 && new == 0);
+    if !hibernates || is_size_frozen(change) || allows_quorum_loss(change.new) {
+        return;
+    }
+    let Some(combined) = Combined::of(change.old).filter(|combined| combined.loses_quorum()) else { return };
+    let problem = phrase!("can't become 0: {}", describe_loss(combined));
+    let first = first_step(combined, "Add members to the source first".into());
+    let fix = phrase!("{}, or {} if the cluster may stop", first, allow_loss());
+    let finding = forbidden(REPLICAS).because(problem).fix(fix);
+    report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
+}
+
+/// Rejects the deletion of a part of a combined cluster if the other members would lose their quorum.
+pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
+    let problem = phrase!("can't be deleted: {}", describe_loss(combined));
+    let first =
+        first_step(combined, "Remove its members from the cluster first (etcdctl member remove)".into());
+    let fix = phrase!("{}, or {} if the cluster may be lost", first, allow_loss());
+    report.add(forbidden(NAME).because(problem).fix(fix));
+}
+
+fn describe_loss(combined: Combined) -> Phrase {
+    let others = match combined.others {
+        Others::Joined | Others::PerhapsRemoved => "source",
+        Others::Joiners => "joined",
+    };
+    phrase!(
+        "the cluster of this Etcd has {} {} and {} own members, and the {} {} members alone are fewer than its quorum of {}",
+        combined.sources,
+        others,
+        combined.targets,
+        combined.sources,
+        others,
+        combined.quorum()
+    )
+}
+
+const LET_JOINERS_LEAVE: &str =
+    "Let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
+
+/// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
+fn first_step(combined: Combined, if_joined: Phrase) -> Phrase {
+    match combined.others {
+        Others::Joined => if_joined,
+        Others::PerhapsRemoved => phrase!(
+            "If you have removed the source members, annotate the Etcd {}: {}. Otherwise {}",
+            SOURCES_REMOVED,
+            string("true").at(SOURCES_REMOVED_FIELD),
+            "remove them first (etcdctl member remove)"
+        ),
+        Others::Joiners => LET_JOINERS_LEAVE.into(),
+    }
+}
+
+fn allow_loss() -> Phrase {
+    phrase!("annotate the Etcd {}: {}", ALLOW_QUORUM_LOSS, string("true").at(ALLOW_QUORUM_LOSS_FIELD))
+}

@@ -1,0 +1,105 @@
+//! The number of members.
+
+use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
+use crate::rules::finding::{
+    Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
+};
+use crate::rules::input::replicas::{KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed};
+use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
+use crate::text::phrase::{bare, phrase, value};
+
+/// Checks that `replicas` is present, and neither negative nor far too large.
+pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(spec) = view.spec() else { return };
+    let draft = match &spec.replicas {
+        Field::Absent => required(REPLICAS),
+        Field::Set(replicas) if replicas.0 < 0 => {
+            invalid_number(REPLICAS, replicas.0).because("a number of members can't be negative")
+        }
+        Field::Set(replicas) if replicas.0 > REPLICAS_MAX => invalid_number(REPLICAS, replicas.0)
+            .because(phrase!("a cluster has at most {} members", REPLICAS_MAX)),
+        Field::Set(_) | Field::Wrong(_) => return,
+    };
+    let fix = match spec.replicas.number() {
+        None => "write the number of members: 1, 3 or 5, or 0 to create none yet",
+        Some(..0) => "write 1, 3 or 5, or 0 to hibernate the cluster",
+        Some(_) => "write 1, 3 or 5",
+    };
+    report.add(draft.fix(fix));
+}
+
+/// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
+/// since 0.39, and the CRD of earlier releases rejects the change. When a hibernated cluster wakes up, checks that it gets
+/// at least as many members as it is known to have.
+pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
+    let Some((old, new)) = replicas_changed(change) else { return };
+    if is_size_frozen(change) || new == 0 {
+        return;
+    }
+    let KnownSize { members, source } = known_size(change.old);
+    // etcd-druid takes no member out of an Etcd that is being deleted.
+    let is_left_to_druid = change.is_run_by_druid() && !change.new.is_terminating();
+    let draft = forbidden(REPLICAS);
+    let finding = if new < old && !change.takes_members_out() && !is_left_to_druid {
+        let problem = phrase!(
+            "can't shrink from {} to {}: no controller here removes members from a cluster, so the stopped ones would \
+             still count as voters, and the cluster could lose its quorum",
+            old,
+            new
+        );
+        let fix = phrase!("Write {} or more, or {} to hibernate the cluster", value(old), value("0"));
+        draft.because(problem).fix(fix)
+    } else if old == 0 && new < members {
+        let problem = phrase!(
+            "can't wake with {}: the cluster has {} members ({}), and fewer may have no quorum",
+            new,
+            members,
+            source
+        );
+        draft.because(problem).fix(phrase!("Write {}", value(members)))
+    } else {
+        return;
+    };
+    report.add(finding.reads(&["metadata.finalizers.**"]));
+}
+
+pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(replicas) = view.replicas() else { return };
+    if replicas <= 0 || replicas % 2 != 0 || view.bootstrap().is_some() {
+        return;
+    }
+    let problem = phrase!("{} members tolerate no more failures than {} do", replicas, replicas - 1);
+    let fix = phrase!("write {} or {}", value(replicas - 1), value(replicas + 1));
+    warnings.add(field_warning(REPLICAS, problem).showing(replicas).fix(fix).reads(&[BOOTSTRAP]));
+}
+
+pub(super) fn scale_in(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let hibernates = change.new.replicas() == Some(0) && change.old.replicas() > Some(0);
+    if hibernates && change.settings.operator() == Operator::Warden {
+        announce_hibernation(change, warnings);
+    }
+    let ordinals = &change.effects().leaving_members;
+    let Some(own) = change.new.member_names() else { return };
+    if ordinals.is_empty() || !(change.takes_members_out() || change.is_run_by_druid()) {
+        return;
+    }
+    let first = phrase!("{}-{}", bare(own), ordinals.start);
+    let last = phrase!("{}-{}", bare(own), ordinals.end - 1);
+    let effect = match ordinals.end - ordinals.start {
+        1 => phrase!("the member {} leaves the cluster", first),
+        2 => phrase!("the members {} and {} leave the cluster one by one", first, last),
+        _ => phrase!("the members {} to {} leave the cluster one by one", first, last),
+    };
+    warnings.announce(warning(REPLICAS, effect));
+}
+
+fn announce_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {
+    if change.old.status().is_some_and(Status::has_unready_volume) {
+        let effect =
+            "DataVolumesReady is False: all members stop, unless that would lose the data of deleted PVCs";
+        warnings.announce_with_advice(warning(REPLICAS, effect).fix("see etcd-warden status"));
+    } else {
+        let effect = "all members stop and keep their data: the cluster doesn't answer until it wakes";
+        warnings.announce(warning(REPLICAS, effect));
+    }
+}

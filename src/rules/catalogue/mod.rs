@@ -1,0 +1,53 @@
+//! The rules and warnings, with a folder for each chapter of the manual.
+//!
+//! A rule is registered only in the table of its chapter, and everything that lists rules reads [`RULES`] and [`WARNINGS`].
+//! A function that serves one rule is named after its id.
+
+mod entry;
+mod joining;
+mod life;
+mod object;
+mod page;
+mod row;
+mod status;
+
+pub use entry::{Entry, Kind, entries};
+pub(crate) use object::{bare_keys, not_allowed, overlapping_prefix};
+pub use page::{Block, Page, Section};
+pub use row::{Check, Group, Rule, WarningCheck, WarningRule};
+
+/// Id of the rule about JSON types.
+pub(crate) const TYPE: &str = "type";
+/// Id of the rule about two Etcds.
+pub(crate) const BACKUP_STORE_SHARED: &str = "backup-store-shared";
+/// Id of the warning that mutation gives for each URL whose spelling it changes.
+pub const CANONICAL_URL: &str = "canonical-url";
+/// Id of the warning about a key without a value, which only kubectl's copy of the manifest may show.
+pub(crate) const BARE_KEY: &str = "bare-key";
+/// Id of the warning about the prefixes of two Etcds.
+pub(crate) const DRUID_PREFIX: &str = "druid-prefix";
+/// Id of the warning that counts the omitted warnings.
+pub const MORE_WARNINGS: &str = "more-warnings";
+/// Id of the warning that replaces a rejection without a rule under `--enforcement warn`.
+pub const NOT_VALIDATED: &str = "not-judged";
+
+/// Ids of the warnings that only announce what an ordinary change is meant to do.
+pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
+
+/// Joins tables, when the program is compiled.
+macro_rules! join {
+    ($($table:path),+) => {
+        &row::join::<_, { 0 $(+ $table.len())+ }>(&[$($table),+])
+    };
+}
+
+/// Every rule, in the order in which the documentation lists them.
+pub const RULES: &[Rule] = join!(joining::RULES, life::RULES, object::RULES, status::RULES);
+
+/// Every warning, in the order in which they are given.
+pub const WARNINGS: &[WarningRule] = join!(joining::WARNINGS, life::WARNINGS, object::WARNINGS);
+
+/// Returns the ids of all rules and warnings, for metric labels.
+pub fn ids() -> impl Iterator<Item = &'static str> {
+    RULES.iter().map(|rule| rule.id).chain(WARNINGS.iter().map(|warning| warning.id))
+}

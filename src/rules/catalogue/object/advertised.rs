@@ -1,0 +1,155 @@
+//! The further URLs of the Etcd's own members, and members outside of pods.
+
+use std::fmt;
+use std::net::Ipv6Addr;
+
+use crate::etcd::desired::Port;
+use crate::etcd::{Address, Field, Operator, UrlsOfMembers};
+use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty};
+use crate::rules::common::names::check_member_name;
+use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, check_unique};
+use crate::rules::finding::{Report, duplicate, forbidden, invalid, invalid_number, required};
+use crate::rules::input::hash::{HashMap, HashSet};
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, Settings, UrlAt, View, items};
+use crate::text::phrase::{phrase, removal, value};
+
+const EXTERNAL: &str = "spec.externallyManagedMemberAddresses";
+
+/// Checks `additionalAdvertisePeerURLs`: the number of entries, their member names and their URLs.
+pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(config) = view.config() else { return };
+    let list = &config.additional_advertise_peer_urls;
+    report.add(check_length(ADVERTISED, list, ENTRIES_MAX));
+    let mut seen = HashMap::default();
+    for (index, entry) in items(list) {
+        let name = entry.member_name.text().unwrap_or_default();
+        let name_field = format_args!("{ADVERTISED}[{index}].memberName");
+        report.add(check_member_name(view, name_field, &entry.member_name));
+        let first = *seen.entry(name).or_insert(index);
+        if first != index && !name.is_empty() {
+            let problem = phrase!("{}[{}] is about this member already", ADVERTISED, first);
+            report.add(duplicate(name_field, name).because(problem).fix("put all its URLs there"));
+        }
+        let urls_field = format_args!("{ADVERTISED}[{index}].urls");
+        if is_empty(&entry.urls) {
+            let fix = "list the further peer URLs of this member, 1 to 5 of them, or remove the entry";
+            report.add(required(urls_field).fix(fix).with(name));
+        }
+        report.add(check_length(urls_field, &entry.urls, URLS_MAX));
+    }
+    let urls = &view.advertised_urls;
+    check_syntax(urls, Urls::OwnPeers, report);
+    check_scheme(urls, Urls::OwnPeers, view.tls(Port::Peers), report);
+    check_host(urls, Urls::OwnPeers, report);
+    check_unique(urls, Urls::OwnPeers, |one, other| one.owner() == other.owner(), report);
+}
+
+/// Checks `additionalAdvertisedURLs` in the same way. etcd-druid has that field since 0.39.
+pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else { return };
+    // Clients may reach several members through one load balancer, so their URLs needn't differ.
+    let clients = check_members(view, "clientURLs", &all.client_urls, report);
+    check_syntax(&clients, Urls::OwnClients, report);
+    check_scheme(&clients, Urls::OwnClients, view.own_tls(Port::Clients), report);
+    check_host(&clients, Urls::OwnClients, report);
+
+    let peers = check_members(view, "peerURLs", &all.peer_urls, report);
+    check_syntax(&peers, Urls::OwnPeers, report);
+    check_scheme(&peers, Urls::OwnPeers, view.own_tls(Port::Peers), report);
+    check_host(&peers, Urls::OwnPeers, report);
+    check_unique(&peers, Urls::OwnPeers, |one, other| one.member == other.member, report);
+}
+
+/// The place of a URL in `additionalAdvertisedURLs`. Displays as the field path.
+struct AdditionalUrl {
+    block: &'static str,
+    member: usize,
+    url: usize,
+}
+
+impl fmt::Display for AdditionalUrl {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{ADDITIONAL_URLS}.{}.members[{}].urls[{}]", self.block, self.member, self.url)
+    }
+}
+
+/// Checks the entries of one block, and returns their URLs.
+fn check_members<'a>(
+    view: &View<'_>,
+    block: &'static str,
+    list: &'a Field<UrlsOfMembers<'_>>,
+    report: &mut Report,
+) -> Vec<UrlAt<'a, AdditionalUrl>> {
+    let Some(list) = list.get() else { return Vec::new() };
+    let path = format!("{ADDITIONAL_URLS}.{block}.members");
+    if is_empty(&list.members) {
+        report.add(required(&path).fix("list 1 to 10 members, or remove the block"));
+    }
+    report.add(check_length(&path, &list.members, ENTRIES_MAX));
+    let mut names = HashSet::default();
+    let mut urls = Vec::new();
+    for (index, member) in items(&list.members) {
+        let name = member.name.text().unwrap_or_default();
+        let name_field = format_args!("{path}[{index}].name");
+        report.add(check_member_name(view, name_field, &member.name));
+        if !names.insert(name) && !name.is_empty() {
+            let draft = duplicate(name_field, name).because("another entry is about this member");
+            report.add(draft.fix("put all its URLs there"));
+        }
+        let urls_field = format_args!("{path}[{index}].urls");
+        if is_empty(&member.urls) {
+            report.add(required(urls_field).fix("list 1 to 5 URLs, or remove the entry").with(name));
+        }
+        report.add(check_length(urls_field, &member.urls, URLS_MAX));
+        for (url, text) in items(&member.urls) {
+            let place = AdditionalUrl { block, member: index, url };
+            urls.push(UrlAt { place, text, read: Address::with_port(text) });
+        }
+    }
+    urls
+}
+
+/// Checks that each replica has a host name or an IP address of its own, if members run elsewhere.
+pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    let Some(spec) = view.spec() else { return };
+    let list = &spec.externally_managed_member_addresses;
+    let listed = list.get().map_or(0, Vec::len);
+    if listed == 0 {
+        return;
+    }
+    if settings.operator() == Operator::Warden {
+        let problem = "only etcd-druid supports this: the controller would start other members";
+        report.add(forbidden(EXTERNAL).because(problem).fix(removal("remove the field")));
+        return;
+    }
+    let mut seen = HashSet::default();
+    for (index, text) in items(list) {
+        let field = format_args!("{EXTERNAL}[{index}]");
+        let Some(host) = read_host(text) else {
+            report.add(
+                invalid(field, text).fix("write a host name or an IP address, without a scheme and a port"),
+            );
+            continue;
+        };
+        if !seen.insert(host) {
+            let draft = duplicate(field, text).because("another member has this address");
+            report.add(draft.fix("remove one of the two"));
+        }
+    }
+    if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
+        let draft =
+            invalid_number(REPLICAS, replicas).because(phrase!("{} has {} members", EXTERNAL, listed));
+        report.add(draft.fix(phrase!("write {}", value(listed))));
+    }
+}
+
+/// Parses a host name or an IP address, without brackets and a port.
+fn read_host(text: &str) -> Option<Address> {
+    if text.starts_with('[') {
+        return None;
+    }
+    let url =
+        if text.parse::<Ipv6Addr>().is_ok() { format!("http://[{text}]") } else { format!("http://{text}") };
+    Address::read(&url).ok().filter(|address| address.port.is_none())
+}

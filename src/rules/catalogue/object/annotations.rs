@@ -1,0 +1,146 @@
+//! The annotations of this program, of which a mistyped one would silently do nothing, and those of pods that the API
+//! server validates itself.
+
+use std::borrow::Cow;
+use std::fmt::Display;
+
+use crate::etcd::annotations::{ALIKE, PREFIX, has_similar_domain};
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
+use crate::etcd::{ANNOTATIONS, Annotation, Field, Operator, StoreType, StringMap, Text};
+use crate::rules::finding::{Finding, Report, forbidden, invalid, unsupported};
+use crate::rules::input::{STORE_PROVIDER, Settings, View};
+use crate::text::phrase::{Phrase, choice, key, phrase, removal};
+
+const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
+const POD_SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";
+const CONTAINER_SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/";
+const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
+const MIRROR: &str = "kubernetes.io/config.mirror";
+
+/// Checks the names and values of the annotations, and that none of this program's is in another map.
+pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if let Some(metadata) = view.etcd.metadata.get() {
+        for (name, value) in entries(&metadata.annotations) {
+            report.add(check_own(name, value.text()));
+        }
+        check_labels("metadata.labels", &metadata.labels, report);
+    }
+    let Some(spec) = view.spec() else { return };
+    check_labels("spec.labels", &spec.labels, report);
+    for (name, value) in entries(&spec.annotations) {
+        report.add(check_for_pods(name, value.text(), view, settings));
+    }
+}
+
+fn entries<'m, 'a>(map: &'m Field<StringMap<'a>>) -> &'m [(Cow<'a, str>, Field<Text<'a>>)] {
+    map.get().map_or(&[], |StringMap(entries)| entries)
+}
+
+fn check_own(name: &str, value: Option<&str>) -> Option<Finding> {
+    let field = format_args!("metadata.annotations[{name}]");
+    if let Some(known) = ANNOTATIONS.iter().find(|known| known.name == name) {
+        let value = value.filter(|value| !(known.accepts)(value))?;
+        let draft = invalid(field, value).because("has no effect with this value");
+        return Some(draft.fix(phrase!("write {}", known.values)));
+    }
+    let fix = if let Some(meant) = meant(name) {
+        phrase!("did you mean \"{}\"?", key(meant.name))
+    } else if name.starts_with(PREFIX) {
+        phrase!("write one of {}", Phrase::list(ANNOTATIONS.iter().map(|known| short_name(known).into())))
+    } else {
+        return None;
+    };
+    Some(invalid(field, name).because("there is no such annotation").fix(fix).at_key())
+}
+
+fn short_name(annotation: &Annotation) -> &'static str {
+    annotation.name.trim_start_matches(PREFIX)
+}
+
+/// Returns the annotation of which a key has a similar domain and a similar name.
+fn meant(key: &str) -> Option<&'static Annotation> {
+    if !has_similar_domain(key) {
+        return None;
+    }
+    let (_, name) = key.split_once('/')?;
+    let name = name.to_ascii_lowercase();
+    let likeness = |known: &Annotation| strsim::normalized_damerau_levenshtein(&name, short_name(known));
+    let nearest = ANNOTATIONS.iter().max_by(|one, other| likeness(one).total_cmp(&likeness(other)))?;
+    (likeness(nearest) >= ALIKE).then_some(nearest)
+}
+
+fn check_labels(path: &str, labels: &Field<StringMap<'_>>, report: &mut Report) {
+    for (name, _) in entries(labels) {
+        if ANNOTATIONS.iter().any(|known| known.name == name) {
+            report.add(misplaced(format_args!("{path}[{name}]"), name, "has no effect as a label"));
+        }
+    }
+}
+
+fn misplaced(field: impl Display, name: &str, problem: &'static str) -> Finding {
+    invalid(field, name).because(problem).fix("write it in metadata.annotations").at_key()
+}
+
+/// Checks an entry of `spec.annotations`. The API server rejects the StatefulSet because of those that it knows.
+fn check_for_pods(name: &str, value: Option<&str>, view: &View<'_>, settings: &Settings) -> Option<Finding> {
+    let field = format_args!("spec.annotations[{name}]");
+    if name.starts_with(PREFIX) {
+        Some(misplaced(field, name, "these are the pods' annotations"))
+    } else if let Some(container) = name.strip_prefix(APP_ARMOR) {
+        let containers = containers(view, settings);
+        if containers.contains(&container) {
+            return check_profile(field, value?, "");
+        }
+        let fix = phrase!("write one of {}", Phrase::list(containers.into_iter().map(Phrase::from)));
+        let finding = invalid(field, container).because("the pods have no such container").fix(fix);
+        Some(finding.reads(&[STORE_PROVIDER, "spec.runAsRoot"]))
+    } else if name == POD_SECCOMP || name.starts_with(CONTAINER_SECCOMP) {
+        check_profile(field, value?, "docker/default")
+    } else if name == DELETION_COST {
+        let cost = value.filter(|cost| !is_cost(cost))?;
+        Some(invalid(field, cost).fix("write a whole number that fits 32 bits, without + and leading zeros"))
+    } else if name == MIRROR {
+        Some(forbidden(field).because("only a kubelet's static pods can have it").fix(removal("remove it")))
+    } else {
+        None
+    }
+}
+
+/// Checks the name of a profile of `AppArmor` or seccomp. Each of the two accepts one further name.
+fn check_profile(field: impl Display, profile: &str, further: &str) -> Option<Finding> {
+    if ["runtime/default", "unconfined", further].contains(&profile) || profile.starts_with("localhost/") {
+        return None;
+    }
+    let fix = phrase!(
+        "write {}, {}, or localhost/ with the name of a profile",
+        choice("runtime/default"),
+        choice("unconfined")
+    );
+    Some(unsupported(field, profile).fix(fix))
+}
+
+fn is_cost(text: &str) -> bool {
+    text.parse::<i32>().is_ok() && (text == "0" || !text.starts_with(['+', '0']))
+}
+
+/// Returns the names of the containers that the operator gives each pod.
+fn containers(view: &View<'_>, settings: &Settings) -> Vec<&'static str> {
+    let store = view.store_type();
+    let mut containers = vec![CONTAINER];
+    match settings.operator() {
+        Operator::Warden => {
+            containers.push(COPY_AGENT);
+            if store.is_some_and(StoreType::is_supported) {
+                containers.push(BACKUP_CONTAINER);
+            }
+        }
+        Operator::Druid => {
+            containers.push(BACKUP_CONTAINER);
+            let runs_as_root = view.spec().is_some_and(|spec| spec.run_as_root.is_true());
+            if store == Some(StoreType::Local) && !runs_as_root {
+                containers.push("change-backup-bucket-permissions");
+            }
+        }
+    }
+    containers
+}

@@ -1,0 +1,85 @@
+//! The store of backups, and their periods.
+
+use crate::etcd::checks::Duration;
+use crate::etcd::{Field, StoreType, Text};
+use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, required};
+use crate::rules::input::{STORE, STORE_PREFIX, Settings, View};
+use crate::text::phrase::{bare, phrase, quote, string, value};
+
+const DELTA_PERIOD: &str = "spec.backup.deltaSnapshotPeriod";
+const GARBAGE_PERIOD: &str = "spec.backup.garbageCollectionPeriod";
+
+/// Checks that delta snapshots are taken more often than old snapshots are removed.
+pub(super) fn backup_periods(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(backup) = view.backup() else { return };
+    let Some(delta_text) = backup.delta_snapshot_period.text() else { return };
+    let Some(garbage_text) = backup.garbage_collection_period.text() else { return };
+    let Some(delta) = Duration::read(delta_text) else { return };
+    let Some(garbage) = Duration::read(garbage_text) else { return };
+    if delta.is_zero() || garbage.is_zero() || delta < garbage {
+        return;
+    }
+    let problem = phrase!(
+        "must be longer than {} ({}), or snapshots would be deleted too early",
+        DELTA_PERIOD,
+        quote(delta_text)
+    );
+    let draft = invalid(GARBAGE_PERIOD, garbage_text).because(problem);
+    report.add(draft.fix("write a longer period here or a shorter one there").with(delta_text));
+}
+
+/// Checks that the store has a prefix and a container. Its other fields are checked one by one in `etcd::checks`.
+pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(store) = view.store() else { return };
+    if store.prefix.is_absent() {
+        let fix = phrase!(
+            "write the path of this cluster's backups in the container, or {} for its root",
+            string("")
+        );
+        report.add(required(STORE_PREFIX).fix(fix));
+    }
+    if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
+        report.add(invalid(STORE_PREFIX, prefix).because("a path in a store has no \"..\"").fix("remove it"));
+    }
+    if store.kind().is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
+        report.add(required("spec.backup.store.container").fix("write the bucket of the backups"));
+    }
+}
+
+/// Checks that no other Etcd has its backups at the same place.
+pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(other) = &view.backup_place_of else { return };
+    let prefix = view.store().and_then(|store| store.prefix.text()).unwrap_or_default();
+    let own = format!("{}/{}", view.namespace, view.name());
+    let is_own_free =
+        !view.namespace.is_empty() && !view.name().is_empty() && own != prefix.trim_matches('/');
+    let fix = if is_own_free {
+        phrase!(": write another prefix, such as {}", value(quote(&own)))
+    } else {
+        ": write another prefix".into()
+    };
+    let draft =
+        invalid(STORE_PREFIX, prefix).because(phrase!("the backups of {} are there already", bare(other)));
+    report.add(draft.fix(fix).reads(&["spec.backup.store.**"]));
+}
+
+pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(backup) = view.backup() else { return };
+    let is_off =
+        |period: &Field<Text<'_>>| period.text().and_then(Duration::read).is_some_and(Duration::is_zero);
+    if is_off(&backup.delta_snapshot_period) {
+        let draft = field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
+        warnings.add(draft.fix(""));
+    }
+    if is_off(&backup.garbage_collection_period) {
+        let draft = field_warning(GARBAGE_PERIOD, "is 0: old snapshots are never removed");
+        warnings.add(draft.fix(""));
+    }
+}
+
+pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.store().is_some_and(|store| store.provider.is_absent()) {
+        let draft = field_warning(STORE, "has no provider: no backups are taken");
+        warnings.add(draft.fix("write one, such as \"aws\""));
+    }
+}

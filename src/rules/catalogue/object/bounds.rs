@@ -1,0 +1,170 @@
+//! The bounds of autoscaling, and the room for the quota on volumes that the controller changes.
+
+use serde_json::Value;
+
+use crate::etcd::checks::{QUOTA_MAX, Quantity, above_quota_max};
+use crate::etcd::raw::at;
+use crate::etcd::{Compute, ComputeBounds, Field, IntOrText, StorageBounds};
+use crate::rules::finding::{Finding, Report, invalid, required};
+use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{Mistake, Phrase, bare, phrase, value};
+
+const COMPUTE: &str = "spec.autoscaling.compute";
+
+/// A size, as it is written and as a quantity.
+struct Size {
+    text: String,
+    amount: Quantity,
+}
+
+impl Size {
+    fn read(text: &str) -> Option<Self> {
+        Some(Self { amount: Quantity::read(text)?, text: text.to_owned() })
+    }
+}
+
+/// Checks that bounds don't contradict each other, and that volumes which the controller changes have room for the quota.
+pub(super) fn bounds(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(spec) = view.spec() else { return };
+    let autoscaling = spec.autoscaling.get();
+    let storage = autoscaling.and_then(|autoscaling| autoscaling.storage.get());
+    if let Some(storage) = storage {
+        check_storage(view, storage, report);
+    }
+    if storage.is_some() || spec.replace_volumes.is_true() {
+        report.add(check_room(view));
+    }
+    if let Some(compute) = autoscaling.and_then(|autoscaling| autoscaling.compute.get()) {
+        check_compute(view, compute, report);
+    }
+}
+
+/// Reads a bound, and reports it if it is no size.
+fn read_bound(
+    path: &str,
+    field: &Field<IntOrText<'_>>,
+    example: Phrase,
+    report: &mut Report,
+) -> Option<Size> {
+    let text = field.get()?.as_text();
+    let size = Size::read(&text).filter(|size| size.amount.is_positive() && size.amount < Quantity::TOO_MANY);
+    if size.is_none() {
+        report.add(invalid(path, &text).fix(phrase!("write a quantity above 0, such as {}", value(example))));
+    }
+    size
+}
+
+fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Report) {
+    let quota = Size::read(&quota(view).text());
+    let example = Phrase::from("8Gi");
+    if storage.max_quota.is_absent() {
+        report.add(required(MAX_QUOTA).fix(phrase!("write the highest quota, such as {}", value(&example))));
+    }
+    if let Some(most) = read_bound(MAX_QUOTA, &storage.max_quota, example, report) {
+        if most.amount > QUOTA_MAX {
+            report.add(invalid(MAX_QUOTA, &most.text).explain(above_quota_max()));
+        }
+        if let Some(quota) = quota.filter(|quota| most.amount < quota.amount) {
+            let problem = phrase!("is below {} ({})", QUOTA, bare(quota.text));
+            report.add(
+                invalid(MAX_QUOTA, &most.text)
+                    .because(problem)
+                    .fix("write more, or lower that")
+                    .reads(&["spec.etcd"]),
+            );
+        }
+    }
+}
+
+fn check_room(view: &View<'_>) -> Option<Finding> {
+    let quota = Size::read(&quota(view).text())?;
+    let capacity = Size::read(&capacity(view).text())?;
+    if capacity.amount > quota.amount {
+        return None;
+    }
+    let draft = invalid(CAPACITY, &capacity.text).because(phrase!(
+        "has no room for {} ({})",
+        QUOTA,
+        bare(quota.text)
+    ));
+    Some(draft.fix("write at least twice that, or lower the quota").reads(&[QUOTA]))
+}
+
+/// A resource that is scaled.
+struct Scaled {
+    name: &'static str,
+    bound: for<'b, 'a> fn(&'b Compute<'a>) -> &'b Field<IntOrText<'a>>,
+    example: &'static str,
+    /// What a finding about its upper bound depends on.
+    reads: &'static [&'static str],
+}
+
+const SCALED: [Scaled; 2] = [
+    Scaled { name: "cpu", bound: |bounds| &bounds.cpu, example: "500m", reads: &["../../minAllowed.cpu"] },
+    Scaled {
+        name: "memory",
+        bound: |bounds| &bounds.memory,
+        example: "2Gi",
+        reads: &["../../minAllowed.memory"],
+    },
+];
+
+impl Scaled {
+    fn within<'b, 'a>(&self, bounds: &'b Field<Compute<'a>>) -> &'b Field<IntOrText<'a>> {
+        bounds.get().map_or(&Field::Absent, self.bound)
+    }
+}
+
+fn check_compute(view: &View<'_>, compute: &ComputeBounds<'_>, report: &mut Report) {
+    if SCALED.iter().all(|scaled| scaled.within(&compute.max_allowed).is_absent()) {
+        let fix = "write the highest request for cpu, memory or both";
+        report.add(required(format_args!("{COMPUTE}.maxAllowed")).fix(fix));
+        return;
+    }
+    let resources = view.config().map_or(&Value::Null, |config| config.resources.value());
+    for scaled in &SCALED {
+        let least = scaled.within(&compute.min_allowed);
+        let most = scaled.within(&compute.max_allowed);
+        let least_path = format!("{COMPUTE}.minAllowed.{}", scaled.name);
+        let most_path = format!("{COMPUTE}.maxAllowed.{}", scaled.name);
+        if most.is_absent() && !least.is_absent() {
+            let draft = required(&most_path).because("only what has an upper bound is scaled");
+            report.add(draft.fix("write one").reads(scaled.reads));
+        }
+        let least = read_bound(&least_path, least, scaled.example.into(), report);
+        let Some(most) = read_bound(&most_path, most, scaled.example.into(), report) else { continue };
+        if let Some(mistake) = explain_upper_bound(scaled.name, least, most.amount, resources) {
+            report.add(invalid(most_path, &most.text).explain(mistake).reads(scaled.reads));
+        }
+    }
+}
+
+fn explain_upper_bound(
+    name: &'static str,
+    least: Option<Size>,
+    most: Quantity,
+    resources: &Value,
+) -> Option<Mistake> {
+    let request = Quantity::of_json(at(at(resources, "requests"), name));
+    let limit = Quantity::of_json(at(at(resources, "limits"), name));
+    if name == "memory" && most < Quantity::mebibytes(1) {
+        return Some(Mistake::new("is less than 1Mi", "write a unit such as Mi or Gi"));
+    }
+    match least {
+        Some(least) if most < least.amount => {
+            let problem = phrase!("is below minAllowed.{} ({})", name, bare(least.text));
+            Some(Mistake::new(problem, "write more, or lower that"))
+        }
+        None if request.is_some_and(|request| most < request) => {
+            let problem = phrase!("is below spec.etcd.resources.requests.{}", name);
+            Some(Mistake::new(problem, phrase!("write more, or add minAllowed.{}", name)))
+        }
+        _ if limit.is_some_and(|limit| limit < most) => {
+            let problem =
+                phrase!("is above spec.etcd.resources.limits.{}, which no request may exceed", name);
+            Some(Mistake::new(problem, "write less, or raise that"))
+        }
+        _ => None,
+    }
+}

@@ -1,0 +1,75 @@
+//! Automatic compaction.
+
+use crate::etcd::Field;
+use crate::etcd::checks::Duration;
+use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, required};
+use crate::rules::input::compaction::{Mode, RETENTION};
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{phrase, string};
+
+/// Checks that the retention is valid in the compaction mode.
+pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
+    let Some(mode) = Mode::of(shared) else { return };
+    match (&shared.auto_compaction_retention, mode) {
+        (Field::Absent, Mode::Revision) => {
+            let fix = phrase!(
+                "write how many revisions to keep, such as {}: the default, 30m, is no number of revisions, and etcd would never compact",
+                string("1000")
+            );
+            report.add(required(RETENTION).fix(fix));
+        }
+        (Field::Set(retention), Mode::Periodic) => report.add(check_period(retention)),
+        (Field::Set(retention), Mode::Revision) if !is_whole(retention) => {
+            let problem = "in mode revision the retention is a number of revisions such as \"1000\": etcd reads a \
+                          duration as a huge number, and never compacts";
+            let fix = "";
+            report.add(invalid(RETENTION, retention).because(problem).fix(fix).with("revision"));
+        }
+        _ => {}
+    }
+}
+
+fn check_period(retention: &str) -> Option<Finding> {
+    let finding = if !is_whole(retention) && Duration::read(retention).is_none() {
+        let fix = phrase!(
+            "in mode periodic the retention is a duration such as {}, or whole hours such as {}",
+            string("30m"),
+            string("1")
+        );
+        invalid(RETENTION, retention).fix(fix)
+    } else if is_usable_period(retention) {
+        return None;
+    } else {
+        let draft = invalid(RETENTION, retention)
+            .because("must be at least 1s and below 1000000h, or etcd can crash");
+        draft.fix(phrase!("write a duration such as {}", string("30m")))
+    };
+    Some(finding.with("periodic"))
+}
+
+/// Whether a text is a whole number that etcd can parse: at most 63 bits.
+fn is_whole(text: &str) -> bool {
+    text.bytes().all(|byte| byte.is_ascii_digit()) && text.parse::<i64>().is_ok()
+}
+
+/// Whether etcd's compactor can calculate with a period: it divides by a tenth of it, and counts in 63 bits.
+fn is_usable_period(retention: &str) -> bool {
+    const SECOND: Duration = Duration { nanoseconds: 1_000_000_000 };
+    let period = Duration::read(retention).or_else(|| Duration::read(&format!("{retention}h")));
+    period.is_some_and(|period| period.is_zero() || (SECOND..Duration::TOO_LONG).contains(&period))
+}
+
+pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(shared) = view.spec().and_then(|spec| spec.shared_config.get()) else { return };
+    let Some(retention) = shared.auto_compaction_retention.text() else { return };
+    let Some(mode) = Mode::of(shared) else { return };
+    let is_zero = is_whole(retention) && retention.bytes().all(|byte| byte == b'0');
+    if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
+        let fix = {
+            let _ = mode;
+            ""
+        };
+        warnings.add(field_warning(RETENTION, "is 0: etcd never compacts, and grows to its quota").fix(fix));
+    }
+}

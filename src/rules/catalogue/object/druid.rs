@@ -1,0 +1,89 @@
+//! Warnings about manifests that break a cluster of etcd-druid.
+
+use crate::etcd::annotations::HIBERNATED_REPLICAS;
+use crate::etcd::{Minor, RESTORE};
+use crate::rules::catalogue::DRUID_PREFIX;
+use crate::rules::finding::{Finding, WarningCollector, warning};
+use crate::rules::input::replicas::{REPLICAS, hibernated_size};
+use crate::rules::input::security::SECURITY;
+use crate::rules::input::{CLIENT_TLS, Change, IMAGE, RESTORE_FIELD, STORE_PREFIX, View};
+use crate::text::phrase::{bare, phrase, removal, value};
+
+const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-replicas]";
+
+pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.security().is_some() {
+        let draft = warning(SECURITY, "etcd-druid ignores spec.security, and runs the cluster without it");
+        let fix = "For etcd-warden's controller, lint with --with-controller";
+        warnings.add(draft.fix(fix));
+    }
+}
+
+pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) {
+    let has_tls = view.config().is_some_and(|config| config.client_url_tls.is_set());
+    if has_tls && view.backup().is_some_and(|backup| backup.tls.is_absent()) {
+        let problem = "under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls";
+        warnings.add(warning(CLIENT_TLS, problem).fix(": set both"));
+    }
+}
+
+pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(image) = view.image() else { return };
+    let name = short_name(image);
+    if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
+        let fix = phrase!(": write one of etcd-wrapper, or {}", removal("none"));
+        warnings.add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
+    }
+}
+
+/// Returns the name of an image without its registry, path, tag and digest.
+fn short_name(image: &str) -> &str {
+    let tagged = image.split_once('@').map_or(image, |(tagged, _digest)| tagged);
+    let last = tagged.rsplit_once('/').map_or(tagged, |(_path, last)| last);
+    last.split_once(':').map_or(last, |(name, _tag)| name)
+}
+
+pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.annotation(RESTORE).is_some() {
+        let problem =
+            phrase!("etcd-druid ignores {}: it restores the newest backup, or begins empty", RESTORE);
+        warnings.add(warning(RESTORE_FIELD, problem).fix(""));
+    }
+}
+
+pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningCollector) {
+    let Some(old) = change.old.replicas() else { return };
+    let Some(new) = change.new.replicas() else { return };
+    if !change.is_run_by_druid() {
+        return;
+    }
+    if old > 1 && new == 0 && hibernated_size(change.new) < old {
+        let problem = phrase!(
+            "etcd-druid forgets that the cluster has {} members, and it has no quorum if it wakes with fewer",
+            old
+        );
+        let size = value(phrase!("\"{}\"", old)).at(HIBERNATED_FIELD);
+        warnings.add(warning(REPLICAS, problem).fix(phrase!(
+            ": annotate the Etcd {}: {}",
+            HIBERNATED_REPLICAS,
+            size
+        )));
+    } else if old == 0 && new > 0 && !change.has_members() && hibernated_size(change.old) == 0 {
+        let problem = phrase!(
+            "the size before the hibernation isn't known: if the cluster had more members than {}, it may have no quorum",
+            new
+        );
+        let fix = "";
+        warnings.add(warning(REPLICAS, problem).fix(fix));
+    }
+}
+
+/// Returns the warning that the prefix of a store overlaps that of another Etcd.
+pub(crate) fn overlapping_prefix(other: &str) -> Finding {
+    let problem = phrase!(
+        "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the other",
+        bare(other)
+    );
+    let finding = warning(STORE_PREFIX, problem).fix(": write another prefix");
+    finding.reads(&["spec.backup.store.**"]).with_id(DRUID_PREFIX)
+}

@@ -1,0 +1,73 @@
+//! Further environment variables. The API server checks most of this only when a pod is created, and by then its
+//! predecessor is gone.
+
+use std::sync::LazyLock;
+
+use k8s_openapi::api::core::v1::EnvVar;
+
+use crate::etcd::schema::Schema as _;
+use crate::etcd::shape::Shape;
+use crate::rules::common::downward;
+use crate::rules::common::names::is_key;
+use crate::rules::common::types::check_shape;
+use crate::rules::finding::{Finding, Report};
+use crate::rules::input::embedded::{VARIABLES, go_bytes, nodes};
+use crate::rules::input::node::Node;
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{phrase, quote, removal, string, value};
+
+/// Checks that a pod can have each variable, and that etcd starts with it.
+pub(super) fn env(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&EnvVar::schema()));
+    for list in nodes(VARIABLES, view) {
+        for variable in list.named_items() {
+            check_shape(&variable, &SHAPE, settings, report);
+            check_variable(&variable, report);
+        }
+    }
+}
+
+fn check_variable(variable: &Node<'_, '_>, report: &mut Report) {
+    let name = variable.given("name");
+    let literal = variable.given("value");
+    let source = variable.given("valueFrom");
+    if name.fails(is_name) {
+        let draft = name.invalid().because("is no name of a variable");
+        report.add(draft.fix("write A-Z a-z 0-9 _ - ., without a digit at the beginning"));
+    }
+    if name.text() == "GOMEMLIMIT" {
+        report.add(check_memory_limit(&literal));
+    }
+    if !source.value.is_object() {
+        return;
+    }
+    if literal.is_set() {
+        let draft = source.forbidden().because("a variable has either value or valueFrom");
+        report.add(draft.fix(removal("remove one of the two")));
+    }
+    if source.set_fields().count() != 1 {
+        let draft = source.forbidden().because("needs exactly one source");
+        report.add(draft.fix("write secretKeyRef, configMapKeyRef, fieldRef or resourceFieldRef"));
+    }
+    for reference in [source.field("secretKeyRef"), source.field("configMapKeyRef")] {
+        report.add(reference.given("name").check_object_name());
+        report.add(reference.given("key").check_data_key());
+    }
+    downward::check(&source, downward::OF_VARIABLES, report);
+}
+
+fn is_name(name: &str) -> bool {
+    is_key(name) && !name.starts_with(|first: char| first.is_ascii_digit())
+}
+
+fn check_memory_limit(limit: &Node<'_, '_>) -> Option<Finding> {
+    let text = limit.text();
+    // The kubelet replaces $(NAME).
+    if ["", "off"].contains(&text) || text.contains("$(") || go_bytes(text).is_some() {
+        return None;
+    }
+    let meant = format!("{}iB", text.to_uppercase().trim_end_matches(['I', 'B']));
+    let example = if go_bytes(&meant).is_some() { value(quote(&meant)) } else { string("1536MiB") };
+    let draft = limit.invalid().because("Go can't read this size, and etcd would exit at once");
+    Some(draft.fix(phrase!("write a whole number with B, KiB, MiB, GiB or TiB, such as {}", example)))
+}

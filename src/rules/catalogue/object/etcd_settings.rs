@@ -1,0 +1,68 @@
+//! etcd's further settings, and those of the health check.
+
+use serde_json::Value;
+
+use crate::etcd::ciphers::{OF_HTTP2, SUITES};
+use crate::etcd::desired::Port;
+use crate::etcd::settings::{self, CIPHERS};
+use crate::etcd::{Field, Int32, Minor};
+use crate::rules::common::nodes::describe_range;
+use crate::rules::finding::{Finding, Report, invalid, invalid_number};
+use crate::rules::input::etcd_settings::{SETTINGS, cipher_suites};
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{phrase, value};
+use crate::text::shortened;
+
+/// Maximum length of a setting's name in a field path, in characters.
+const NAME_MAX: usize = 80;
+/// What a finding about the cipher suites depends on.
+const OF_CIPHERS: &[&str] = &["./**", "../tls-min-version"];
+
+/// Checks name, type and range of each setting for the image's minor, and the ranges of the health check.
+pub(super) fn etcd_settings(view: &View<'_>, _: &Settings, report: &mut Report) {
+    match view.config().map(|config| config.settings.value()) {
+        None | Some(Value::Null) => {}
+        Some(Value::Object(all)) => {
+            check_each(&all.clone().into_iter().collect(), view, report);
+            report.add(check_http2(view));
+        }
+        Some(other) => {
+            let fix = phrase!("write an object, such as {}", value("{election-timeout: 2500}"));
+            report.add(invalid(SETTINGS, &other.to_string()).fix(fix).reads(&["./**"]));
+        }
+    }
+    if let Some(check) = view.spec().and_then(|spec| spec.health_check.get()) {
+        report.add(check_health("periodSeconds", &check.period_seconds, 60));
+        report.add(check_health("timeoutSeconds", &check.timeout_seconds, 60));
+        report.add(check_health("failureThreshold", &check.failure_threshold, 10));
+    }
+}
+
+fn check_each(all: &settings::Settings, view: &View<'_>, report: &mut Report) {
+    for (name, mistake) in settings::faults(all, view.image().and_then(Minor::of_image)) {
+        let Some(written) = all.get(name) else { continue };
+        let text = settings::text(written).unwrap_or_else(|| written.to_string());
+        let finding =
+            invalid(format_args!("{SETTINGS}[{}]", shortened(name, NAME_MAX)), &text).explain(mistake);
+        report.add(finding.reads(if name == CIPHERS { OF_CIPHERS } else { &["./**"] }));
+    }
+}
+
+fn check_http2(view: &View<'_>) -> Option<Finding> {
+    view.tls(Port::Clients).source?;
+    let suites = cipher_suites(view)?;
+    // `check_each` reports an unknown suite.
+    if suites.split(',').any(|suite| !SUITES.contains(&suite) || OF_HTTP2.contains(&suite)) {
+        return None;
+    }
+    let [one, other] = OF_HTTP2;
+    let draft = invalid(format_args!("{SETTINGS}[{CIPHERS}]"), &suites);
+    let draft = draft.because("etcd serves no client without a suite that HTTP/2 requires");
+    Some(draft.fix(phrase!("add {} or {}", one, other)).reads(OF_CIPHERS))
+}
+
+fn check_health(name: &str, field: &Field<Int32>, most: i64) -> Option<Finding> {
+    let number = field.number().filter(|number| !(1..=most).contains(number))?;
+    let draft = invalid_number(format_args!("spec.healthCheck.{name}"), number);
+    Some(draft.fix(phrase!("write {}", describe_range(1..=most))))
+}

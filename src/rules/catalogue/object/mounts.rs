@@ -1,0 +1,79 @@
+//! The names of further volumes, and their mounts.
+
+use std::collections::BTreeSet;
+use std::sync::LazyLock;
+
+use k8s_openapi::api::core::v1::VolumeMount;
+
+use crate::etcd::is_rfc1123_label;
+use crate::etcd::schema::Schema as _;
+use crate::etcd::shape::Shape;
+use crate::rules::common::types::check_shape;
+use crate::rules::finding::{Report, duplicate};
+use crate::rules::input::embedded::{MOUNTS, nodes, volumes};
+use crate::rules::input::node::Node;
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{phrase, removal};
+
+/// Checks that volumes have valid and different names, and that a container can have each mount.
+pub(super) fn volume_mounts(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    static SHAPE: LazyLock<Shape> = LazyLock::new(|| Shape::of(&VolumeMount::schema()));
+    let names = check_names(view, report);
+    for list in nodes(MOUNTS, view) {
+        let mut paths = BTreeSet::new();
+        for mount in list.named_items() {
+            check_shape(&mount, &SHAPE, settings, report);
+            let name = mount.given("name");
+            if name.fails(|name| names.contains(name)) {
+                let draft = name.invalid().because("spec.volumes has no such volume");
+                report.add(draft.fix("add it").reads(&["spec.volumes[*].name"]));
+            }
+            let path = mount.given("mountPath");
+            if path.value.is_string() && !paths.insert(path.text()) {
+                let draft = duplicate(path.path, path.text()).because("another mount has this path");
+                report.add(draft.fix("change or remove one of the two"));
+            }
+            check_options(&mount, report);
+        }
+    }
+}
+
+/// Checks the names of the volumes, and returns them.
+fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
+    let mut names = BTreeSet::new();
+    for volume in volumes(view).named_items() {
+        let name = volume.given("name");
+        if !names.insert(name.text()) {
+            let draft = duplicate(name.path, name.text()).because("another volume has this name");
+            report.add(draft.fix("rename one of the two"));
+        } else if name.fails(is_rfc1123_label) {
+            let draft = name.invalid().because("a volume's name is an RFC 1123 label");
+            report.add(draft.fix("write 1 to 63 of a-z, 0-9 and -"));
+        }
+    }
+    names
+}
+
+fn check_options(mount: &Node<'_, '_>, report: &mut Report) {
+    let path = mount.given("subPath");
+    let expression = mount.given("subPathExpr");
+    report.add(path.check_relative_path());
+    report.add(expression.check_relative_path());
+    if expression.is_set() && path.is_set() {
+        let draft = expression.forbidden().because("a mount has either subPath or subPathExpr");
+        report.add(draft.fix(removal("remove one of the two")));
+    }
+
+    let propagation = mount.given("mountPropagation");
+    let recursive = mount.given("recursiveReadOnly");
+    // Bidirectional needs a privileged container.
+    report.add(propagation.check_word(&["None", "HostToContainer"]));
+    report.add(recursive.check_word(&["Disabled", "IfPossible", "Enabled"]));
+    let is_possible = mount.value["readOnly"] == true && propagation.text() != "HostToContainer";
+    if matches!(recursive.text(), "IfPossible" | "Enabled") && !is_possible {
+        let draft = recursive.forbidden().because("needs readOnly: true, and no mountPropagation");
+        report.add(
+            draft.fix(phrase!("write that, or {}", removal("remove the field"))).reads(&["../readOnly"]),
+        );
+    }
+}

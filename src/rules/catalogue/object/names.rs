@@ -1,0 +1,117 @@
+//! The name of an Etcd, and the prefix of its members' names.
+
+use crate::etcd::{Field, LABEL_MAX, Operator, is_dns1035_label, is_rfc1123_label};
+use crate::rules::finding::{Finding, Report, invalid, required};
+use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
+use crate::text::phrase::{phrase, quote, string};
+
+const GENERATE_NAME: &str = "metadata.generateName";
+/// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived
+/// from it.
+const NAME_MAX: usize = 52;
+/// Maximum length of a name that etcd-druid can put into a label of its Role.
+const DRUID_NAME_MAX: usize = LABEL_MAX - "druid.gardener.cloud-etcd-".len();
+/// Number of characters that the API server appends to `generateName`.
+const GENERATED: usize = 5;
+/// Minimum number of members that a prefix must leave room for, however few replicas there are now: ordinals have at
+/// least one digit.
+const ORDINALS_MIN: i64 = 10;
+
+/// Checks that the name is valid for all objects that are named after the Etcd.
+pub(super) fn name(view: &View<'_>, report: &mut Report) {
+    let (name, generate_name) = match &view.etcd.metadata {
+        Field::Wrong(_) => return,
+        Field::Absent => (&Field::Absent, &Field::Absent),
+        Field::Set(metadata) => {
+            report.add(check_namespace(metadata.namespace.text().unwrap_or_default()));
+            (&metadata.name, &metadata.generate_name)
+        }
+    };
+    match (name, generate_name) {
+        (Field::Wrong(_), _) | (Field::Absent, Field::Wrong(_)) => {}
+        (Field::Absent, Field::Absent) => {
+            let fix = phrase!("write a name of at most {} characters, such as {}", NAME_MAX, string("main"));
+            report.add(required(NAME).fix(fix));
+        }
+        (Field::Absent, Field::Set(stem)) => report.add(check_name(GENERATE_NAME, stem, GENERATED)),
+        (Field::Set(name), _) => report.add(check_name(NAME, name, 0)),
+    }
+}
+
+fn check_namespace(namespace: &str) -> Option<Finding> {
+    if namespace.is_empty() || is_rfc1123_label(namespace) {
+        return None;
+    }
+    let draft = invalid(NAMESPACE, namespace).because("no namespace can have this name");
+    Some(draft.fix("write 1 to 63 of a-z, 0-9 and -"))
+}
+
+/// Checks a name to which the API server appends so many characters.
+fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
+    let characters = written.chars().count() + appended;
+    if characters > NAME_MAX {
+        let problem = phrase!(
+            "has {} characters; Services, pods and their labels are named after it, so it can have at most {}",
+            characters,
+            NAME_MAX
+        );
+        return Some(invalid(field, written).because(problem).fix(""));
+    }
+    if is_dns1035_label(&format!("{written}{}", "x".repeat(appended))) {
+        return None;
+    }
+    let problem = "Services are named after it, so it must be a DNS-1035 label: a-z, 0-9 and -, beginning with a letter \
+                   and ending with a letter or a digit";
+    let fix = "";
+    Some(invalid(field, written).because(problem).fix(fix))
+}
+
+/// Checks that etcd-druid can put the name into a label of its Role.
+pub(super) fn long_name(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    let Some(metadata) = view.etcd.metadata.get() else { return };
+    if settings.operator() != Operator::Druid {
+        return;
+    }
+    let (field, written, appended) = match (metadata.name.text(), metadata.generate_name.text()) {
+        (Some(name), _) => (NAME, name, 0),
+        (None, Some(stem)) => (GENERATE_NAME, stem, GENERATED),
+        (None, None) => return,
+    };
+    let characters = written.chars().count() + appended;
+    let is_left_to_name = characters > NAME_MAX && report.rejects("name");
+    if characters > DRUID_NAME_MAX && !is_left_to_name {
+        let problem = phrase!(
+            "the name has {} characters, and etcd-druid never creates the cluster with more than {}",
+            characters,
+            DRUID_NAME_MAX
+        );
+        report.add(invalid(field, written).because(problem).fix("shorten it"));
+    }
+}
+
+/// Checks that the prefix and the members' names that begin with it are RFC 1123 labels.
+pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(prefix) = view.spec().and_then(|spec| spec.member_name_prefix.text()) else { return };
+    if !is_rfc1123_label(prefix) {
+        let draft = invalid(MEMBER_NAME_PREFIX, prefix).because("must be an RFC 1123 label");
+        report
+            .add(draft.fix(
+                ": 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit",
+            ));
+        return;
+    }
+    let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else { return };
+    let replicas = view.replicas().unwrap_or(0);
+    let longest = format!("{names}-{}", replicas.max(ORDINALS_MIN) - 1);
+    if longest.len() <= LABEL_MAX {
+        return;
+    }
+    let problem = phrase!(
+        "makes the member name {} of {} characters; a member's name has {} at most",
+        quote(&longest),
+        longest.len(),
+        LABEL_MAX
+    );
+    let fix = "Shorten the prefix or the Etcd's name";
+    report.add(invalid(MEMBER_NAME_PREFIX, prefix).because(problem).fix(fix).with(longest).reads(&[NAME]));
+}

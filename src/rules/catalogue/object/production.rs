@@ -1,0 +1,118 @@
+//! The rules that are off until an administrator requires TLS, authentication or backups. They count only what the operator
+//! that runs the cluster acts on.
+
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{Field, Operator, Spec};
+use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
+use crate::rules::input::security::{AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS};
+use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
+use crate::text::phrase::{choice, phrase, removal, value};
+
+/// Returns the spec, unless a block with its TLS or authentication has the wrong type.
+fn readable_spec<'a>(view: &View<'a>) -> Option<&'a Spec<'a>> {
+    view.spec().filter(|spec| !spec.etcd.is_wrong() && !spec.security.is_wrong())
+}
+
+/// Checks that peers and clients can only connect with TLS that authenticates them.
+pub(super) fn require_tls(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if readable_spec(view).is_none() {
+        return;
+    }
+    for port in Port::ALL {
+        if let Some(finding) = check_tls(view, port, settings.operator()) {
+            // A stored Etcd without TLS may take the steps that lead to it.
+            report.add(finding.same_at(port.field(TlsSource::Own), "").reads(TLS_FIELDS));
+        }
+    }
+}
+
+fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding> {
+    let own = port.field(TlsSource::Own);
+    let tls = view.tls(port);
+    tls.is_on?;
+    let problem = phrase!("TLS is required for {} here", port.name());
+    match tls.source {
+        Some(TlsSource::Own) if operator == Operator::Druid => None,
+        _ if operator == Operator::Druid => {
+            Some(required(own).because(problem).fix("name their certificates"))
+        }
+        None if view.security().is_some_and(|security| security.tls.is_wrong()) => None,
+        None => Some(required(ISSUED).because(problem).fix(phrase!(
+            "write \"tls: {}\", or set {}",
+            value("{}"),
+            own
+        ))),
+        Some(TlsSource::Automatic) => {
+            let problem = phrase!("TLS that authenticates {} is required here", port.name());
+            Some(forbidden(tls.field()).because(problem).fix(phrase!("set {} instead", ISSUED)))
+        }
+        Some(_) if port == Port::Clients && view.has_both_schemes() => {
+            Some(forbidden(PLAIN_CLIENTS).because(problem).fix(removal("remove the field")))
+        }
+        Some(_) => None,
+    }
+}
+
+/// Checks that clients must prove who they are.
+pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if readable_spec(view).is_none() {
+        return;
+    }
+    if settings.operator() == Operator::Druid {
+        if view.config().is_none_or(|config| config.client_url_tls.is_absent()) {
+            let problem =
+                "authentication is required here, and etcd-druid authenticates clients only by certificates";
+            report.add(required(CLIENT_TLS).because(problem).fix("name them"));
+        }
+        return;
+    }
+    let lacks_secret = view.config().is_none_or(|config| config.auth_secret_ref.is_absent());
+    let lacks_block = view.security().is_none_or(|security| security.authentication.is_absent());
+    if !lacks_secret || !lacks_block {
+        return;
+    }
+    let fix = phrase!("write \"authentication: {}\"", value("{}"));
+    report.add(required(AUTHENTICATION).because("authentication is required here").fix(fix));
+}
+
+/// Checks that there is a store that backups can be written to.
+pub(super) fn require_backup(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    if view.spec().is_none_or(|spec| spec.backup.is_wrong()) {
+        return;
+    }
+    if let Some(finding) = check_store(view, settings.operator()) {
+        report.add(finding.same_at(STORE, ""));
+    }
+}
+
+fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
+    const REQUIRED: &str = "backups are required here";
+    let store = match view.backup().map_or(&Field::Absent, |backup| &backup.store) {
+        Field::Absent => {
+            return Some(
+                required(STORE).because(REQUIRED).fix("write the store's provider, container and prefix"),
+            );
+        }
+        Field::Wrong(_) => return None,
+        Field::Set(store) => store,
+    };
+    let is_unsupported = store.kind().is_some_and(|kind| !kind.is_supported());
+    match &store.provider {
+        Field::Absent => {
+            let fix = phrase!("write a provider, such as {}", choice("\"aws\""));
+            Some(required(STORE_PROVIDER).because(REQUIRED).fix(fix))
+        }
+        Field::Set(name) if operator == Operator::Warden && is_unsupported => {
+            let problem = phrase!("{}, and the controller takes none with this provider", REQUIRED);
+            let fix = phrase!(
+                "write {}, {}, {} or {}",
+                choice("aws"),
+                choice("azure"),
+                choice("gcp"),
+                choice("Local")
+            );
+            Some(unsupported(STORE_PROVIDER, name).because(problem).fix(fix))
+        }
+        Field::Set(_) | Field::Wrong(_) => None,
+    }
+}

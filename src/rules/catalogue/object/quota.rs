@@ -1,0 +1,64 @@
+//! Warnings about the quota.
+
+use crate::etcd::checks::Quantity;
+use crate::etcd::settings::WALS;
+use crate::rules::finding::{WarningCollector, field_warning};
+use crate::rules::input::View;
+use crate::rules::input::etcd_settings::setting;
+use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
+use crate::text::phrase::{bare, phrase};
+
+/// The largest quota that etcd's documentation advises.
+const ADVISED_MAX: Quantity = Quantity::gibibytes(8);
+/// How many WAL files etcd keeps by default, and the size of each.
+const WAL_FILES: u16 = 5;
+const WAL_FILE_MEBIBYTES: u64 = 64;
+
+pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
+    let quota = quota(view);
+    let most = view.spec().and_then(|spec| spec.autoscaling.get()?.storage.get()?.max_quota.get());
+    let (field, shown) = if quota.amount() > Some(ADVISED_MAX) {
+        (QUOTA, bare(quota))
+    } else if let Some(most) = most.filter(|most| Quantity::read(&most.as_text()) > Some(ADVISED_MAX)) {
+        (MAX_QUOTA, bare(most.as_text()))
+    } else {
+        return;
+    };
+    let draft = field_warning(field, "etcd's own advice is 8Gi at most").showing(shown);
+    warnings.add(draft.fix(""));
+}
+
+pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
+    let quota = quota(view);
+    let capacity = capacity(view);
+    let Some(quota_amount) = quota.amount() else { return };
+    let Some(capacity_amount) = capacity.amount() else { return };
+    let files = setting(view, WALS).and_then(|files| files.parse().ok()).unwrap_or(WAL_FILES);
+    // etcd keeps so many files, and prepares the next one.
+    let wal_mebibytes = (u64::from(files) + 1) * WAL_FILE_MEBIBYTES;
+    let capacity_bytes = capacity_amount.rounded_up().unwrap_or(u64::MAX);
+    let room_mebibytes = capacity_bytes.saturating_sub(quota_amount.rounded_up().unwrap_or_default()) >> 20;
+
+    let finding = if quota_amount >= capacity_amount {
+        let problem = phrase!(
+            "({}) isn't below {} ({}): the disk is full first",
+            bare(quota),
+            CAPACITY,
+            bare(capacity)
+        );
+        field_warning(QUOTA, problem).fix("write at most half of it")
+    } else if room_mebibytes < wal_mebibytes {
+        let problem = phrase!(
+            "({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",
+            bare(quota),
+            room_mebibytes,
+            CAPACITY,
+            bare(capacity),
+            wal_mebibytes
+        );
+        field_warning(QUOTA, problem).fix("lower the quota, or raise the capacity")
+    } else {
+        return;
+    };
+    warnings.add(finding.reads(&["spec.etcd.settings[max-wals]"]));
+}

@@ -1,0 +1,134 @@
+//! The names of other things in a spec: an object, a key or an image must be able to have each.
+
+use std::fmt::Display;
+
+use crate::etcd::{Field, Text, is_rfc1123_label};
+use crate::rules::common::names::{check_object_name, is_key};
+use crate::rules::finding::{Finding, Report, invalid, required};
+use crate::rules::input::secrets::{Reference, secret_references};
+use crate::rules::input::{IMAGE, NAMESPACE, Settings, View, items};
+use crate::text::phrase::{phrase, quote, removal, string};
+
+/// Maximum length of an image, as in the CRD.
+const IMAGE_MAX: usize = 1024;
+
+/// Checks that references to Secrets are complete and stay in the Etcd's namespace: pods can't mount Secrets of other
+/// namespaces.
+pub(super) fn tls_secret_refs(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for reference in secret_references(view) {
+        report.add(check_is_named(&reference));
+        report.add(check_namespace(&reference, view.namespace));
+    }
+}
+
+fn check_is_named(Reference { path, field, holds }: &Reference<'_>) -> Option<Finding> {
+    let holds = (*holds)?;
+    let name = match field {
+        Field::Wrong(_) => return None,
+        Field::Absent => &Field::Absent,
+        Field::Set(secret) => &secret.name,
+    };
+    let draft = match name {
+        Field::Absent => required(format_args!("{path}.name")),
+        Field::Set(name) if name.is_empty() => invalid(format_args!("{path}.name"), name),
+        Field::Set(_) | Field::Wrong(_) => return None,
+    };
+    Some(
+        draft.fix(phrase!("write the name of the Secret that holds {}; a pod without it can't start", holds)),
+    )
+}
+
+fn check_namespace(Reference { path, field, .. }: &Reference<'_>, own: &str) -> Option<Finding> {
+    let namespace = field.get()?.namespace.text()?;
+    if namespace.is_empty() || namespace == own {
+        return None;
+    }
+    let fix = match own {
+        "" => removal("remove the namespace"),
+        own => phrase!("{}, and put the Secret into {}", removal("remove the namespace"), quote(own)),
+    };
+    let draft = invalid(format_args!("{path}.namespace"), namespace);
+    Some(
+        draft
+            .because("pods mount Secrets of their own namespace only")
+            .fix(fix)
+            .about(NAMESPACE)
+            .reads(&[NAMESPACE]),
+    )
+}
+
+/// Checks the names of classes, the volume, Secrets and images.
+pub(super) fn references(view: &View<'_>, _: &Settings, report: &mut Report) {
+    let Some(spec) = view.spec() else { return };
+    report.add(check_name_or_empty("spec.storageClass", &spec.storage_class));
+    report.add(check_name_or_empty("spec.priorityClassName", &spec.priority_class_name));
+    report.add(check_name_or_empty("spec.serviceAccountName", &spec.service_account_name));
+    for (index, secret) in items(&spec.image_pull_secrets) {
+        if let Some(name) = secret.name.text() {
+            report.add(check_object_name(format_args!("spec.imagePullSecrets[{index}].name"), name));
+        }
+    }
+    if let Some(name) = spec.volume_claim_template.text().filter(|name| !is_rfc1123_label(name)) {
+        let problem = "the pods' volume has this name, so it must be an RFC 1123 label";
+        report.add(
+            invalid("spec.volumeClaimTemplate", name).because(problem).fix("write 1 to 63 of a-z, 0-9 and -"),
+        );
+    }
+    report.add(check_image(IMAGE, view.image()));
+    report.add(check_image("spec.backup.image", view.backup().and_then(|backup| backup.image.text())));
+    for Reference { path, field, .. } in secret_references(view) {
+        let Some(secret) = field.get() else { continue };
+        report.add(check_name_or_empty(format_args!("{path}.name"), &secret.name));
+        if let Some(key) = secret.data_key.text().filter(|key| !is_key(key)) {
+            let draft =
+                invalid(format_args!("{path}.dataKey"), key).because("no key of a Secret can have this name");
+            report.add(draft.fix(phrase!("write A-Z a-z 0-9 - _ ., such as {}", string("ca.crt"))));
+        }
+    }
+}
+
+/// An empty class is the default one. `tls-secret-refs` reports an empty name of a Secret.
+fn check_name_or_empty(field: impl Display, name: &Field<Text<'_>>) -> Option<Finding> {
+    check_object_name(field, name.text().filter(|name| !name.is_empty())?)
+}
+
+fn check_image(field: &str, image: Option<&str>) -> Option<Finding> {
+    let image = image.filter(|image| !is_image(image))?;
+    let draft = invalid(field, image).because("is no reference to an image");
+    Some(draft.fix("write REGISTRY/NAME:TAG, without a scheme, with NAME in lower case"))
+}
+
+fn is_image(image: &str) -> bool {
+    let name = image.split_once('@').map_or(image, |(name, _digest)| name);
+    let path = match name.split_once('/') {
+        Some((registry, path)) if registry.contains(['.', ':']) => path,
+        _ => name,
+    };
+    let (path, tag) = path.split_once(':').unwrap_or((path, "latest"));
+    let is_made_of = |text: &str, is_letter: fn(&u8) -> bool| {
+        let is_valid = |byte: u8| is_letter(&byte) || byte.is_ascii_digit() || b"-_.".contains(&byte);
+        !text.is_empty() && text.bytes().all(is_valid)
+    };
+    image.len() <= IMAGE_MAX
+        && image.bytes().all(|byte| byte.is_ascii_graphic())
+        && path.split('/').all(|part| is_made_of(part, u8::is_ascii_lowercase))
+        && is_made_of(tag, u8::is_ascii_alphabetic)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn images_are_told_from_slips() {
+        for image in
+            ["etcd", "etcd:3.6.1-0", "Registry.example:5000/a/etcd:RC_1", "etcd@sha256:ab", "[::1]:5000/etcd"]
+        {
+            assert!(is_image(image), "{image}");
+        }
+        for image in ["", "etcd:", " etcd", "Etcd:3.6", "https://registry.example/etcd", "a//b", "etcd:v3:6"]
+        {
+            assert!(!is_image(image), "{image}");
+        }
+    }
+}

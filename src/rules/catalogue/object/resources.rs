@@ -1,0 +1,106 @@
+//! Requests and limits: the API server must accept the pod, and its processes must fit.
+
+use serde_json::Value;
+
+use crate::etcd::checks::Quantity;
+use crate::etcd::is_qualified_name;
+use crate::etcd::raw::at;
+use crate::rules::finding::{Report, invalid};
+use crate::rules::input::embedded::{RESOURCES, nodes};
+use crate::rules::input::sizes::{HUGE_PAGES, Resource, USUAL_RESOURCES, visit_resources};
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{Mistake, bare, phrase, plain, removal, string};
+
+/// Below this limit of memory or disk, the container is killed before etcd has started.
+const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
+
+/// Checks the `resources` of each container.
+pub(super) fn resources(view: &View<'_>, _: &Settings, report: &mut Report) {
+    for resources in nodes(RESOURCES, view) {
+        visit_resources(&resources, |resource| {
+            let mistake = check_name(resource.name, resources.value);
+            let Some(mistake) = mistake.or_else(|| check_amount(&resource, resources.value)) else { return };
+            let finding = invalid(resource.field, &resource.text).explain(mistake.clone()).with(mistake);
+            report.add(finding.reads(fields_read_for(resource.name)));
+        });
+        let claims = resources.field("claims");
+        if claims.len() > 0 {
+            report.add(
+                claims
+                    .forbidden()
+                    .because("the pods have no resourceClaims")
+                    .fix(removal("remove the field")),
+            );
+        }
+    }
+}
+
+fn fields_read_for(name: &str) -> &'static [&'static str] {
+    if name.starts_with(HUGE_PAGES) {
+        &["../../limits.**", "../../requests"]
+    } else if name.contains('/') {
+        &["../../limits.**"]
+    } else {
+        &[]
+    }
+}
+
+fn check_name(name: &str, resources: &Value) -> Option<Mistake> {
+    let is_extended = name.contains('/') && is_qualified_name(name) && !name.starts_with("requests.");
+    if USUAL_RESOURCES.contains(&name) || is_extended {
+        return None;
+    }
+    if page_size(name).is_none() {
+        let fix = "write cpu, memory, ephemeral-storage, hugepages-SIZE or DOMAIN/NAME";
+        return Some(Mistake::new("a container has no such resource", fix));
+    }
+    let has =
+        |name| !at(at(resources, "requests"), name).is_null() || !at(at(resources, "limits"), name).is_null();
+    if has("cpu") || has("memory") {
+        return None;
+    }
+    Some(Mistake::new("huge pages need a request or a limit of cpu or memory", "add one"))
+}
+
+/// Returns the size of the huge pages that a resource counts, in bytes.
+fn page_size(name: &str) -> Option<i128> {
+    Quantity::read(name.strip_prefix(HUGE_PAGES)?)?.whole().filter(|bytes| *bytes > 0)
+}
+
+fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
+    let name = resource.name;
+    let valid = Quantity::units(0)..Quantity::TOO_MANY;
+    let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {
+        let fix = ": write a number with a unit, such as \"512Mi\" or \"100m\"";
+        return Some(Mistake::new("not a quantity of 0 or more", fix));
+    };
+    let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);
+    let limit = Quantity::of_json(written_limit);
+    if !USUAL_RESOURCES.contains(&name) {
+        return check_indivisible(name, amount, limit);
+    }
+    if resource.is_limit && name != "cpu" && amount.is_positive() && amount < LIMIT_MIN {
+        let fix = phrase!("write more, such as {} (m is a thousandth)", string("512Mi"));
+        return Some(Mistake::new("is less than 16Mi, too little to start", fix));
+    }
+    if limit.is_some_and(|limit| amount > limit) {
+        let problem = phrase!("is above the limit of {}", bare(written_limit));
+        return Some(Mistake::new(problem, "write a lower request or a higher limit"));
+    }
+    None
+}
+
+/// Checks huge pages or an extended resource.
+fn check_indivisible(name: &str, amount: Quantity, limit: Option<Quantity>) -> Option<Mistake> {
+    let unit = page_size(name).unwrap_or(1);
+    if amount.whole().is_none_or(|whole| whole % unit != 0) {
+        Some(Mistake::new(
+            phrase!("{} can't be divided", plain(name)),
+            phrase!("write a multiple of {}", unit),
+        ))
+    } else if limit == Some(amount) {
+        None
+    } else {
+        Some(Mistake::new(phrase!("{} needs a limit that equals its request", plain(name)), "write one"))
+    }
+}

@@ -1,0 +1,67 @@
+//! The types of values, and the fields that must be set.
+//!
+//! The API server checks Kubernetes' own types too, but before `/validate`, so that only these checks get its rejections
+//! into the audit log.
+
+use std::sync::LazyLock;
+
+use crate::etcd::crd::spec_schema;
+use crate::etcd::shape::{Misfit, Shape};
+use crate::etcd::{Field, Path};
+use crate::rules::common::nodes::required_by_kubernetes;
+use crate::rules::common::types::wrong_type;
+use crate::rules::finding::{Report, required};
+use crate::rules::input::embedded::{self, Row};
+use crate::rules::input::security::SECURITY;
+use crate::rules::input::{Settings, View};
+use crate::text::phrase::{phrase, value};
+
+/// Checks that every value has the JSON type of its field.
+pub(super) fn type_(view: &View<'_>, _: &Settings, report: &mut Report) {
+    view.etcd.wrong_types(&mut |path, wrong| report.add(wrong_type(path, wrong)));
+    visit_misfits(view, &mut |path, misfit| {
+        if let Misfit::Type(wrong) = misfit {
+            report.add(wrong_type(path, &wrong));
+        }
+    });
+}
+
+/// Checks that `spec` is present, for etcd-druid `spec.etcd` and `spec.backup`, and the fields that Kubernetes requires.
+pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Report) {
+    match &view.etcd.spec {
+        Field::Absent => {
+            let draft = required("spec").because("an Etcd without it describes no cluster");
+            report.add(draft.fix("write labels, etcd, backup and replicas"));
+        }
+        Field::Wrong(_) => {}
+        Field::Set(_) if view.may_be_short(settings) => {}
+        Field::Set(spec) => {
+            if spec.etcd.is_absent() {
+                let fix = phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
+                report.add(required("spec.etcd").fix(fix).reads(&[SECURITY]));
+            }
+            if spec.backup.is_absent() {
+                let fix = phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
+                report.add(required("spec.backup").fix(fix).reads(&[SECURITY]));
+            }
+        }
+    }
+    visit_misfits(view, &mut |path, misfit| {
+        if matches!(misfit, Misfit::Missing) {
+            report.add(required_by_kubernetes(required(path)));
+        }
+    });
+}
+
+/// Visits each value within Kubernetes' own types that differs from its schema.
+fn visit_misfits(view: &View<'_>, visit: &mut dyn FnMut(&Path<'_>, Misfit<'_>)) {
+    static SHAPES: LazyLock<Vec<(Row, Shape)>> = LazyLock::new(|| {
+        embedded::all().into_iter().map(|row @ (path, _)| (row, Shape::of(spec_schema(path)))).collect()
+    });
+    for ((path, find), shape) in &*SHAPES {
+        // One that can't be parsed has a number that no API server sends.
+        if let Some(value) = find(view).map(Field::value).filter(|value| !value.is_null()) {
+            shape.find_misfits(value, &Path::Field(&Path::Root, path), visit);
+        }
+    }
+}

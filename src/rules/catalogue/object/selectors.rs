@@ -1,0 +1,87 @@
+//! The warning about constraints that are to keep members apart, and select other pods.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::etcd::desired::{PART_OF, member_labels};
+use crate::etcd::raw::{at, items_of};
+use crate::rules::finding::{WarningCollector, warning};
+use crate::rules::input::embedded::{AFFINITY, PREFERRED, REQUIRED, SPREADS};
+use crate::rules::input::{NAME, NAMESPACE, View};
+use crate::text::phrase::{bare, phrase};
+
+const READS: &[&str] = &[NAME, NAMESPACE, "spec.labels.**", "spec.schedulingConstraints.**"];
+
+/// The labels that the StatefulSet's controller adds, with values that differ between pods.
+const VARYING: [&str; 3] =
+    ["controller-revision-hash", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"];
+
+type Labels<'l> = BTreeMap<&'l str, &'l str>;
+
+pub(super) fn selector_unmatched(view: &View<'_>, warnings: &mut WarningCollector) {
+    let Some(spec) = view.spec() else { return };
+    let Some(constraints) = spec.scheduling_constraints.get() else { return };
+    if view.name().is_empty() {
+        return;
+    }
+    let written = spec.labels.get().into_iter().flat_map(|labels| &labels.0);
+    let mut labels: Labels<'_> = written.filter_map(|(key, value)| Some((&**key, value.text()?))).collect();
+    labels.extend(member_labels(view.name(), warnings.operator));
+    let selects_members =
+        |term: &Value| may_match(&term["labelSelector"], &labels) && may_include(term, view.namespace);
+
+    let together = items_of(at(&constraints.affinity.value()["podAffinity"], REQUIRED));
+    let is_for_one_node = |term: &Value| term["topologyKey"] == "kubernetes.io/hostname";
+    if view.replicas() > Some(1) && together.iter().any(|term| is_for_one_node(term) && selects_members(term))
+    {
+        let draft = warning(AFFINITY, "podAffinity puts all members on one node");
+        warnings.add(draft.fix("did you mean podAntiAffinity?").reads(READS));
+    }
+
+    let apart = &constraints.affinity.value()["podAntiAffinity"];
+    let spreads = items_of(constraints.topology_spread_constraints.value());
+    let preferred = items_of(&apart[PREFERRED]).iter().map(|term| at(term, "podAffinityTerm"));
+    let mut terms = items_of(&apart[REQUIRED]).iter().chain(preferred).chain(spreads).peekable();
+    if terms.peek().is_some() && !terms.any(selects_members) {
+        let field = if spreads.is_empty() { AFFINITY } else { SPREADS };
+        let problem =
+            "no labelSelector in spec.schedulingConstraints matches the members, so nothing keeps them apart";
+        warnings.add(
+            warning(field, problem).fix(phrase!("select {}: {}", PART_OF, bare(view.name()))).reads(READS),
+        );
+    }
+}
+
+fn may_include(term: &Value, namespace: &str) -> bool {
+    let listed = items_of(&term["namespaces"]);
+    listed.is_empty()
+        || namespace.is_empty()
+        || term["namespaceSelector"].is_object()
+        || listed.iter().any(|name| name == namespace)
+}
+
+fn may_match(selector: &Value, labels: &Labels<'_>) -> bool {
+    let mut wanted = selector["matchLabels"].as_object().into_iter().flatten();
+    selector.is_object()
+        && wanted.all(|(key, value)| VARYING.contains(&key.as_str()) || has_label(labels, key, value))
+        && items_of(&selector["matchExpressions"]).iter().all(|requirement| may_meet(requirement, labels))
+}
+
+fn may_meet(requirement: &Value, labels: &Labels<'_>) -> bool {
+    let key = requirement["key"].as_str().unwrap_or_default();
+    if VARYING.contains(&key) {
+        return true;
+    }
+    let is_listed = items_of(&requirement["values"]).iter().any(|value| has_label(labels, key, value));
+    match requirement["operator"].as_str() {
+        Some("In") => is_listed,
+        Some("NotIn") => !is_listed,
+        Some("DoesNotExist") => !labels.contains_key(key),
+        _ => labels.contains_key(key),
+    }
+}
+
+fn has_label(labels: &Labels<'_>, key: &str, value: &Value) -> bool {
+    labels.get(key).is_some_and(|label| value == label)
+}

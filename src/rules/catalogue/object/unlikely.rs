@@ -1,0 +1,180 @@
+//! The warning about values that are valid, but probably not what was meant.
+
+use crate::etcd::checks::Quantity;
+use crate::etcd::ciphers::OF_HTTP2;
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::raw::at;
+use crate::etcd::settings::{CIPHERS, REQUEST_BYTES};
+use crate::etcd::{Compute, Field, IntOrText, Path};
+use crate::rules::finding::{WarningCollector, field_warning, warning};
+use crate::rules::input::embedded::{RESOURCES, VARIABLES, go_bytes, nodes, volumes};
+use crate::rules::input::etcd_settings::{SETTINGS, cipher_suites, setting};
+use crate::rules::input::node::Node;
+use crate::rules::input::ports::{PodPort, etcd_ports};
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::schedules::schedules;
+use crate::rules::input::sizes::{CAPACITY, QUOTA, Resource, SizeField, capacity, quota, visit_resources};
+use crate::rules::input::{BOOTSTRAP, View};
+use crate::text::phrase::{Mistake, phrase, plain, quote, value};
+
+/// The most members that etcd's documentation advises.
+const MEMBERS_MAX: i64 = 7;
+/// The largest request that it advises.
+const REQUEST_BYTES_MAX: u64 = 10 << 20;
+/// Ports below this one are reserved for root.
+const UNPRIVILEGED: i64 = 1024;
+
+pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
+    if is_below(quota(view), 32) {
+        let draft = field_warning(QUOTA, "is less than 32Mi: etcd soon rejects all writes");
+        warnings.add(draft.fix("did you mean Gi?"));
+    }
+    if is_below(capacity(view), 192) {
+        let draft = field_warning(CAPACITY, "is less than 192Mi, which etcd's WAL alone takes");
+        warnings.add(draft.fix("did you mean Gi?"));
+    }
+    if let Some(replicas) = view.replicas()
+        && replicas > MEMBERS_MAX
+        && view.bootstrap().is_none()
+    {
+        let draft = field_warning(REPLICAS, phrase!("more than {} members slow each write", MEMBERS_MAX));
+        warnings.add(draft.showing(replicas).fix("").reads(&[BOOTSTRAP]));
+    }
+    check_resources(view, warnings);
+    check_settings(view, warnings);
+    check_variables(view, warnings);
+    for volume in volumes(view).items() {
+        check_volume(&volume, warnings);
+    }
+    check_schedules(view, warnings);
+    check_ports(view, warnings);
+}
+
+/// Whether a size is below so many mebibytes. The rule `quantities` rejects one below a megabyte.
+fn is_below(size: SizeField<'_>, mebibytes: i128) -> bool {
+    let small = Quantity::units(1_000_000)..Quantity::mebibytes(mebibytes);
+    size.amount().is_some_and(|amount| small.contains(&amount))
+}
+
+fn check_resources(view: &View<'_>, warnings: &mut WarningCollector) {
+    for resources in nodes(RESOURCES, view) {
+        visit_resources(&resources, |resource| check_resource(&resource, warnings));
+    }
+    if let Some(compute) = view.spec().and_then(|spec| spec.autoscaling.get()?.compute.get()) {
+        check_bounds("spec.autoscaling.compute.minAllowed", &compute.min_allowed, warnings);
+        check_bounds("spec.autoscaling.compute.maxAllowed", &compute.max_allowed, warnings);
+    }
+}
+
+fn check_bounds(path: &'static str, bounds: &Field<Compute<'_>>, warnings: &mut WarningCollector) {
+    let Some(bounds) = bounds.get() else { return };
+    let path = Path::Field(&Path::Root, path);
+    for (name, bound) in [("cpu", &bounds.cpu), ("memory", &bounds.memory)] {
+        let Some(text) = bound.get().map(IntOrText::as_text) else { continue };
+        let amount = Quantity::read(&text);
+        check_resource(
+            &Resource { field: Path::Field(&path, name), is_limit: false, name, text, amount },
+            warnings,
+        );
+    }
+}
+
+fn check_resource(resource: &Resource<'_>, warnings: &mut WarningCollector) {
+    let Some(amount) = resource.amount.filter(|amount| amount.is_positive()) else { return };
+    let tight = Quantity::mebibytes(16)..Quantity::mebibytes(64);
+    let Mistake { problem, fix } = match resource.name {
+        "cpu" if amount >= Quantity::units(100) => {
+            Mistake::new("is 100 CPUs or more", "did you mean thousandths (m)?")
+        }
+        "memory" if !resource.is_limit && amount < Quantity::mebibytes(1) => {
+            Mistake::new("is less than 1Mi", "did you mean Mi or Gi?")
+        }
+        "memory" if resource.is_limit && tight.contains(&amount) => {
+            Mistake::new("is less than 64Mi: the container is soon killed", "write more")
+        }
+        _ => return,
+    };
+    warnings.add(field_warning(resource.field, phrase!("{} {}", quote(&resource.text), problem)).fix(fix));
+}
+
+fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
+    let request_bytes = setting(view, REQUEST_BYTES).and_then(|bytes| bytes.parse::<u64>().ok());
+    if request_bytes > Some(REQUEST_BYTES_MAX) {
+        let problem = "max-request-bytes is above etcd's advice of 10 MiB: one such request delays all others, and can \
+                       cause an election";
+        let draft = warning(format_args!("{SETTINGS}[{REQUEST_BYTES}]"), problem);
+        warnings.add(draft.fix(""));
+    }
+    let has_ecdsa_keys =
+        matches!(view.tls(Port::Clients).source, Some(TlsSource::Automatic | TlsSource::Issued));
+    if has_ecdsa_keys && cipher_suites(view).is_some_and(|suites| !suites.contains("ECDSA")) {
+        let [with_ecdsa, _] = OF_HTTP2;
+        let problem =
+            "no cipher suite fits the members' ECDSA certificates, so only clients with TLS 1.3 can connect";
+        let draft = warning(format_args!("{SETTINGS}[{CIPHERS}]"), problem);
+        warnings.add(draft.fix(phrase!("add {}", with_ecdsa)).reads(&["./**", "../tls-min-version"]));
+    }
+}
+
+fn check_variables(view: &View<'_>, warnings: &mut WarningCollector) {
+    for list in nodes(VARIABLES, view) {
+        for variable in list.items().filter(|variable| variable.field("name").text() == "GOMEMLIMIT") {
+            let is_small = go_bytes(variable.field("value").text()).is_some_and(|bytes| bytes < 16 << 20);
+            let divisor = Quantity::of_json(at(variable.value, "valueFrom.resourceFieldRef.divisor"));
+            if is_small || divisor > Some(Quantity::units(1)) {
+                let problem = "GOMEMLIMIT counts bytes, and with so few Go collects garbage all the time";
+                warnings.add(warning(variable.path, problem).fix("write a unit such as MiB, and no divisor"));
+            }
+        }
+    }
+}
+
+fn check_volume(volume: &Node<'_, '_>, warnings: &mut WarningCollector) {
+    if volume.set_fields().eq(["name"]) {
+        let draft = field_warning(volume.path, "has no source, so it is an empty directory");
+        let directory = value("{}").at(format!("{}.emptyDir", volume.path));
+        warnings.add(draft.fix(phrase!("write a source, or emptyDir: {}", directory)));
+    }
+    let size_limit = Quantity::of_json(at(volume.value, "emptyDir.sizeLimit"));
+    if size_limit.is_some_and(|size| size.is_positive() && size < Quantity::units(4096)) {
+        let field = format_args!("{}.emptyDir.sizeLimit", volume.path);
+        let draft = field_warning(field, "is less than 4Ki, and a pod that exceeds it is evicted");
+        warnings.add(draft.fix("did you mean Mi or Gi?"));
+    }
+    for kind in ["secret", "configMap", "projected", "downwardAPI"] {
+        let source = volume.field(kind);
+        check_mode(&source.field("defaultMode"), warnings);
+        for file in source.field("items").items() {
+            check_mode(&file.field("mode"), warnings);
+        }
+    }
+}
+
+fn check_mode(mode: &Node<'_, '_>, warnings: &mut WarningCollector) {
+    if let Some(number @ (400 | 440 | 444 | 500)) = mode.value.as_i64() {
+        let problem = phrase!("{} is decimal, and means 0{}", number, plain(format_args!("{number:o}")));
+        let fix = phrase!("did you mean {}?", value(phrase!("0{}", number)));
+        warnings.add(field_warning(mode.path, problem).fix(fix));
+    }
+}
+
+fn check_schedules(view: &View<'_>, warnings: &mut WarningCollector) {
+    for (field, text) in schedules(view) {
+        if text.starts_with("* ") && text != "* * * * *" {
+            let draft = field_warning(field, phrase!("{} is due every minute of its hours", quote(text)));
+            warnings.add(draft.fix("did you mean 0 as the minute?"));
+        }
+    }
+}
+
+fn check_ports(view: &View<'_>, warnings: &mut WarningCollector) {
+    if view.spec().is_some_and(|spec| spec.run_as_root.is_true()) {
+        return;
+    }
+    for PodPort { field, number, .. } in etcd_ports(view) {
+        if let Some(port @ 1..UNPRIVILEGED) = number {
+            let draft = field_warning(field, "on many nodes only root can listen there").showing(port);
+            warnings.add(draft.fix(phrase!("write {} or more", UNPRIVILEGED)).reads(&["spec.runAsRoot"]));
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! Checks the PVC template of an ephemeral volume.
+
+use crate::etcd::checks::Quantity;
+use crate::rules::common::selectors::{check_labels, check_selector};
+use crate::rules::finding::{Finding, Report};
+use crate::rules::input::node::Node;
+use crate::text::phrase::removal;
+
+const ONE_POD: &str = "ReadWriteOncePod";
+
+pub(super) fn check(ephemeral: &Node<'_, '_>, report: &mut Report) {
+    report.add(ephemeral.require("volumeClaimTemplate"));
+    let template = ephemeral.field("volumeClaimTemplate");
+    let metadata = template.field("metadata");
+    if metadata.set_fields().any(|name| !["labels", "annotations"].contains(&name)) {
+        report.add(
+            metadata.forbidden().because("a template has only labels and annotations").fix("remove the rest"),
+        );
+    }
+    check_labels(&metadata.field("labels"), report);
+
+    let spec = template.field("spec");
+    check_access_modes(&spec, report);
+    report.add(spec.given("volumeMode").check_word(&["Filesystem", "Block"]));
+    check_selector(&spec.field("selector"), report);
+    report.add(spec.given("storageClassName").check_object_name());
+    report.add(spec.given("volumeAttributesClassName").check_object_name());
+    check_resources(&spec, report);
+    check_data_sources(&spec, report);
+}
+
+fn check_access_modes(spec: &Node<'_, '_>, report: &mut Report) {
+    report.add(spec.require("accessModes"));
+    let modes = spec.field("accessModes");
+    for mode in modes.items() {
+        report.add(mode.check_word(&["ReadWriteOnce", "ReadOnlyMany", "ReadWriteMany", ONE_POD]));
+    }
+    let for_one_pod = modes.items().filter(|mode| mode.text() == ONE_POD).count();
+    if for_one_pod > 0 && for_one_pod < modes.len() {
+        let draft = modes.forbidden().because("ReadWriteOncePod excludes the other modes");
+        report.add(draft.fix("remove them").reads(&["./**"]));
+    }
+}
+
+fn check_resources(spec: &Node<'_, '_>, report: &mut Report) {
+    let resources = spec.field("resources");
+    let requests = resources.field("requests");
+    report.add(spec.lacks("resources").map(|draft| draft.fix("write requests.storage")));
+    report.add(resources.lacks("requests").map(|draft| draft.fix("write storage")));
+    report.add(requests.lacks("storage").map(|draft| draft.fix("write the size of the volume")));
+    report.add(requests.given("storage").check_size(Quantity::units(1)));
+    report.add(resources.field("limits").given("storage").check_size(Quantity::units(1)));
+}
+
+fn check_data_sources(spec: &Node<'_, '_>, report: &mut Report) {
+    let source = spec.field("dataSource");
+    let reference = spec.field("dataSourceRef");
+    for one in [source, reference] {
+        report.add(one.given("apiGroup").check_object_name());
+        report.add(one.given("namespace").check_object_name());
+        report.add(check_core_kind(&one));
+    }
+    if source.is_set() && reference.is_set() && source.value != reference.value {
+        let draft = source.forbidden().because("differs from dataSourceRef");
+        report.add(draft.fix(removal("remove one of the two")).reads(&["./**", "../dataSourceRef.**"]));
+    }
+}
+
+/// Without a group, only a PVC can be a source.
+fn check_core_kind(source: &Node<'_, '_>) -> Option<Finding> {
+    if source.given("apiGroup").is_set() {
+        return None;
+    }
+    source.given("kind").check_word(&["PersistentVolumeClaim"])
+}

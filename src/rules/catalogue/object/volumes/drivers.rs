@@ -1,0 +1,139 @@
+//! What the API server demands of the volumes outside of a pod, beyond their schema.
+
+use crate::etcd::is_rfc1123_subdomain;
+use crate::rules::common::nodes::has_no_parent;
+use crate::rules::finding::{Finding, Report};
+use crate::rules::input::node::Node;
+use crate::text::phrase::phrase;
+
+/// What a field of a source must be.
+enum Demand {
+    Required,
+    /// Required if this other field is set, and isn't `false`.
+    RequiredBy(&'static str),
+    /// Exactly one of it and this other field.
+    Or(&'static str),
+    Word(&'static [&'static str]),
+    /// A text that passes a check, with the fix for one that doesn't.
+    Text(fn(&str) -> bool, &'static str),
+    Byte,
+    Name,
+    /// A reference whose name is that of an object.
+    Reference,
+    Relative,
+}
+
+use Demand::{Byte, Name, Or, Reference, Relative, Required, RequiredBy, Text, Word};
+
+const ABSOLUTE: Demand =
+    Text(|path| path.starts_with('/') && has_no_parent(path), "write an absolute path, without ..");
+const ISCSI_NAME: Demand = Text(
+    |name| {
+        name.starts_with("iqn.") && name.contains(':') || name.starts_with("eui.") || name.starts_with("naa.")
+    },
+    "write an iSCSI name, such as iqn.2001-04.com.example:disk",
+);
+
+const DEMANDS: &[(&str, &str, Demand)] = &[
+    ("awsElasticBlockStore", "partition", Byte),
+    ("azureDisk", "cachingMode", Word(&["None", "ReadOnly", "ReadWrite"])),
+    ("azureDisk", "kind", Word(&["Shared", "Dedicated", "Managed"])),
+    (
+        "csi",
+        "driver",
+        Text(
+            |name| name.len() <= 63 && is_rfc1123_subdomain(&name.to_lowercase()),
+            "write the name of a CSIDriver",
+        ),
+    ),
+    ("csi", "nodePublishSecretRef", Reference),
+    ("fc", "lun", Byte),
+    ("fc", "lun", RequiredBy("targetWWNs")),
+    ("fc", "targetWWNs", Or("wwids")),
+    ("flocker", "datasetName", Or("datasetUUID")),
+    ("flocker", "datasetName", Text(|name| !name.contains('/'), "write it without /")),
+    ("gcePersistentDisk", "partition", Byte),
+    ("gitRepo", "directory", Relative),
+    ("hostPath", "path", Text(has_no_parent, "write a path without ..")),
+    (
+        "hostPath",
+        "type",
+        Word(&[
+            "Directory",
+            "DirectoryOrCreate",
+            "File",
+            "FileOrCreate",
+            "Socket",
+            "CharDevice",
+            "BlockDevice",
+        ]),
+    ),
+    ("image", "pullPolicy", Word(&["Always", "IfNotPresent", "Never"])),
+    ("image", "reference", Required),
+    ("iscsi", "initiatorName", ISCSI_NAME),
+    ("iscsi", "iqn", ISCSI_NAME),
+    ("iscsi", "lun", Byte),
+    ("iscsi", "secretRef", RequiredBy("chapAuthDiscovery")),
+    ("iscsi", "secretRef", RequiredBy("chapAuthSession")),
+    ("nfs", "path", ABSOLUTE),
+    ("persistentVolumeClaim", "claimName", Name),
+    (
+        "quobyte",
+        "registry",
+        Text(|all| all.split(',').all(|one| one.contains(':')), "write HOST:PORT, or several with commas"),
+    ),
+    ("scaleIO", "volumeName", Required),
+    ("storageos", "volumeName", Name),
+    ("storageos", "volumeName", Required),
+    ("storageos", "volumeNamespace", Name),
+];
+
+pub(super) fn check(volume: &Node<'_, '_>, report: &mut Report) {
+    for (kind, name, demand) in DEMANDS {
+        let source = volume.field(kind);
+        if source.value.is_object() {
+            report.add(check_demand(&source, name, demand));
+        }
+    }
+    report.add(check_azure_disk(&volume.field("azureDisk")));
+}
+
+fn check_demand(source: &Node<'_, '_>, name: &'static str, demand: &Demand) -> Option<Finding> {
+    let field = source.given(name);
+    let has = |name| {
+        let field = source.given(name);
+        field.is_set() && field.value != false && !field.is_empty_list()
+    };
+    match demand {
+        Required => source.require(name),
+        RequiredBy(other) if has(other) => {
+            Some(source.require(name)?.reads(&["../chapAuthDiscovery", "../chapAuthSession"]))
+        }
+        Or(other) if has(name) == has(other) => Some(
+            source
+                .forbidden()
+                .because(phrase!("needs either {} or {}", name, *other))
+                .fix("write exactly one"),
+        ),
+        RequiredBy(_) | Or(_) => None,
+        Word(words) => field.check_word(words),
+        Text(is_valid, fix) => field.fails(is_valid).then(|| field.invalid().fix(*fix)),
+        Byte => field.check_range(0..=255),
+        Name => field.check_object_name(),
+        Reference => field.given("name").check_object_name(),
+        Relative => field.check_relative_path(),
+    }
+}
+
+fn check_azure_disk(disk: &Node<'_, '_>) -> Option<Finding> {
+    let start = if disk.value["kind"] == "Managed" { "/subscriptions/" } else { "https://" };
+    let uri = disk.given("diskURI");
+    if !uri.fails(|uri| uri.starts_with(start)) {
+        return None;
+    }
+    Some(
+        uri.invalid()
+            .fix(phrase!("write a URI that begins with {}, or another kind", start))
+            .reads(&["../kind"]),
+    )
+}

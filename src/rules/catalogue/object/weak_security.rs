@@ -1,0 +1,76 @@
+//! Warnings about TLS and authentication that protect less than they seem to, or less than before.
+
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{CERT_MANAGER, DEFAULT_ISSUER_KIND, Effect, IssuerRef, Operator, Security};
+use crate::rules::common::effects::announce;
+use crate::rules::finding::{Finding, WarningCollector, field_warning, warning};
+use crate::rules::input::combined::is_protected;
+use crate::rules::input::security::{
+    AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, SECURITY, TLS_FIELDS,
+};
+use crate::rules::input::{Change, View};
+use crate::text::phrase::{phrase, removal};
+
+pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
+    let operator = warnings.operator;
+    let mut add = |finding: Finding| warnings.add(finding.reads(TLS_FIELDS));
+    for port in Port::ALL {
+        let tls = view.tls(port);
+        if tls.source == Some(TlsSource::Automatic) {
+            let draft = field_warning(tls.field(), "encrypts, but authenticates no one");
+            add(draft.fix(phrase!(": set {} instead", ISSUED)));
+        }
+    }
+    let has_block = view.security().is_some_and(|security| security.authentication.is_set());
+    // etcd-druid doesn't act on authSecretRef.
+    let has_passwords = has_block || (operator == Operator::Warden && view.has_authentication());
+    if has_passwords && view.tls(Port::Clients).is_on == Some(false) {
+        let field = if has_block { AUTHENTICATION } else { AUTH_SECRET };
+        let draft = warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
+        add(draft.fix(phrase!(": set {}", ISSUED)));
+    }
+    let Some(security) = view.security() else { return };
+    if is_empty(security) {
+        let fix = ": write tls: {} and authentication: {}, since a key without a value is dropped";
+        add(field_warning(SECURITY, "switches nothing on").fix(fix));
+    }
+    if view.has_both_schemes() {
+        let draft = field_warning(PLAIN_CLIENTS, "lets clients in without a certificate");
+        add(draft.fix(removal(": remove it once they have moved")));
+    }
+    if has_one_issuer(view, security) {
+        let problem = "peers and clients have one issuer, so each client's certificate can act as a member";
+        let fix = phrase!(": name another issuer for peers, or {}", removal("remove peerIssuerRef"));
+        add(warning(Port::Peers.issuer_field(), problem).fix(fix));
+    }
+}
+
+fn is_empty(security: &Security<'_>) -> bool {
+    security.tls.is_absent()
+        && security.authentication.is_absent()
+        && security.plain_clients.is_absent()
+        && security.peer_auto_tls.is_absent()
+        && security.client_auto_tls.is_absent()
+}
+
+fn has_one_issuer(view: &View<'_>, security: &Security<'_>) -> bool {
+    let Some(tls) = security.tls.get() else { return false };
+    let Some(of_clients) = tls.issuer_ref.get() else { return false };
+    let Some(of_peers) = tls.peer_issuer_ref.get() else { return false };
+    view.is_issued(Port::Clients) && view.is_issued(Port::Peers) && identity(of_clients) == identity(of_peers)
+}
+
+fn identity<'a>(issuer: &'a IssuerRef<'_>) -> [&'a str; 3] {
+    [
+        issuer.name.text().unwrap_or_default(),
+        issuer.kind.text().unwrap_or(DEFAULT_ISSUER_KIND),
+        issuer.group.text().unwrap_or(CERT_MANAGER),
+    ]
+}
+
+pub(super) fn protection_lowered(change: &Change<'_>, warnings: &mut WarningCollector) {
+    announce(Effect::ProtectionLowered, change, warnings);
+    if is_protected(change.old, change.settings) && !is_protected(change.new, change.settings) {
+        warnings.announce(warning("metadata.annotations", "the Etcd loses its deletion protection"));
+    }
+}

@@ -1,0 +1,87 @@
+//! The immutable parts of a completed join's status.
+
+use std::collections::HashSet;
+
+use crate::etcd::effects::leaving_sources;
+use crate::etcd::{BOOTSTRAPPED, Field, Operator, Snapshot, SourceMember, Status};
+use crate::rules::finding::{Report, forbidden};
+use crate::rules::input::{Change, View, items};
+use crate::text::phrase::{phrase, string};
+
+/// Returns `status.bootstrapWithExistingCluster`.
+fn record<'a>(view: &View<'a>) -> &'a Field<Snapshot<'a>> {
+    view.status().map_or(&Field::Absent, |status| &status.bootstrap_with_existing_cluster)
+}
+
+fn members<'a>(record: &'a Snapshot<'a>) -> impl Iterator<Item = &'a SourceMember<'a>> {
+    items(&record.members).map(|(_, member)| member)
+}
+
+/// Checks that the record of the joined cluster is neither changed nor removed, except as etcd-druid prunes it.
+pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Report) {
+    let old = record(change.old);
+    let new = record(change.new);
+    if !old.is_set() || old == new || is_pruned(change) {
+        return;
+    }
+    let problem = phrase!(
+        "can't be {}: it records which cluster was joined, and deletion and hibernation depend on it",
+        if new.is_absent() { "removed" } else { "changed" }
+    );
+    report.add(
+        forbidden("status.bootstrapWithExistingCluster").because(problem).fix("Restore the stored value"),
+    );
+}
+
+/// Whether the record only loses members that the spec no longer lists, and goes with the last one. etcd-druid 0.39 writes
+/// that after it has removed them from the cluster.
+fn is_pruned(change: &Change<'_>) -> bool {
+    let Some(old) = record(change.old).get() else { return false };
+    if change.settings.operator() != Operator::Druid {
+        return false;
+    }
+    let recorded = members(old).filter_map(|member| member.name.text());
+    let listed = change.old.members.iter().filter_map(|(_, member)| member.name.text());
+    let left: HashSet<&str> = leaving_sources(recorded, listed).into_iter().collect();
+    let has_left = |member: &SourceMember<'_>| member.name.text().is_some_and(|name| left.contains(name));
+    match record(change.new) {
+        Field::Absent => members(old).all(has_left),
+        Field::Wrong(_) => false,
+        Field::Set(new) => {
+            let mut kept = members(new).peekable();
+            let is_part = members(old).all(|member| kept.next_if_eq(&member).is_some() || has_left(member));
+            is_part && kept.next().is_none() && new.joined_at == old.joined_at
+        }
+    }
+}
+
+/// Checks that a completed join stays complete.
+pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) {
+    let has_condition = |status: &Status<'_>| status.conditions_of(BOOTSTRAPPED).next().is_some();
+    if !record(change.old).is_set() || !change.old.status().is_some_and(has_condition) {
+        return;
+    }
+    if record(change.new).is_absent() && is_pruned(change) {
+        return;
+    }
+    let Some(new) = change.new.status().filter(|status| has_condition(status)) else {
+        let problem =
+            phrase!("{} can't be removed while status.bootstrapWithExistingCluster is set", BOOTSTRAPPED);
+        report.add(forbidden("status.conditions").because(problem).fix("keep the condition"));
+        return;
+    };
+    if !change.old.is_complete() {
+        return;
+    }
+    for (index, condition) in new.conditions_of(BOOTSTRAPPED) {
+        if condition.status.text() == Some("True") {
+            continue;
+        }
+        let problem = phrase!(
+            "{} can't leave True while status.bootstrapWithExistingCluster is set: the members have joined",
+            BOOTSTRAPPED
+        );
+        let fix = phrase!("Write {}, and say what is wrong in another condition", string("True"));
+        report.add(forbidden(format_args!("status.conditions[{index}].status")).because(problem).fix(fix));
+    }
+}

@@ -1,0 +1,81 @@
+//! Checks references to the downward API, in variables and in volumes.
+
+use crate::etcd::checks::Quantity;
+use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER};
+use crate::etcd::is_qualified_name;
+use crate::rules::finding::{Finding, Report};
+use crate::rules::input::node::Node;
+use crate::rules::input::sizes::{HUGE_PAGES, USUAL_RESOURCES};
+use crate::text::phrase::{choice, phrase, string, value};
+
+pub(in crate::rules) const OF_VARIABLES: &[&str] = &[
+    "metadata.name",
+    "metadata.namespace",
+    "metadata.uid",
+    "spec.nodeName",
+    "spec.serviceAccountName",
+    "status.hostIP",
+    "status.hostIPs",
+    "status.podIP",
+    "status.podIPs",
+];
+pub(in crate::rules) const OF_FILES: &[&str] =
+    &["metadata.name", "metadata.namespace", "metadata.uid", "metadata.labels", "metadata.annotations"];
+
+const CPU_DIVISORS: &[&str] = &["1m", "1"];
+const BYTE_DIVISORS: &[&str] =
+    &["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"];
+
+/// Checks `fieldRef` and `resourceFieldRef` of an object. `fields` are the pod's fields that it may name, next to single labels
+/// and annotations.
+pub(in crate::rules) fn check(source: &Node<'_, '_>, fields: &[&'static str], report: &mut Report) {
+    let field = source.field("fieldRef");
+    report.add(field.given("apiVersion").check_word(&["v1"]));
+    report.add(check_field_path(&field.given("fieldPath"), fields));
+
+    let reference = source.field("resourceFieldRef");
+    report.add(reference.given("containerName").check_word(&[CONTAINER, BACKUP_CONTAINER]));
+    let resource = reference.given("resource");
+    if resource.fails(is_resource) {
+        let fix = phrase!("write one such as {} or {}", choice("limits.memory"), choice("requests.cpu"));
+        report.add(resource.invalid().because("a container has no such resource").fix(fix));
+    }
+    let is_cpu = resource.text().ends_with("cpu");
+    if let Some(finding) = check_divisor(&reference.given("divisor"), is_cpu) {
+        report.add(finding.reads(&["../resource"]));
+    }
+}
+
+fn check_field_path(path: &Node<'_, '_>, fields: &[&'static str]) -> Option<Finding> {
+    match path.text().strip_suffix("']").and_then(|path| path.split_once("['")) {
+        Some(("metadata.labels", key)) if is_qualified_name(key) => None,
+        Some(("metadata.annotations", key)) if is_qualified_name(&key.to_lowercase()) => None,
+        _ if path.text().contains('[') => {
+            let fix = phrase!("write it as in {}", value("metadata.labels['app']"));
+            Some(path.invalid().because("names no label or annotation").fix(fix))
+        }
+        _ => path.check_word(fields),
+    }
+}
+
+fn check_divisor(divisor: &Node<'_, '_>, is_cpu: bool) -> Option<Finding> {
+    let divisors = if is_cpu { CPU_DIVISORS } else { BYTE_DIVISORS };
+    // Kubernetes writes an absent divisor as 0, and takes 1024 for another one than 1Ki.
+    let is_spelling_of = |known: &&str| {
+        Quantity::read(known) == Quantity::of_json(divisor.value)
+            && known.ends_with('i') == divisor.text().ends_with('i')
+    };
+    if divisors.iter().chain(&["0"]).any(is_spelling_of) {
+        return None;
+    }
+    if divisor.value.is_string() {
+        return divisor.check_word(divisors);
+    }
+    let draft = divisor.outside(&(1..=1))?.because("is no unit");
+    Some(draft.fix(phrase!("write one such as {} or {}", string("1"), string("1Mi"))))
+}
+
+fn is_resource(name: &str) -> bool {
+    let Some(("limits" | "requests", resource)) = name.split_once('.') else { return false };
+    USUAL_RESOURCES.contains(&resource) || resource.starts_with(HUGE_PAGES)
+}

@@ -1,0 +1,10 @@
+//! Checks that several rules share. Each passes over a value of the wrong type, which the rule `type` reports.
+
+pub(super) mod downward;
+pub(super) mod effects;
+pub(super) mod lists;
+pub(super) mod names;
+pub(super) mod nodes;
+pub(super) mod selectors;
+pub(super) mod types;
+pub(super) mod urls;

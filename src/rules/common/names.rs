@@ -1,0 +1,61 @@
+//! Checks names of objects, of keys in Secrets, and of the Etcd's own members.
+
+use std::fmt::Display;
+
+use crate::etcd::{Field, Text, is_rfc1123_subdomain};
+use crate::rules::finding::{Finding, invalid, required};
+use crate::rules::input::replicas::REPLICAS;
+use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, View};
+use crate::text::phrase::{bare, phrase, quote, value};
+
+/// Maximum length of a key in a Secret.
+const KEY_MAX: usize = 253;
+
+/// Finds a name that no object can have.
+pub(in crate::rules) fn check_object_name(field: impl Display, name: &str) -> Option<Finding> {
+    if is_rfc1123_subdomain(name) {
+        return None;
+    }
+    let draft = invalid(field, name).because("no object can have this name");
+    Some(draft.fix("write a-z, 0-9, - and ., beginning and ending with a letter or a digit"))
+}
+
+/// Whether a Secret or a ConfigMap can have a key.
+pub(in crate::rules) fn is_key(key: &str) -> bool {
+    let is_plain = key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
+    is_plain && (1..=KEY_MAX).contains(&key.len()) && key != "." && !key.starts_with("..")
+}
+
+/// Finds an entry of advertised URLs that names no member at the Etcd's present size.
+pub(in crate::rules) fn check_member_name(
+    view: &View<'_>,
+    field: impl Display,
+    name: &Field<Text<'_>>,
+) -> Option<Finding> {
+    let own = view.member_names();
+    if name.is_absent() {
+        let first = own.map_or_else(|| "main-0".to_owned(), |own| format!("{own}-0"));
+        let fix = phrase!("write which member the URLs belong to, such as {}", value(quote(&first)));
+        return Some(required(field).fix(fix).reads(&[NAME]));
+    }
+    let own = own?;
+    let name = name.text()?;
+    let Some(ordinal) = own.ordinal(name) else {
+        let problem =
+            phrase!("is no member of this Etcd: they are called {}-0, {}-1, …", bare(own), bare(own));
+        let finding = invalid(field, name).because(problem).fix("");
+        return Some(finding.with(own).about(MEMBER_NAME_PREFIX).reads(&[NAME]));
+    };
+    let replicas = view.replicas().unwrap_or(0);
+    if replicas <= 0 || ordinal < replicas.unsigned_abs() {
+        return None;
+    }
+    let problem = phrase!(
+        "is beyond the last member: with {} replicas that is {}-{}",
+        replicas,
+        bare(own),
+        replicas - 1
+    );
+    let finding = invalid(field, name).because(problem).fix("");
+    Some(finding.with(replicas).about(REPLICAS).reads(&[NAME]))
+}

@@ -1,0 +1,109 @@
+//! Checks single values within Kubernetes' own types.
+
+use std::ops::RangeInclusive;
+
+use super::names::{check_object_name, is_key};
+use crate::etcd::checks::Quantity;
+use crate::rules::finding::{Draft, Finding, forbidden, invalid, invalid_number, required, unsupported};
+use crate::rules::input::node::Node;
+use crate::text::phrase::{Phrase, choices, phrase, string, value};
+
+impl Node<'_, '_> {
+    /// Begins a finding about its text.
+    pub(in crate::rules) fn invalid(&self) -> Draft {
+        invalid(self.path, self.text())
+    }
+
+    /// Begins a finding about it as a whole.
+    pub(in crate::rules) fn forbidden(&self) -> Draft {
+        forbidden(self.path)
+    }
+
+    /// Whether it is a string that isn't valid.
+    pub(in crate::rules) fn fails(&self, is_valid: impl FnOnce(&str) -> bool) -> bool {
+        self.value.as_str().is_some_and(|text| !is_valid(text))
+    }
+
+    /// Begins a finding if it is an object that lacks a field, or has it empty.
+    pub(in crate::rules) fn lacks(&self, name: &'static str) -> Option<Draft> {
+        let field = self.given(name);
+        let is_missing = !field.is_set() || field.is_empty_list();
+        (self.value.is_object() && is_missing).then(|| required(field.path))
+    }
+
+    /// Finds an object that lacks a field which Kubernetes requires.
+    pub(in crate::rules) fn require(&self, name: &'static str) -> Option<Finding> {
+        self.lacks(name).map(required_by_kubernetes)
+    }
+
+    /// Finds a string that is none of these words.
+    pub(in crate::rules) fn check_word(&self, words: &[&'static str]) -> Option<Finding> {
+        if !self.fails(|text| words.contains(&text)) {
+            return None;
+        }
+        Some(unsupported(self.path, self.text()).fix(phrase!("write one of {}", choices(words))))
+    }
+
+    /// Begins a finding if it is a number outside of a range.
+    pub(in crate::rules) fn outside(&self, valid: &RangeInclusive<i64>) -> Option<Draft> {
+        let number = self.value.as_i64()?;
+        (!valid.contains(&number)).then(|| invalid_number(self.path, number))
+    }
+
+    /// Finds a number outside of a range.
+    pub(in crate::rules) fn check_range(&self, valid: RangeInclusive<i64>) -> Option<Finding> {
+        let draft = self.outside(&valid)?;
+        Some(draft.fix(phrase!("write {}", describe_range(valid))))
+    }
+
+    /// Finds a name that no object can have.
+    pub(in crate::rules) fn check_object_name(&self) -> Option<Finding> {
+        check_object_name(self.path, self.value.as_str()?)
+    }
+
+    /// Finds a key that no Secret and no ConfigMap can have.
+    pub(in crate::rules) fn check_data_key(&self) -> Option<Finding> {
+        if !self.fails(is_key) {
+            return None;
+        }
+        let draft = self.invalid().because("no key of a Secret or a ConfigMap can have this name");
+        Some(draft.fix("write A-Z a-z 0-9 - _ ."))
+    }
+
+    /// Finds a path that leaves its volume.
+    pub(in crate::rules) fn check_relative_path(&self) -> Option<Finding> {
+        if !self.fails(|path| !path.starts_with('/') && has_no_parent(path)) {
+            return None;
+        }
+        let draft = self.invalid().because("must be a path within the volume");
+        Some(draft.fix("write it without / at the beginning, and without .."))
+    }
+
+    /// Finds a size that is invalid or too small. It may be written as text or as a number.
+    pub(in crate::rules) fn check_size(&self, least: Quantity) -> Option<Finding> {
+        if Quantity::of_json(self.value).is_some_and(|size| size >= least) {
+            return None;
+        }
+        let draft = if self.value.is_string() { self.invalid() } else { self.outside(&(1..=i64::MAX))? };
+        let fix = phrase!("write a number with a unit, such as {} or {}", string("1Gi"), string("500M"));
+        Some(draft.because("is no size").fix(fix))
+    }
+}
+
+/// Completes a finding about a missing field of one of Kubernetes' own types.
+pub(in crate::rules) fn required_by_kubernetes(draft: Draft) -> Finding {
+    draft.because("Kubernetes requires this field").fix("write it")
+}
+
+/// Names the first and the last number of a range.
+pub(in crate::rules) fn describe_range(range: RangeInclusive<i64>) -> Phrase {
+    match range.into_inner() {
+        (least, i64::MAX) => phrase!("{} or more", value(least)),
+        (least, most) => phrase!("{} to {}", value(least), value(most)),
+    }
+}
+
+/// Whether a path has no `..`.
+pub(in crate::rules) fn has_no_parent(path: &str) -> bool {
+    path.split('/').all(|part| part != "..")
+}

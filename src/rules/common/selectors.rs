@@ -1,0 +1,81 @@
+//! Checks labels and their selectors within Kubernetes' own types.
+
+use crate::etcd::{is_label_value, is_qualified_name};
+use crate::rules::finding::{Draft, Finding, Report, invalid};
+use crate::rules::input::node::Node;
+use crate::text::phrase::{Phrase, key, phrase, removal, string};
+
+const LABEL_OPERATORS: [&str; 4] = ["In", "NotIn", "Exists", "DoesNotExist"];
+
+/// Checks a label selector.
+pub(in crate::rules) fn check_selector(selector: &Node<'_, '_>, report: &mut Report) {
+    check_labels(&selector.field("matchLabels"), report);
+    for requirement in selector.field("matchExpressions").items() {
+        check_requirement(&requirement, &LABEL_OPERATORS, report);
+    }
+}
+
+/// Checks one requirement of a selector, which may have these operators.
+pub(in crate::rules) fn check_requirement(
+    requirement: &Node<'_, '_>,
+    operators: &[&'static str],
+    report: &mut Report,
+) {
+    let operator = requirement.field("operator");
+    let values = requirement.field("values");
+    report.add(check_label_key(&requirement.field("key")));
+    report.add(operator.check_word(operators));
+    match operator.text() {
+        "In" | "NotIn" if values.len() == 0 => {
+            report.add(values.forbidden().because("this operator needs values").fix("write at least one"));
+        }
+        "Exists" | "DoesNotExist" if values.len() > 0 => {
+            report
+                .add(values.forbidden().because("this operator takes no values").fix(removal("remove them")));
+        }
+        "Gt" | "Lt" => check_comparison(&values, report),
+        _ => {}
+    }
+    for value in values.items() {
+        report.add(check_label_value(&value));
+    }
+}
+
+fn check_comparison(values: &Node<'_, '_>, report: &mut Report) {
+    if values.len() != 1 {
+        report.add(values.forbidden().because("this operator needs one number").fix("write exactly one"));
+    }
+    for value in values.items() {
+        // The caller reports what is no value of a label.
+        if value.fails(|text| text.parse::<i64>().is_ok() || !is_label_value(text)) {
+            report.add(value.invalid().because("no node matches it").fix("write a whole number"));
+        }
+    }
+}
+
+/// Checks a map of labels.
+pub(in crate::rules) fn check_labels(labels: &Node<'_, '_>, report: &mut Report) {
+    for (name, value) in labels.entries() {
+        if !is_qualified_name(name) {
+            report.add(no_label_key(invalid(value.path, name), key("\"kubernetes.io/hostname\"")).at_key());
+        }
+        report.add(check_label_value(&value));
+    }
+}
+
+/// Finds a string that is no key of a label.
+pub(in crate::rules) fn check_label_key(node: &Node<'_, '_>) -> Option<Finding> {
+    node.fails(is_qualified_name).then(|| no_label_key(node.invalid(), string("kubernetes.io/hostname")))
+}
+
+fn no_label_key(draft: Draft, example: Phrase) -> Finding {
+    draft.because("is no key of a label").fix(phrase!("write one such as {}", example))
+}
+
+/// Finds a string that is no value of a label.
+pub(in crate::rules) fn check_label_value(node: &Node<'_, '_>) -> Option<Finding> {
+    if !node.fails(is_label_value) {
+        return None;
+    }
+    Some(node.invalid().because("is no value of a label").fix("write at most 63 of A-Z a-z 0-9 - _ ."))
+}

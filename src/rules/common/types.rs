@@ -1,0 +1,77 @@
+//! Checks values against the types and the fields of their schemas.
+
+use super::nodes::required_by_kubernetes;
+use crate::etcd::checks::Quantity;
+use crate::etcd::shape::{Misfit, QUANTITY, Shape};
+use crate::etcd::{Decode as _, IntOrText, Operator, Path, Text, Wrong};
+use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
+use crate::rules::input::Settings;
+use crate::rules::input::node::Node;
+use crate::text::nearest;
+use crate::text::phrase::{Phrase, bare, key, phrase, quote, removal, value};
+
+/// Returns the finding about a value whose JSON type isn't that of its field.
+pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
+    let mut finding = draft(path, wrong).fix(phrase!("{}; this is {}", fix_type(path, wrong), wrong.found));
+    finding.needs_string = wrong.expected == Text::EXPECTED;
+    match path {
+        Path::Entry(_, key) => finding.with(key),
+        _ => finding,
+    }
+}
+
+fn draft(path: &Path<'_>, wrong: &Wrong) -> Draft {
+    Draft::new(Cause::TypeInvalid, path, bare(&wrong.shown), &wrong.shown)
+}
+
+fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
+    let is_quantity = [QUANTITY, IntOrText::EXPECTED].contains(&wrong.expected);
+    let is_cpu = matches!(path, Path::Field(_, "cpu") | Path::Entry(_, "cpu"));
+    if is_quantity
+        && is_cpu
+        && let Some(thousandths) = Quantity::read(&wrong.shown).and_then(Quantity::thousandths)
+    {
+        return phrase!("write {}", value(quote(&format!("{thousandths}m"))));
+    }
+    phrase!("write {}", wrong.expected)
+}
+
+/// Checks an entry of a list against its schema, of which the CRD has only the name.
+pub(in crate::rules) fn check_shape(
+    entry: &Node<'_, '_>,
+    shape: &Shape,
+    settings: &Settings,
+    report: &mut Report,
+) {
+    shape.find_misfits(entry.value, &entry.path, &mut |path, misfit| match misfit {
+        Misfit::Type(wrong) if wrong.expected == Text::EXPECTED && !wrong.shown.contains('…') => {
+            let problem = phrase!("is read as {}", wrong.found);
+            report.add(draft(path, &wrong).because(problem).fix("write it in quotes"));
+        }
+        Misfit::Type(wrong) => report.add(wrong_type(path, &wrong)),
+        Misfit::Missing | Misfit::Empty => report.add(required_by_kubernetes(required(path))),
+        // etcd-druid may know the fields of a later Kubernetes.
+        Misfit::Unknown(..) if settings.operator() == Operator::Druid => {}
+        Misfit::Unknown(name, known) => {
+            let draft =
+                forbidden(format_args!("{path}.{name}")).because("the controller knows no such field");
+            report.add(draft.fix(fix_unknown_field(name, known)));
+        }
+    });
+}
+
+fn fix_unknown_field(name: &str, known: &[(&'static str, Shape)]) -> Phrase {
+    let has_field = |shape: &Shape| match shape {
+        Shape::Object { fields, .. } => fields.iter().any(|(field, _)| *field == name),
+        _ => false,
+    };
+    let parents: Vec<&'static str> =
+        known.iter().filter(|(_, shape)| has_field(shape)).map(|(parent, _)| *parent).collect();
+    let meant = nearest(name, known.iter().map(|(known, _)| *known));
+    match (parents.as_slice(), meant) {
+        ([parent], _) => phrase!("write it below {}", *parent),
+        (_, Some(meant)) => phrase!("write {}", key(phrase!("\"{}\"", meant))),
+        ([], None) => removal("remove it"),
+        (_, None) => "write it one level deeper".into(),
+    }
+}

@@ -1,0 +1,107 @@
+//! Checks lists of URLs: those of a source cluster, and those that the Etcd's own members advertise.
+
+use std::fmt::Display;
+
+use crate::etcd::{PEER_PORT, Place};
+use crate::rules::finding::{Report, duplicate, invalid};
+use crate::rules::input::hash::{HashMap, map_with_capacity};
+use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse};
+use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt};
+use crate::text::phrase::{Phrase, phrase, plain};
+
+/// What the URLs of a list lead to. The fix depends on it: those of a source can't be chosen, since the join compares them
+/// with the ones that the cluster has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::rules) enum Urls {
+    SourcePeers,
+    SourceClients,
+    OwnPeers,
+    OwnClients,
+}
+
+impl Urls {
+    fn are_for_clients(self) -> bool {
+        matches!(self, Self::SourceClients | Self::OwnClients)
+    }
+}
+
+/// Reports every URL that can't be parsed.
+pub(in crate::rules) fn check_syntax(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
+    let usual_port = {
+        let _ = kind;
+        PEER_PORT
+    };
+    for url in urls {
+        if let Err(fault) = &url.read {
+            report.add(invalid(&url.place, url.text).explain(fault.explain(usual_port)));
+        }
+    }
+}
+
+/// Reports every URL whose scheme doesn't match the TLS of its port.
+pub(in crate::rules) fn check_scheme(
+    urls: &[UrlAt<'_, impl Display>],
+    kind: Urls,
+    tls: TlsUse,
+    report: &mut Report,
+) {
+    let Some(has_tls) = tls.is_on else { return };
+    let reads: &[&str] = if kind.are_for_clients() {
+        &[CLIENT_TLS, ISSUED, CLIENT_AUTO_TLS, PLAIN_CLIENTS]
+    } else {
+        &[PEER_TLS, ISSUED, PEER_AUTO_TLS]
+    };
+    for url in urls {
+        let Some(address) = url.address().filter(|address| address.https != has_tls) else { continue };
+        let problem = if has_tls {
+            phrase!("{} is set, so etcd connects with TLS", tls.field())
+        } else {
+            phrase!("{} is not set, so etcd connects without TLS", tls.field())
+        };
+        let _ = address;
+        let fix = if has_tls { "write \"https://\"".into() } else { phrase!(": set {}", tls.field()) };
+        let finding = invalid(&url.place, url.text).because(problem).fix(fix);
+        report.add(finding.with(has_tls).about(tls.field()).reads(reads));
+    }
+}
+
+/// Reports every URL that has the same address as an earlier one. `is_same_list` says whether two places are in one list.
+pub(in crate::rules) fn check_unique<P: Display>(
+    urls: &[UrlAt<'_, P>],
+    kind: Urls,
+    is_same_list: impl Fn(&P, &P) -> bool,
+    report: &mut Report,
+) {
+    if urls.len() < 2 {
+        return;
+    }
+    let mut seen: HashMap<Place<'_>, &UrlAt<'_, P>> = map_with_capacity(urls.len());
+    for url in urls {
+        let Some(address) = url.address() else { continue };
+        let Some(first) = seen.get(&address.place()) else {
+            seen.insert(address.place(), url);
+            continue;
+        };
+        let fix = match kind {
+            _ if is_same_list(&first.place, &url.place) => "remove one of the two",
+            Urls::SourcePeers => "remove one of the two",
+            _ => "remove one of the two",
+        };
+        let problem = phrase!("{} already has this address", plain(&first.place));
+        report.add(duplicate(&url.place, url.text).because(problem).fix(fix).between(first.text, url.text));
+    }
+}
+
+/// Reports every URL whose host other pods can't reach.
+pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
+    for url in urls {
+        let Some(host) = url.address().and_then(|address| address.unreachable()) else { continue };
+        let fix: Phrase = if kind == Urls::SourcePeers {
+            "write a name or an address that every pod can reach".into()
+        } else {
+            "write a name or an address that every pod can reach".into()
+        };
+        let problem = phrase!("the host is {}, which other pods can't reach", host);
+        report.add(invalid(&url.place, url.text).because(problem).fix(fix));
+    }
+}

@@ -1,0 +1,56 @@
+//! Converts the errors of the resource's own field checks to findings.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+use validator::{Validate, ValidationError, ValidationErrors, ValidationErrorsKind};
+
+use crate::etcd::checks::{CAUSE, mistake_of};
+use crate::etcd::{Etcd, json_name};
+use crate::rules::finding::{Cause, Draft, Report};
+use crate::text::phrase::{bare, quote};
+
+/// Runs the checks that need only one field.
+pub(super) fn check(etcd: &Etcd<'_>, report: &mut Report) {
+    if let Err(errors) = etcd.validate() {
+        convert("", &errors, report);
+    }
+}
+
+fn convert(path: &str, errors: &ValidationErrors, report: &mut Report) {
+    for (name, kind) in errors.errors() {
+        let path = match path {
+            "" => json_name(name).to_owned(),
+            path => format!("{path}.{}", json_name(name)),
+        };
+        match kind {
+            ValidationErrorsKind::Struct(nested) => convert(&path, nested, report),
+            ValidationErrorsKind::List(items) => {
+                for (index, nested) in items {
+                    convert(&format!("{path}[{index}]"), nested, report);
+                }
+            }
+            ValidationErrorsKind::Field(errors) => errors.iter().for_each(|error| add(&path, error, report)),
+        }
+    }
+}
+
+fn add(path: &str, error: &ValidationError, report: &mut Report) {
+    // `etcd::checks` writes every code as a literal. Any other code wouldn't be a rule's id, and the fixtures would
+    // fail.
+    let Cow::Borrowed(rule) = error.code else { return };
+    let value = error.params.get("value").unwrap_or(&Value::Null);
+    let shown = match value {
+        Value::String(text) => quote(text),
+        other => bare(other),
+    };
+    report.begin(rule);
+    report.add(Draft::new(cause(error), path, shown, value).explain(mistake_of(error)));
+}
+
+fn cause(error: &ValidationError) -> Cause {
+    match error.params.get(CAUSE).and_then(Value::as_str) {
+        Some(name) if name == Cause::NotSupported.name() => Cause::NotSupported,
+        _ => Cause::Invalid,
+    }
+}

@@ -1,0 +1,125 @@
+//! Says what else rejects the mistakes of a lowered rule. A level only changes the webhook's own answer.
+//!
+//! The scenarios in `tests/cluster/scenarios/levels.rs` compare the lists of the CRDs with a real API server.
+
+use std::collections::BTreeMap;
+
+use super::{Level, Levels};
+use crate::etcd::Operator;
+use crate::etcd::crd::Enforcement;
+use crate::rules::{RULES, Settings};
+
+/// The rules of which etcd-druid's CRD rejects a mistake.
+const IN_DRUIDS_CRD: &[&str] = &[
+    "advertise-peer-urls",
+    "backup-periods",
+    "backup-store",
+    "bootstrap-client-endpoint-scheme",
+    "bootstrap-client-endpoint-syntax",
+    "bootstrap-client-endpoint-unique",
+    "bootstrap-client-endpoints",
+    "bootstrap-create-only",
+    "bootstrap-frozen",
+    "bootstrap-member-name",
+    "bootstrap-member-name-collision",
+    "bootstrap-member-name-unique",
+    "bootstrap-members",
+    "bootstrap-no-removal",
+    "bootstrap-peer-url-scheme",
+    "bootstrap-peer-url-syntax",
+    "bootstrap-peer-url-unique",
+    "bootstrap-peer-urls",
+    "bootstrap-replicas-frozen",
+    "bootstrap-settings-frozen",
+    "durations",
+    "enums",
+    "labels",
+    "member-name-prefix",
+    "member-name-prefix-immutable",
+    "quantities",
+    "replicas-no-shrink",
+    "replicas-range",
+    "required",
+    "schedules",
+    "storage-class-immutable",
+    "tls-secret-refs",
+    "type",
+    "volume-claim-template-immutable",
+];
+
+/// The rules of which etcd-warden's structural CRD rejects a mistake by its schema, without CEL.
+const IN_OWN_SCHEMA: &[&str] = &[
+    "advertise-peer-urls",
+    "bootstrap-client-endpoint-unique",
+    "bootstrap-client-endpoints",
+    "bootstrap-members",
+    "bootstrap-peer-url-syntax",
+    "bootstrap-peer-url-unique",
+    "bootstrap-peer-urls",
+    "etcd-settings",
+    "required",
+    "type",
+];
+
+/// The rules of which the API server rejects a mistake in every object.
+const IN_EVERY_OBJECT: &[&str] = &["labels", "name", "replicas-range"];
+
+/// The rules about what becomes part of a pod, a Service or a PVC.
+const IN_RENDERED_OBJECTS: &[&str] = &[
+    "annotations",
+    "env",
+    "labels",
+    "name",
+    "ports",
+    "quantities",
+    "references",
+    "resources",
+    "scheduling",
+    "volume-mounts",
+    "volumes",
+];
+
+/// Lists who else rejects at least some mistakes of a rule, in the order in which they would.
+pub(crate) fn list_enforcers(id: &str, settings: &Settings) -> impl Iterator<Item = &'static str> + use<> {
+    let is_ours = settings.operator() == Operator::Warden;
+    let crd = Enforcement::of(id);
+    let in_structural = IN_OWN_SCHEMA.contains(&id) || crd.structural;
+    [
+        ("etcd-warden's CRD", is_ours && in_structural),
+        (
+            "etcd-warden's CRD, if it was made with --validation full",
+            is_ours && !in_structural && (crd.schema || crd.cel),
+        ),
+        ("etcd-druid's CRD", !is_ours && IN_DRUIDS_CRD.contains(&id)),
+        ("the API server", IN_EVERY_OBJECT.contains(&id)),
+        ("the API server, for the Etcd's pods, Services or PVCs", IN_RENDERED_OBJECTS.contains(&id)),
+    ]
+    .into_iter()
+    .filter_map(|(by, enforces)| enforces.then_some(by))
+}
+
+/// Returns the lowered rules by who still enforces them, at least in part.
+pub(crate) fn still_enforced(
+    levels: &Levels,
+    settings: &Settings,
+) -> BTreeMap<&'static str, Vec<&'static str>> {
+    let below: Vec<&str> =
+        levels.in_use().filter(|(_, level)| *level < Level::Reject).map(|(id, _)| id).collect();
+    let mut enforced = BTreeMap::<_, Vec<_>>::new();
+    for id in RULES.iter().map(|rule| rule.id).filter(|id| below.contains(id)) {
+        list_enforcers(id, settings).for_each(|by| enforced.entry(by).or_default().push(id));
+    }
+    enforced
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_listed_rule_exists() {
+        for id in [IN_DRUIDS_CRD, IN_OWN_SCHEMA, IN_EVERY_OBJECT, IN_RENDERED_OBJECTS].concat() {
+            assert!(RULES.iter().any(|rule| rule.id == id), "{id}");
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Runs the rules that apply to each kind of request.
+
+use super::fields;
+use crate::etcd::json::path::is_within;
+use crate::rules::catalogue::{Check, RULES};
+use crate::rules::finding::{Finding, Findings, Report};
+use crate::rules::input::{Change, Settings, View};
+
+fn run(report: &mut Report, mut run_check: impl FnMut(Check, &mut Report)) {
+    for rule in RULES {
+        report.begin(rule.id);
+        for check in rule.checks {
+            run_check(*check, report);
+        }
+    }
+}
+
+/// Runs the rules about an object.
+pub(super) fn check_object(view: &View<'_>, settings: &Settings, mut report: Report) -> Report {
+    fields::check(view.etcd, &mut report);
+    run(&mut report, |check, report| {
+        if let Check::Object(function) = check
+            && !report.is_off()
+        {
+            function(view, settings, report);
+        }
+    });
+    report
+}
+
+pub(super) fn check_creation(new: &View<'_>, settings: &Settings, report: Report) -> Findings {
+    let mut report = check_object(new, settings, report);
+    run(&mut report, |check, report| {
+        if let Check::Created(function) = check {
+            function(new, report);
+        }
+    });
+    report.found
+}
+
+pub(super) fn check_update(change: &Change<'_>) -> Findings {
+    let mut frozen = Report::at(change.levels);
+    run(&mut frozen, |check, report| {
+        if let Check::Frozen(function) = check {
+            function(change, report);
+        }
+    });
+    let mut changed = Report::at(change.levels);
+    run(&mut changed, |check, report| {
+        if let Check::Changed(function) = check {
+            function(change, report);
+        }
+    });
+    let mut of_object = check_new_object(change);
+    of_object.all.retain(|finding| !is_silenced(finding, &frozen.found, &changed.found));
+
+    let mut found = frozen.found;
+    found.append(changed.found);
+    found.append(of_object);
+    found
+}
+
+/// Runs the rules about the new object. Ratcheting tolerates the violations that the old object had with the same value.
+fn check_new_object(change: &Change<'_>) -> Findings {
+    if change.waives_object_rules() {
+        return Findings::default();
+    }
+    let report = check_object(change.new, change.settings, Report::at(change.levels));
+    if report.is_empty() || change.old_report().is_empty() {
+        return report.found;
+    }
+    check_object(change.new, change.settings, Report::ratcheting(change.old_report())).found
+}
+
+/// Whether a violation is the same mistake as an edit that is rejected: an edit of the same immutable value, or of the
+/// other value that the violation depends on.
+fn is_silenced(finding: &Finding, frozen: &Findings, changed: &Findings) -> bool {
+    if !finding.is_violation() {
+        return false;
+    }
+    let is_at_frozen_field = frozen.rejecting().any(|edit| is_within(&finding.field, &edit.field));
+    let mut edits = frozen.rejecting().chain(changed.rejecting());
+    is_at_frozen_field || edits.any(|edit| finding.related == Some(&edit.field))
+}
+
+pub(super) fn check_status(change: &Change<'_>, mut report: Report) -> Findings {
+    run(&mut report, |check, report| {
+        if let Check::Status(function) = check {
+            function(change, report);
+        }
+    });
+    report.found
+}
+
+pub(super) fn check_scale(change: &Change<'_>, mut report: Report) -> Findings {
+    for rule in RULES.iter().filter(|rule| rule.scale) {
+        report.begin(rule.id);
+        for check in rule.checks {
+            match check {
+                Check::Object(function) => function(change.new, change.settings, &mut report),
+                Check::Changed(function) | Check::Frozen(function) => function(change, &mut report),
+                Check::Field | Check::Created(_) | Check::Status(_) | Check::Deleted(_) => {}
+            }
+        }
+    }
+    report.found
+}
+
+pub(super) fn check_deletion(old: &View<'_>, settings: &Settings, mut report: Report) -> Findings {
+    run(&mut report, |check, report| {
+        if let Check::Deleted(function) = check {
+            function(old, settings, report);
+        }
+    });
+    report.found
+}

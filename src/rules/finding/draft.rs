@@ -1,0 +1,118 @@
+//! Begins a finding. It is complete when it has its fix.
+
+use std::fmt::{Debug, Display};
+
+use super::identity::{Identity, fingerprint};
+use super::message::printable;
+use super::{Cause, Finding, Level, Origin};
+use crate::text::phrase::{Mistake, Phrase, bare, plain, quote};
+
+/// A finding that lacks its fix. No report takes it.
+#[must_use]
+pub(crate) struct Draft(Finding);
+
+impl Draft {
+    /// Begins a violation. Messages show the value as `shown`, and ratcheting compares `compared`.
+    pub(in crate::rules) fn new(
+        cause: Cause,
+        field: impl Display,
+        shown: Phrase,
+        compared: impl Display,
+    ) -> Self {
+        Self(Finding {
+            id: "",
+            origin: Origin::Rule,
+            level: Level::Reject,
+            field: printable(field.to_string()),
+            cause,
+            value: shown,
+            problem: Phrase::default(),
+            fix: Phrase::default(),
+            is_at_key: false,
+            needs_string: false,
+            reads: &[],
+            related: None,
+            found_at: None,
+            names_field: false,
+            is_announcement: false,
+            identity: Identity::of(compared),
+        })
+    }
+
+    /// Says what is wrong.
+    pub(in crate::rules) fn because(self, problem: impl Into<Phrase>) -> Self {
+        Self(Finding { problem: problem.into(), ..self.0 })
+    }
+
+    /// Shows the value of a warning's field after its path.
+    pub(in crate::rules) fn showing(self, value: impl Into<Phrase>) -> Self {
+        Self(Finding { value: value.into(), ..self.0 })
+    }
+
+    /// Says what to do. It begins with a verb in lower case.
+    pub(crate) fn fix(self, fix: impl Into<Phrase>) -> Finding {
+        Finding { fix: fix.into(), ..self.0 }
+    }
+
+    /// Says what is wrong, and what to do.
+    pub(crate) fn explain(self, mistake: Mistake) -> Finding {
+        self.because(mistake.problem).fix(mistake.fix)
+    }
+
+    /// Completes a warning that only says what the server has done, and so has no level.
+    pub(crate) fn without_fix(self) -> Finding {
+        Finding { origin: Origin::Warning, level: Level::Warn, ..self.0 }
+    }
+}
+
+/// Begins a finding about an invalid value.
+pub(in crate::rules) fn invalid(field: impl Display, value: &str) -> Draft {
+    Draft::new(Cause::Invalid, field, quote(value), value)
+}
+
+/// Begins a finding about an invalid number.
+pub(in crate::rules) fn invalid_number(field: impl Display, value: i64) -> Draft {
+    Draft::new(Cause::Invalid, field, bare(value), value)
+}
+
+/// Begins a finding about a missing value.
+pub(in crate::rules) fn required(field: impl Display) -> Draft {
+    Draft::new(Cause::Required, field, Phrase::default(), "")
+}
+
+/// Begins a finding about a duplicate value.
+pub(in crate::rules) fn duplicate(field: impl Display, value: &str) -> Draft {
+    Draft::new(Cause::Duplicate, field, quote(value), value)
+}
+
+/// Begins a finding about a duplicate number.
+pub(in crate::rules) fn duplicate_number(field: impl Display, value: i64) -> Draft {
+    Draft::new(Cause::Duplicate, field, bare(value), value)
+}
+
+/// Begins a finding about a value that isn't one of the supported ones.
+pub(in crate::rules) fn unsupported(field: impl Display, value: &str) -> Draft {
+    Draft::new(Cause::NotSupported, field, quote(value), value)
+}
+
+/// Begins a finding about a field, a change or a deletion that isn't allowed.
+pub(in crate::rules) fn forbidden(field: impl Display) -> Draft {
+    Draft::new(Cause::Forbidden, field, Phrase::default(), "")
+}
+
+/// Begins a finding about a list that is too long.
+pub(in crate::rules) fn too_many(field: impl Display, list: &[impl Debug]) -> Draft {
+    Draft::new(Cause::TooMany, field, plain(list.len()), fingerprint(&list))
+}
+
+/// Begins a warning about a field. Its problem is a whole sentence, since kubectl shows a warning without the field.
+pub(crate) fn warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
+    let Draft(finding) = forbidden(field).because(problem);
+    Draft(Finding { origin: Origin::Warning, level: Level::Warn, ..finding })
+}
+
+/// Begins a warning whose message has the path of its field before the problem.
+pub(in crate::rules) fn field_warning(field: impl Display, problem: impl Into<Phrase>) -> Draft {
+    let Draft(finding) = warning(field, problem);
+    Draft(Finding { names_field: true, ..finding })
+}

@@ -1,0 +1,120 @@
+//! Prints a finding. Responses, the audit log and `lint` all get their words from here.
+
+use super::{Finding, Level, Origin};
+use crate::text::phrase::separator_before;
+use crate::text::{escaped, is_plain, shortened};
+
+/// Maximum length of a violation's message without its id, in characters.
+const MESSAGE_MAX: usize = 700;
+/// Maximum length of a warning in characters, to which an API server truncates it.
+const WARNING_MAX: usize = 256;
+/// Follows the problem of a warning with the level `reject`.
+const RAISED: &str = ". The administrator has made this warning an error";
+
+impl Finding {
+    /// Returns what is wrong, without the fix and the id.
+    pub(crate) fn describe_problem(&self) -> String {
+        printable(self.problem_after(String::new()))
+    }
+
+    /// Returns what to do, or `None` for a warning that only announces an effect.
+    pub(crate) fn describe_fix(&self) -> Option<String> {
+        (!self.fix.is_empty()).then(|| printable(self.fix.as_str().to_owned()))
+    }
+
+    /// Returns the message of a violation. Kubernetes shows it after the field.
+    pub(crate) fn message(&self) -> String {
+        self.print(String::with_capacity(WARNING_MAX), MESSAGE_MAX)
+    }
+
+    /// Returns it as a warning that begins with `prefix`.
+    pub(crate) fn warning(&self, prefix: &str) -> String {
+        let mut start = String::with_capacity(WARNING_MAX);
+        start.push_str(prefix);
+        if !self.is_plain_warning() {
+            start.extend([&self.field, ": "]);
+        }
+        self.print(start, WARNING_MAX.saturating_sub(self.id.len() + " []".len()))
+    }
+
+    fn is_plain_warning(&self) -> bool {
+        self.origin == Origin::Warning && self.level == Level::Warn
+    }
+
+    /// Prints problem and fix after `start`, within `max` characters, and then the id in brackets.
+    fn print(&self, start: String, max: usize) -> String {
+        let mut text = self.problem_after(start);
+        if !self.fix.is_empty() {
+            let separator = if self.problem.is_empty() { ": " } else { separator_before(&self.fix) };
+            text.extend([separator, self.fix.as_str()]);
+        }
+        if self.origin == Origin::Warning && self.level == Level::Reject {
+            text.push_str(RAISED);
+        }
+        if text.len() > max || !is_plain(&text) {
+            text = shortened(&escaped(&text), max);
+        }
+        text.extend([" [", self.id, "]"]);
+        text
+    }
+
+    fn problem_after(&self, mut text: String) -> String {
+        if self.origin == Origin::Warning {
+            if self.level == Level::Reject {
+                text.push_str("Forbidden: ");
+            }
+            if self.names_field {
+                text.extend([&self.field, " "]);
+            }
+            if !self.value.is_empty() {
+                text.extend([self.value.as_str(), ": "]);
+            }
+            return text + self.problem.as_str();
+        }
+        if self.origin == Origin::Ratcheted {
+            text.push_str("kept as it was: ");
+        }
+        if let Some(field) = &self.found_at {
+            text.extend(["the Etcd's ", field, ": "]);
+        }
+        text.push_str(self.cause.prefix());
+        // The message of a raised warning has Kubernetes' form of `Forbidden`, which shows no value.
+        if self.origin != Origin::Warning && !self.value.is_empty() {
+            text.extend([": ", self.value.as_str()]);
+        }
+        if !self.problem.is_empty() {
+            text.extend([": ", self.problem.as_str()]);
+        }
+        text
+    }
+}
+
+/// Escapes a text, and shortens it to the length of a message.
+pub(super) fn printable(text: String) -> String {
+    if text.len() <= MESSAGE_MAX && is_plain(&text) {
+        return text;
+    }
+    shortened(&escaped(&text), MESSAGE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{invalid, invalid_number, required};
+
+    #[test]
+    fn message_has_kubernetes_prefix_and_the_rule_id() {
+        let findings = [
+            invalid("spec.a", "x\ny").because("must be z").fix("write z"),
+            required("spec.b").fix("write it"),
+            invalid_number("spec.c", -1).fix("write 1\u{1b}[31m"),
+        ];
+        assert_eq!(
+            findings.map(|finding| finding.with_id("some-rule").message()),
+            [
+                "Invalid value: \"x\\ny\": must be z; write z [some-rule]",
+                "Required value: write it [some-rule]",
+                "Invalid value: -1: write 1\\u{1b}[31m [some-rule]",
+            ]
+        );
+    }
+}

@@ -1,0 +1,150 @@
+//! A finding as data: the field, its value, the problem and the fix.
+//!
+//! A rule begins one with a function that is named after its cause, and gets a [`Finding`] only by giving its fix:
+//!
+//! ```text
+//! report.add(invalid(field, name).because("is reserved").fix("write another name"));
+//! ```
+
+mod cause;
+mod compat;
+mod draft;
+mod findings;
+mod identity;
+mod level;
+mod message;
+mod report;
+
+pub use cause::Cause;
+pub(crate) use draft::warning;
+pub(super) use draft::{
+    Draft, duplicate, duplicate_number, field_warning, forbidden, invalid, invalid_number, required,
+    too_many, unsupported,
+};
+pub(crate) use findings::Findings;
+pub(super) use identity::fingerprint;
+pub(crate) use level::{InForce, Level};
+pub use report::{Report, WarningCollector};
+
+use std::fmt::Display;
+
+use crate::text::phrase::Phrase;
+use identity::Identity;
+
+/// What a rule or a warning has found at a field.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Finding {
+    /// The id of the rule or the warning.
+    pub(crate) id: &'static str,
+    pub(crate) origin: Origin,
+    /// Whether it rejects the request, or only warns.
+    pub(crate) level: Level,
+    /// Kubernetes field path.
+    pub(crate) field: String,
+    pub(crate) cause: Cause,
+    /// The value as messages show it. Empty if they show none.
+    pub(crate) value: Phrase,
+    /// What is wrong. Empty if cause and value say it all.
+    pub(crate) problem: Phrase,
+    /// What to do. Empty only in a warning that announces the effect of a request.
+    pub(crate) fix: Phrase,
+    /// Whether the mistake is in the key of the field, and not in its value.
+    pub(crate) is_at_key: bool,
+    /// Whether the field needs a string, and has another type.
+    pub(crate) needs_string: bool,
+    /// The other fields that it depends on, so that `lint` doesn't report it if one has a placeholder.
+    ///
+    /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything within.
+    pub(crate) reads: &'static [&'static str],
+    /// The other field of a rule about two fields. If an edit of that field is rejected, this finding isn't reported as
+    /// a second mistake.
+    pub(crate) related: Option<&'static str>,
+    /// The field at which it was found, if it is reported at another one.
+    pub(crate) found_at: Option<String>,
+    /// Whether it is a warning that begins with its field.
+    names_field: bool,
+    /// Whether it is a warning about the effect of a request. Its fix then prepares for the effect, and doesn't prevent it.
+    is_announcement: bool,
+    identity: Identity,
+}
+
+/// What has led to a finding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// The violation of a rule.
+    Rule,
+    /// A warning.
+    Warning,
+    /// A violation that the old object already had with the same value.
+    Ratcheted,
+}
+
+impl Finding {
+    /// Sets the id of a finding that no report collects.
+    pub(crate) fn with_id(self, id: &'static str) -> Self {
+        Self { id, ..self }
+    }
+
+    /// Says that the mistake is in the key of the field.
+    pub(super) fn at_key(self) -> Self {
+        Self { is_at_key: true, ..self }
+    }
+
+    /// Names the other fields that it depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.
+    pub(super) fn reads(self, fields: &'static [&'static str]) -> Self {
+        Self { reads: fields, ..self }
+    }
+
+    /// Says that it is about a second field too.
+    pub(super) fn about(self, field: &'static str) -> Self {
+        Self { related: Some(field), ..self }
+    }
+
+    /// Adds a second value that it depends on. If that changes, ratcheting doesn't tolerate the finding any more.
+    pub(super) fn with(mut self, value: impl Display) -> Self {
+        self.identity.add(value);
+        self
+    }
+
+    /// Makes a finding about two values the same for ratcheting, whichever of them comes first.
+    pub(super) fn between(mut self, one: &str, other: &str) -> Self {
+        self.identity.set_pair(one, other);
+        self
+    }
+
+    /// Makes it the same for ratcheting at whichever field of a relation it is reported. `value` combines the values of
+    /// all these fields.
+    pub(super) fn same_at(mut self, place: &'static str, value: impl Display) -> Self {
+        self.identity = Identity::at(place, value);
+        self
+    }
+
+    /// Turns a warning into an error. `way_out` is the fix if it only announces an effect.
+    pub(super) fn raise(&mut self, way_out: &'static str) {
+        self.level = Level::Reject;
+        let _ = (way_out, self.is_announcement);
+    }
+
+    /// Reports it at another field. Its message then names the present one.
+    pub(crate) fn move_to(&mut self, field: &str) {
+        if self.field != field {
+            self.found_at = Some(std::mem::replace(&mut self.field, field.to_owned()));
+        }
+    }
+
+    /// Whether its message quotes the manifest.
+    pub(crate) fn has_quotes(&self) -> bool {
+        self.value.has_quotes() || self.problem.has_quotes() || self.fix.has_quotes()
+    }
+
+    /// Returns it with each quote replaced for which `replace` returns another text.
+    pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
+        Self {
+            // The manifest shows its keys as they are.
+            value: if self.is_at_key { self.value.clone() } else { self.value.replace_quotes(&replace) },
+            problem: self.problem.replace_quotes(&replace),
+            fix: self.fix.replace_quotes(&replace),
+            ..self.clone()
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! Collects the findings of one rule or warning after the other.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::findings::Class;
+use super::{Draft, Finding, Findings, InForce, Level, Origin};
+use crate::etcd::Operator;
+
+/// Maximum number of violations of one class that a report keeps. The limit is many times what a response has room for,
+/// and prevents a manifest from filling gigabytes of memory.
+const KEPT_MAX: usize = 2000;
+
+/// Collects the violations of one rule after the other.
+#[derive(Debug, Default)]
+pub struct Report {
+    rule: &'static str,
+    levels: InForce,
+    pub(in crate::rules) found: Findings,
+    /// How many violations of each class there are. Each class has its own limit, so that it displaces no other.
+    counts: BTreeMap<Class, usize>,
+    /// The identities of all violations, whether kept or not.
+    identities: Vec<u64>,
+    /// The identities of the old object's violations, and how often each may still occur.
+    before: HashMap<u64, usize>,
+}
+
+impl Report {
+    /// Creates a report that gives each violation the level of its rule.
+    pub(in crate::rules) fn at(levels: &InForce) -> Self {
+        Self { levels: levels.clone(), ..Self::default() }
+    }
+
+    /// Creates a report that tolerates the violations of `old`.
+    pub(in crate::rules) fn ratcheting(old: &Self) -> Self {
+        let mut before = HashMap::new();
+        for identity in &old.identities {
+            *before.entry(*identity).or_default() += 1;
+        }
+        Self { before, ..Self::at(&old.levels) }
+    }
+
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
+        self.levels.of_rule(rule) == Level::Reject
+    }
+
+    /// Whether the present rule is off, so that it needn't run.
+    pub(in crate::rules) fn is_off(&self) -> bool {
+        self.levels.of_rule(self.rule) == Level::Off
+    }
+
+    /// Whether no rule is violated.
+    pub(in crate::rules) fn is_empty(&self) -> bool {
+        self.identities.is_empty()
+    }
+
+    /// Sets the rule of the following violations.
+    pub(in crate::rules) fn begin(&mut self, rule: &'static str) {
+        self.rule = rule;
+    }
+
+    /// Adds a violation of the present rule, if there is one.
+    #[inline]
+    pub(in crate::rules) fn add(&mut self, finding: impl Into<Option<Finding>>) {
+        if let Some(finding) = finding.into() {
+            self.push(finding);
+        }
+    }
+
+    fn push(&mut self, mut finding: Finding) {
+        finding.id = self.rule;
+        finding.level = self.levels.of_rule(self.rule);
+        if finding.level == Level::Off {
+            return;
+        }
+        let identity = finding.identity.hash_with(finding.id, &finding.field);
+        self.identities.push(identity);
+        if let Some(remaining @ 1..) = self.before.get_mut(&identity) {
+            *remaining -= 1;
+            finding.origin = Origin::Ratcheted;
+            finding.level = Level::Warn;
+        }
+        let count = self.counts.entry(finding.class()).or_default();
+        *count += 1;
+        if *count <= KEPT_MAX {
+            self.found.all.push(finding);
+        } else if finding.level == Level::Reject {
+            self.found.left_out += 1;
+        }
+    }
+}
+
+/// Collects warnings.
+#[derive(Debug, Default)]
+pub struct WarningCollector {
+    pub(in crate::rules) id: &'static str,
+    pub(in crate::rules) operator: Operator,
+    /// The warnings so far.
+    pub(in crate::rules) warnings: Vec<Finding>,
+}
+
+impl WarningCollector {
+    /// Adds a warning that goes away if the user follows its fix.
+    pub(in crate::rules) fn add(&mut self, finding: Finding) {
+        self.warnings.push(finding.with_id(self.id));
+    }
+
+    /// Adds a warning about the effect of a request.
+    pub(in crate::rules) fn announce(&mut self, effect: Draft) {
+        self.announce_with_advice(effect.without_fix());
+    }
+
+    /// Adds such a warning whose fix says how to prepare for the effect.
+    pub(in crate::rules) fn announce_with_advice(&mut self, finding: Finding) {
+        self.add(Finding { is_announcement: true, ..finding });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::invalid;
+    use super::*;
+
+    fn add(report: &mut Report, index: usize, value: &str) {
+        report.begin("some-rule");
+        report.add(invalid(format_args!("spec.list[{index}]"), value).fix("remove it"));
+    }
+
+    /// Counts the violations that are tolerated, and those that reject.
+    fn counts(report: &Report) -> (usize, usize) {
+        (report.found.warnings().count(), report.found.rejecting().count())
+    }
+
+    #[test]
+    fn old_violation_is_tolerated_as_often_as_before() {
+        let mut old = Report::default();
+        add(&mut old, 7, "x");
+        for (value, expected) in [("x", (1, 1)), ("y", (0, 2))] {
+            let mut new = Report::ratcheting(&old);
+            add(&mut new, 0, value);
+            add(&mut new, 1, value);
+            assert_eq!(counts(&new), expected);
+        }
+    }
+
+    #[test]
+    fn new_violation_is_found_after_many_old_ones() {
+        let fill = |report: &mut Report| {
+            for number in 0..KEPT_MAX + 10 {
+                add(report, number, &number.to_string());
+            }
+        };
+        let mut old = Report::default();
+        fill(&mut old);
+        assert_eq!((counts(&old).1, old.found.left_out), (KEPT_MAX, 10));
+        let mut new = Report::ratcheting(&old);
+        fill(&mut new);
+        add(&mut new, 0, "new");
+        assert_eq!((counts(&new).1, new.found.left_out), (1, 0));
+    }
+}

@@ -1,0 +1,126 @@
+//! An update of an object.
+
+use super::settings::Settings;
+use super::view::{View, items};
+use crate::etcd::effects::{Cluster, Edit, Effects, effects};
+use crate::etcd::json::path::is_within;
+use crate::etcd::{Operator, Status};
+use crate::rules::finding::{InForce, Level, Report};
+use std::cell::OnceCell;
+
+/// Runs the rules about an object, regardless of its earlier state.
+pub(in crate::rules) type ValidateObject = fn(&View<'_>, &Settings, Report) -> Report;
+
+/// An update of an object.
+#[derive(Debug)]
+pub struct Change<'a> {
+    /// The stored object.
+    pub old: &'a View<'a>,
+    /// The new object.
+    pub new: &'a View<'a>,
+    /// The administrator's settings.
+    pub settings: &'a Settings,
+    /// The user who sent the request.
+    pub user: &'a str,
+    /// The levels in the object's namespace.
+    pub(in crate::rules) levels: &'a InForce,
+    /// Runs the rules about an object.
+    validate_object: ValidateObject,
+    /// The violations of the old object, computed on first use.
+    old_report: OnceCell<Report>,
+    /// What it does to the cluster, computed on first use.
+    effects: OnceCell<Effects>,
+}
+
+impl<'a> Change<'a> {
+    /// Creates the change from `old` to `new`.
+    pub(in crate::rules) fn new(
+        old: &'a View<'a>,
+        new: &'a View<'a>,
+        settings: &'a Settings,
+        user: &'a str,
+        levels: &'a InForce,
+        validate_object: ValidateObject,
+    ) -> Self {
+        Self {
+            old,
+            new,
+            settings,
+            user,
+            levels,
+            validate_object,
+            old_report: OnceCell::new(),
+            effects: OnceCell::new(),
+        }
+    }
+
+    /// Returns the violations of the old object.
+    pub(in crate::rules) fn old_report(&self) -> &Report {
+        self.old_report
+            .get_or_init(|| (self.validate_object)(self.old, self.settings, Report::at(self.levels)))
+    }
+
+    /// Whether a rule rejects here. Only then may another rule leave a mistake to it.
+    pub(in crate::rules) fn rejects(&self, rule: &str) -> bool {
+        self.levels.of_rule(rule) == Level::Reject
+    }
+
+    /// Whether the old value of a field, or of a field below it, violated a rule.
+    pub(in crate::rules) fn was_wrong(&self, field: &str) -> bool {
+        self.old_report().found.rejecting().any(|violation| is_within(&violation.field, field))
+    }
+
+    /// Whether a controller takes members out of the cluster when the spec no longer wants them: that of this program, or
+    /// another one that reports such changes in the status.
+    pub fn takes_members_out(&self) -> bool {
+        self.settings.operator() == Operator::Warden || self.old.status().is_some_and(Status::can_scale_in)
+    }
+
+    /// Whether etcd-druid runs the cluster. Its release isn't known.
+    pub(in crate::rules) fn is_run_by_druid(&self) -> bool {
+        self.settings.operator() == Operator::Druid && self.old.is_run_by_druid()
+    }
+
+    /// Whether the cluster has members. A manifest from Git has no status, and then its replicas count.
+    pub(in crate::rules) fn has_members(&self) -> bool {
+        match self.old.status().and_then(|status| status.members.get()) {
+            Some(members) => !members.is_empty(),
+            None => self.old.replicas().is_some_and(|replicas| replicas > 0),
+        }
+    }
+
+    /// Returns what the change does to the cluster.
+    pub(in crate::rules) fn effects(&self) -> &Effects {
+        self.effects.get_or_init(|| self.find_effects().unwrap_or_default())
+    }
+
+    fn find_effects(&self) -> Option<Effects> {
+        let operator = self.settings.operator();
+        let edit = Edit::between(self.new.name(), self.old.spec()?, self.new.spec()?, operator)?;
+        let other_voters = self.old.status().and_then(|status| status.other_voters.get());
+        let cluster = Cluster {
+            has_members: self.has_members(),
+            sources: self.recorded_sources(),
+            is_shared: other_voters.is_some_and(|voters| !voters.is_empty()),
+            operator,
+        };
+        Some(effects(&edit, &cluster))
+    }
+
+    /// Returns the source members of a complete join. Without its record, as in Git, the stored spec names them.
+    fn recorded_sources(&self) -> Vec<&'a str> {
+        let Some(status) = self.old.status() else { return Vec::new() };
+        if !status.bootstrapped() || status.sources_left() {
+            return Vec::new();
+        }
+        let recorded = status.bootstrap_with_existing_cluster.get().map(|record| &record.members);
+        let members = recorded.or_else(|| Some(&self.old.bootstrap()?.members));
+        members.into_iter().flat_map(items).filter_map(|(_, member)| member.name.text()).collect()
+    }
+
+    /// Whether the rules about the new object are waived, so that the finalizers of a terminating Etcd can always be removed.
+    /// A changed spec gets all rules, since the controller still applies it to repair members that must leave.
+    pub fn waives_object_rules(&self) -> bool {
+        self.new.is_terminating() && self.old.etcd.spec == self.new.etcd.spec
+    }
+}

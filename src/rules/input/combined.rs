@@ -1,0 +1,120 @@
+//! The combined cluster that an Etcd is part of, and what a deletion does to it.
+
+use super::settings::Settings;
+use super::view::{View, items};
+use crate::etcd::annotations::SOURCES_REMOVED;
+use crate::etcd::{ALLOW_QUORUM_LOSS, DELETION_PROTECTION, Field, LEAVE_FINALIZER, Operator, Status, Text};
+
+/// The numbers of voters in a combined cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::rules) struct Combined {
+    /// Number of members that don't belong to this Etcd.
+    pub(in crate::rules) sources: usize,
+    /// Number of this Etcd's own members.
+    pub(in crate::rules) targets: usize,
+    /// Whom the other members belong to.
+    pub(in crate::rules) others: Others,
+}
+
+/// Whose members vote next to this Etcd's own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::rules) enum Others {
+    /// Those of the source cluster that this Etcd has joined.
+    Joined,
+    /// The same, by a record that nothing keeps up to date, and the spec no longer names them.
+    PerhapsRemoved,
+    /// Those of other Etcds that have joined this Etcd's cluster.
+    Joiners,
+}
+
+impl Combined {
+    /// Returns the combined cluster that an Etcd is part of, or may be part of while its join isn't complete.
+    pub(in crate::rules) fn of(view: &View<'_>) -> Option<Self> {
+        Self::of_status(view).or_else(|| Self::while_joining(view))
+    }
+
+    /// Returns the combined cluster that an Etcd is part of after its join, or after others have joined it. Whom it counts
+    /// are the voters that the controller sees (`status.otherVoters`). Without a controller it is the record of the join,
+    /// until the source members have left. The record counts even if the condition of a complete join is missing.
+    fn of_status(view: &View<'_>) -> Option<Self> {
+        let status = view.status()?;
+        let record = status.bootstrap_with_existing_cluster.get();
+        if record.is_none() && view.is_joining() {
+            return None;
+        }
+        let is_source = |voter: &Field<Text<'_>>| {
+            let mut recorded = record.into_iter().flat_map(|record| items(&record.members));
+            recorded.any(|(_, member)| member.name.text() == voter.text())
+        };
+        let have_left = status.sources_left() || view.annotation(SOURCES_REMOVED) == Some("true");
+        let sources = match status.other_voters.get() {
+            Some(voters) => voters.len(),
+            None if have_left => 0,
+            None => record.and_then(|record| record.members.get()).map_or(0, Vec::len),
+        };
+        let others = match status.other_voters.get() {
+            Some(voters) if !voters.iter().all(is_source) => Others::Joiners,
+            _ if status.other_voters.is_absent() && view.bootstrap().is_none() => Others::PerhapsRemoved,
+            _ => Others::Joined,
+        };
+        let replicas = usize::try_from(view.replicas().unwrap_or(0)).unwrap_or(0);
+        // After a scale-in or a hibernation, members keep their votes until they have left the cluster.
+        let targets = replicas.max(status.member_count());
+        (sources > 0).then_some(Self { sources, targets, others })
+    }
+
+    fn while_joining(view: &View<'_>) -> Option<Self> {
+        let targets = view.status().map_or(0, Status::member_count);
+        if !view.is_joining() || targets == 0 {
+            return None;
+        }
+        let sources = view.bootstrap()?.members.get().map_or(0, Vec::len);
+        Some(Self { sources, targets, others: Others::Joined })
+    }
+
+    pub(in crate::rules) fn quorum(self) -> usize {
+        usize::midpoint(self.sources, self.targets) + 1
+    }
+
+    /// Whether the other members alone would be fewer than the quorum of the combined cluster.
+    pub(in crate::rules) fn loses_quorum(self) -> bool {
+        self.targets > 0 && self.sources < self.quorum()
+    }
+}
+
+pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {
+    view.annotation(ALLOW_QUORUM_LOSS) == Some("true")
+}
+
+/// Returns the combined cluster that would lose its quorum if the Etcd were deleted. Returns `None` if an annotation
+/// allows that, or if the Etcd is terminating already.
+pub(in crate::rules) fn quorum_lost_by_deletion(view: &View<'_>, settings: &Settings) -> Option<Combined> {
+    if view.is_terminating() || allows_quorum_loss(view) {
+        return None;
+    }
+    left_behind(view, settings).filter(|combined| combined.loses_quorum())
+}
+
+/// Returns the combined cluster whose member list would keep the Etcd's members after its deletion.
+pub(in crate::rules) fn left_behind(view: &View<'_>, settings: &Settings) -> Option<Combined> {
+    if leaves_first(view, settings) { None } else { Combined::of(view) }
+}
+
+/// Whether the controller removes the members from the cluster before the Etcd is deleted. The members of a source stay.
+pub(in crate::rules) fn leaves_first(view: &View<'_>, settings: &Settings) -> bool {
+    settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER) && is_target(view)
+}
+
+/// Whether the Etcd is joining a source cluster, or has joined one whose members haven't left.
+fn is_target(view: &View<'_>) -> bool {
+    match view.status() {
+        Some(status) if status.bootstrap_with_existing_cluster.is_set() => !status.sources_left(),
+        _ => view.is_joining(),
+    }
+}
+
+/// Whether an Etcd is protected from deletion.
+pub(in crate::rules) fn is_protected(view: &View<'_>, settings: &Settings) -> bool {
+    // A value such as "True" may have been stored before there was a rule about it.
+    view.annotation(DELETION_PROTECTION).map_or(settings.deletion_protection, |value| value != "false")
+}

@@ -1,0 +1,27 @@
+//! The settings of automatic compaction.
+
+use crate::etcd::{Field, SharedConfig};
+
+pub(in crate::rules) const RETENTION: &str = "spec.sharedConfig.autoCompactionRetention";
+
+/// The compaction mode, which determines how `autoCompactionRetention` is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::rules) enum Mode {
+    Periodic,
+    Revision,
+}
+
+impl Mode {
+    /// Returns the mode, or `None` if its value is invalid.
+    pub(in crate::rules) fn of(shared: &SharedConfig<'_>) -> Option<Self> {
+        match &shared.auto_compaction_mode {
+            Field::Wrong(_) => None,
+            Field::Absent => Some(Self::Periodic),
+            Field::Set(mode) => match &**mode {
+                "periodic" => Some(Self::Periodic),
+                "revision" => Some(Self::Revision),
+                _ => None,
+            },
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The fields of a spec that have one of Kubernetes' own types.
+
+use serde_json::Value;
+
+use super::node::Node;
+use super::view::View;
+use crate::etcd::{Field, Raw};
+
+pub(in crate::rules) const AFFINITY: &str = "spec.schedulingConstraints.affinity";
+pub(in crate::rules) const SPREADS: &str = "spec.schedulingConstraints.topologySpreadConstraints";
+pub(in crate::rules) const TOLERATIONS: &str = "spec.schedulingConstraints.tolerations";
+const VOLUMES: &str = "spec.volumes";
+
+/// The two lists of terms in an affinity.
+pub(in crate::rules) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
+pub(in crate::rules) const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
+
+/// The path of a field, and the function that finds it.
+pub(in crate::rules) type Row = (&'static str, for<'a> fn(&View<'a>) -> Option<&'a Field<Raw>>);
+
+pub(in crate::rules) const RESOURCES: &[Row] = &[
+    ("spec.etcd.resources", |view| Some(&view.config()?.resources)),
+    ("spec.backup.resources", |view| Some(&view.backup()?.resources)),
+    ("spec.backup.snapshotCompaction.resources", |view| {
+        Some(&view.backup()?.snapshot_compaction.get()?.resources)
+    }),
+];
+pub(in crate::rules) const VARIABLES: &[Row] = &[
+    ("spec.etcd.env", |view| Some(&view.config()?.env)),
+    ("spec.backup.env", |view| Some(&view.backup()?.env)),
+];
+pub(in crate::rules) const MOUNTS: &[Row] = &[
+    ("spec.etcd.volumeMounts", |view| Some(&view.config()?.volume_mounts)),
+    ("spec.backup.volumeMounts", |view| Some(&view.backup()?.volume_mounts)),
+];
+const OTHERS: &[Row] = &[
+    ("spec.selector", |view| Some(&view.spec()?.selector)),
+    (VOLUMES, |view| Some(&view.spec()?.volumes)),
+    (AFFINITY, |view| Some(&view.spec()?.scheduling_constraints.get()?.affinity)),
+    (TOLERATIONS, |view| Some(&view.spec()?.scheduling_constraints.get()?.tolerations)),
+    (SPREADS, |view| Some(&view.spec()?.scheduling_constraints.get()?.topology_spread_constraints)),
+];
+
+/// Lists all these fields.
+pub(in crate::rules) fn all() -> Vec<Row> {
+    [OTHERS, VARIABLES, MOUNTS, RESOURCES].concat()
+}
+
+/// Returns those of these fields that are set.
+pub(in crate::rules) fn nodes<'a>(
+    rows: &'static [Row],
+    view: &View<'a>,
+) -> impl Iterator<Item = Node<'static, 'a>> {
+    rows.iter().filter_map(|(path, find)| Some(Node::new(path, find(view)?.get()?.parsed())))
+}
+
+pub(in crate::rules) fn volumes<'a>(view: &View<'a>) -> Node<'static, 'a> {
+    Node::new(VOLUMES, view.spec().map_or(&Value::Null, |spec| spec.volumes.value()))
+}
+
+/// Parses a number of bytes in a variable, as Go's runtime does.
+pub(in crate::rules) fn go_bytes(text: &str) -> Option<i64> {
+    let digits = text.find(|letter: char| !letter.is_ascii_digit()).unwrap_or(text.len());
+    let (number, unit) = text.split_at(digits);
+    let bits = match unit {
+        "" | "B" => 0,
+        "KiB" => 10,
+        "MiB" => 20,
+        "GiB" => 30,
+        "TiB" => 40,
+        _ => return None,
+    };
+    number.parse::<i64>().ok()?.checked_mul(1 << bits)
+}

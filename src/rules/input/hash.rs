@@ -1,0 +1,10 @@
+//! Maps for the names and URLs of one review. Their hash has a random seed, and is several times as fast as the default one.
+
+use foldhash::fast::RandomState;
+
+pub(in crate::rules) type HashMap<K, V> = std::collections::HashMap<K, V, RandomState>;
+pub(in crate::rules) type HashSet<T> = std::collections::HashSet<T, RandomState>;
+
+pub(in crate::rules) fn map_with_capacity<K, V>(capacity: usize) -> HashMap<K, V> {
+    HashMap::with_capacity_and_hasher(capacity, RandomState::default())
+}

@@ -1,0 +1,36 @@
+//! What rules read: an Etcd, its change, the administrator's settings, and what is derived from them. Nothing here
+//! reports a finding.
+
+mod change;
+pub(super) mod combined;
+pub(super) mod compaction;
+pub(super) mod embedded;
+pub(super) mod etcd_settings;
+pub(super) mod hash;
+pub(super) mod node;
+pub(super) mod own_names;
+pub(super) mod ports;
+pub(super) mod replicas;
+pub(super) mod schedules;
+pub(super) mod secrets;
+pub(super) mod security;
+mod settings;
+pub(super) mod sizes;
+pub(super) mod source_edits;
+mod view;
+
+pub use change::Change;
+pub use settings::Settings;
+pub use view::{ADVERTISED, BOOTSTRAP, CLIENT_TLS, PEER_TLS, UrlAt, UrlPlace, View};
+pub(super) use view::{by_address, items};
+
+/// Paths of the fields that several rules name.
+pub(super) const NAME: &str = "metadata.name";
+pub(crate) const NAMESPACE: &str = "metadata.namespace";
+pub(super) const MEMBER_NAME_PREFIX: &str = "spec.memberNamePrefix";
+pub(super) const IMAGE: &str = "spec.etcd.image";
+pub(super) const ADDITIONAL_URLS: &str = "spec.etcd.additionalAdvertisedURLs";
+pub(super) const STORE: &str = "spec.backup.store";
+pub(super) const STORE_PREFIX: &str = "spec.backup.store.prefix";
+pub(super) const STORE_PROVIDER: &str = "spec.backup.store.provider";
+pub(super) const RESTORE_FIELD: &str = "metadata.annotations[etcd-warden.dev/restore]";

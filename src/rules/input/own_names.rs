@@ -1,0 +1,70 @@
+//! The DNS names of an Etcd's own Services and pods.
+
+/// The DNS names of an Etcd's own Services and pods.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::rules) struct OwnNames<'a> {
+    /// Name of the Etcd.
+    pub(in crate::rules) name: &'a str,
+    /// Namespace of the Etcd.
+    pub(in crate::rules) namespace: &'a str,
+}
+
+impl OwnNames<'_> {
+    /// Whether a host name is one of them: `<name>-client`, `<name>-members`, `<name>-peer` or a pod below one, alone or followed by the
+    /// Etcd's namespace and optionally `svc…`. The host name must be in lower case and without a trailing dot.
+    pub(in crate::rules) fn contains(&self, host: &str) -> bool {
+        if self.name.is_empty() || !host.contains(self.name) {
+            return false;
+        }
+        let labels: Vec<&str> = host.split('.').collect();
+        (0..labels.len()).any(|at| {
+            let service = labels.get(at).and_then(|label| label.strip_prefix(self.name));
+            let own =
+                matches!(service, Some("-peer" | "-members")) || (at == 0 && service == Some("-client"));
+            own && self.is_in_namespace(labels.get(at + 1..).unwrap_or_default())
+        })
+    }
+
+    fn is_in_namespace(&self, rest: &[&str]) -> bool {
+        match rest {
+            [] => true,
+            [namespace] => *namespace == self.namespace,
+            [namespace, svc, ..] => *namespace == self.namespace && *svc == "svc",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_own_names_are_recognized() {
+        let own = OwnNames { name: "c2", namespace: "ns" };
+        for host in [
+            "c2-peer",
+            "c2-client",
+            "c2-peer.ns",
+            "c2-client.ns.svc",
+            "c2-client.ns.svc.cluster.local",
+            "c2-0.c2-peer.ns.svc",
+            "c2-17.c2-peer",
+            "c2-members.ns",
+            "10-244-0-7.c2-members.ns.svc",
+        ] {
+            assert!(own.contains(host), "{host}");
+        }
+        for host in [
+            "c2",
+            "c1-peer",
+            "c2-0",
+            "c2-peer.other.svc",
+            "c2-0.c2-peer.other.svc.cluster.local",
+            "c2-peer.ns.example",
+            "x.c2-client.ns.svc",
+            "xc2-peer.ns",
+        ] {
+            assert!(!own.contains(host), "{host}");
+        }
+    }
+}

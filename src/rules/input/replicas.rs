@@ -1,0 +1,56 @@
+//! The number of members: what the spec asks for, and what a cluster is known to have.
+
+use super::change::Change;
+use super::view::View;
+use crate::etcd::Status;
+use crate::etcd::annotations::HIBERNATED_REPLICAS;
+
+/// The field that a Scale changes.
+pub(crate) const REPLICAS: &str = "spec.replicas";
+
+/// Returns the number of members that a hibernated cluster's annotation has noted, or 0.
+pub(crate) fn hibernated_size(view: &View<'_>) -> i64 {
+    view.annotation(HIBERNATED_REPLICAS).and_then(|text| text.parse().ok()).unwrap_or_default()
+}
+
+/// The number of members that a cluster is known to have.
+pub(in crate::rules) struct KnownSize {
+    /// 0 if it isn't known.
+    pub(in crate::rules) members: i64,
+    /// The field or the annotation that says so.
+    pub(in crate::rules) source: &'static str,
+}
+
+pub(in crate::rules) fn known_size(view: &View<'_>) -> KnownSize {
+    let listed = view.status().map_or(0, Status::member_count);
+    if listed == 0 {
+        return KnownSize { members: hibernated_size(view), source: HIBERNATED_REPLICAS };
+    }
+    KnownSize { members: i64::try_from(listed).unwrap_or(i64::MAX), source: "status.members" }
+}
+
+/// Whether a hibernated cluster wakes with the members that it had.
+pub(in crate::rules) fn wakes_as_it_was(old: &View<'_>, new: &View<'_>) -> bool {
+    old.replicas() == Some(0) && new.replicas().is_some_and(|new| new > 0 && new == known_size(old).members)
+}
+
+/// Returns the old and the new number if they differ and no rule about the object rejects the new one.
+pub(in crate::rules) fn replicas_changed(change: &Change<'_>) -> Option<(i64, i64)> {
+    let old = change.old.replicas()?;
+    let new = new_replicas(change)?;
+    (new >= 0 && new != old).then_some((old, new))
+}
+
+/// An operator takes a missing number for 0, if no rule rejects it.
+fn new_replicas(change: &Change<'_>) -> Option<i64> {
+    match change.new.spec() {
+        None if !change.rejects("required") => Some(0),
+        Some(spec) if spec.replicas.is_absent() && !change.rejects("replicas-range") => Some(0),
+        _ => change.new.replicas(),
+    }
+}
+
+/// Whether `bootstrap-replicas-frozen` rejects every other number.
+pub(in crate::rules) fn is_size_frozen(change: &Change<'_>) -> bool {
+    change.old.is_joining() && change.old.replicas() != Some(0) && change.rejects("bootstrap-replicas-frozen")
+}

@@ -1,0 +1,103 @@
+//! What a spec says about TLS and authentication.
+
+use serde_json::Value;
+
+use super::settings::Settings;
+use super::view::{CLIENT_TLS, PEER_TLS, View};
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::fields::Walk as _;
+use crate::etcd::{Field, Operator, Security};
+
+pub(in crate::rules) const SECURITY: &str = "spec.security";
+pub(in crate::rules) const ISSUED: &str = Port::Peers.field(TlsSource::Issued);
+pub(in crate::rules) const PEER_AUTO_TLS: &str = Port::Peers.field(TlsSource::Automatic);
+pub(in crate::rules) const CLIENT_AUTO_TLS: &str = Port::Clients.field(TlsSource::Automatic);
+pub(in crate::rules) const PLAIN_CLIENTS: &str = "spec.security.plainClients";
+pub(in crate::rules) const AUTHENTICATION: &str = "spec.security.authentication";
+pub(in crate::rules) const AUTH_SECRET: &str = "spec.etcd.authSecretRef";
+
+/// The fields that decide which ports have TLS.
+pub(in crate::rules) const TLS_FIELDS: &[&str] =
+    &[PEER_TLS, CLIENT_TLS, ISSUED, PEER_AUTO_TLS, CLIENT_AUTO_TLS];
+
+/// What a manifest says about the TLS of a port.
+#[derive(Clone, Copy)]
+pub(in crate::rules) struct TlsUse {
+    port: Port,
+    /// Whether it has TLS. That isn't known if the field for the user's own Secrets has the wrong type.
+    pub(in crate::rules) is_on: Option<bool>,
+    /// Where its certificates come from, if it is known to have any.
+    pub(in crate::rules) source: Option<TlsSource>,
+}
+
+impl TlsUse {
+    /// Returns the field that decides it.
+    pub(in crate::rules) fn field(self) -> &'static str {
+        self.port.field(self.source.unwrap_or(TlsSource::Own))
+    }
+}
+
+impl<'a> View<'a> {
+    pub(in crate::rules) fn security(&self) -> Option<&'a Security<'a>> {
+        self.spec()?.security.get()
+    }
+
+    pub(in crate::rules) fn tls(&self, port: Port) -> TlsUse {
+        self.tls_with(port, self.security())
+    }
+
+    /// Returns the same for etcd-druid, which ignores `spec.security`.
+    pub(in crate::rules) fn own_tls(&self, port: Port) -> TlsUse {
+        self.tls_with(port, None)
+    }
+
+    fn tls_with(&self, port: Port, security: Option<&Security<'_>>) -> TlsUse {
+        let own = self.config().map_or(&Field::Absent, |config| match port {
+            Port::Peers => &config.peer_url_tls,
+            Port::Clients => &config.client_url_tls,
+        });
+        if own.is_wrong() {
+            return TlsUse { port, is_on: None, source: None };
+        }
+        let source = TlsSource::choose(|source| match source {
+            TlsSource::Own => own.is_set(),
+            TlsSource::Automatic => security.is_some_and(|security| is_automatic(security, port)),
+            TlsSource::Issued => security.is_some_and(|security| security.tls.is_set()),
+        });
+        TlsUse { port, is_on: Some(source.is_some()), source }
+    }
+
+    /// Whether the certificates of a port are issued, as `spec.security.tls` says.
+    pub(in crate::rules) fn is_issued(&self, port: Port) -> bool {
+        self.tls(port).source == Some(TlsSource::Issued)
+    }
+
+    /// Whether clients may use either scheme.
+    pub(in crate::rules) fn has_both_schemes(&self) -> bool {
+        self.tls(Port::Clients).source.is_some()
+            && self.security().is_some_and(|security| security.plain_clients.is_true())
+    }
+
+    /// Returns the list of declared users.
+    pub(in crate::rules) fn users(&self) -> Value {
+        let authentication = self.security().and_then(|security| security.authentication.get());
+        authentication.map(|authentication| authentication.users.json()).unwrap_or_default()
+    }
+
+    pub(in crate::rules) fn has_authentication(&self) -> bool {
+        self.config().is_some_and(|config| config.auth_secret_ref.is_set())
+            || self.security().is_some_and(|security| security.authentication.is_set())
+    }
+
+    /// Whether it is meant for etcd-warden's CRD, in which `labels`, `etcd` and `backup` are optional.
+    pub(in crate::rules) fn may_be_short(&self, settings: &Settings) -> bool {
+        settings.operator() == Operator::Warden || self.security().is_some()
+    }
+}
+
+pub(in crate::rules) fn is_automatic(security: &Security<'_>, port: Port) -> bool {
+    match port {
+        Port::Peers => security.peer_auto_tls.is_true(),
+        Port::Clients => security.client_auto_tls.is_true(),
+    }
+}

@@ -1,0 +1,79 @@
+//! The sizes in a spec: the quota, the capacity of volumes, and requests and limits.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use super::node::Node;
+use super::view::View;
+use crate::etcd::checks::Quantity;
+use crate::etcd::{DEFAULT_CAPACITY, DEFAULT_QUOTA, Field, IntOrText, Path};
+
+pub(in crate::rules) const QUOTA: &str = "spec.etcd.quota";
+pub(in crate::rules) const MAX_QUOTA: &str = "spec.autoscaling.storage.maxQuota";
+pub(in crate::rules) const CAPACITY: &str = "spec.storageCapacity";
+
+/// The resources of which a container can be limited to more than it requests.
+pub(in crate::rules) const USUAL_RESOURCES: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
+pub(in crate::rules) const HUGE_PAGES: &str = "hugepages-";
+
+/// A field with a size that has a default.
+#[derive(Clone, Copy)]
+pub(in crate::rules) struct SizeField<'a> {
+    field: &'a Field<IntOrText<'a>>,
+    default: &'static str,
+}
+
+impl<'a> SizeField<'a> {
+    /// Returns the size as it is written, or the default.
+    pub(in crate::rules) fn text(self) -> Cow<'a, str> {
+        self.field.get().map_or(Cow::Borrowed(self.default), IntOrText::as_text)
+    }
+
+    /// Returns the size, or `None` if the value is invalid.
+    pub(in crate::rules) fn amount(self) -> Option<Quantity> {
+        if self.field.is_wrong() {
+            return None;
+        }
+        Quantity::read(&self.text()).filter(|amount| amount.is_positive())
+    }
+}
+
+impl fmt::Display for SizeField<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{}{}", self.text(), if self.field.is_set() { "" } else { " by default" })
+    }
+}
+
+pub(in crate::rules) fn quota<'a>(view: &View<'a>) -> SizeField<'a> {
+    let field = view.config().map_or(&Field::Absent, |config| &config.quota);
+    SizeField { field, default: DEFAULT_QUOTA }
+}
+
+pub(in crate::rules) fn capacity<'a>(view: &View<'a>) -> SizeField<'a> {
+    let field = view.spec().map_or(&Field::Absent, |spec| &spec.storage_capacity);
+    SizeField { field, default: DEFAULT_CAPACITY }
+}
+
+/// One request or limit.
+pub(in crate::rules) struct Resource<'v> {
+    pub(in crate::rules) field: Path<'v>,
+    pub(in crate::rules) is_limit: bool,
+    pub(in crate::rules) name: &'v str,
+    pub(in crate::rules) text: Cow<'v, str>,
+    pub(in crate::rules) amount: Option<Quantity>,
+}
+
+/// Visits the requests and limits in `resources`, without those of the wrong type.
+pub(in crate::rules) fn visit_resources(resources: &Node<'_, '_>, mut visit: impl FnMut(Resource<'_>)) {
+    for kind in ["requests", "limits"] {
+        for (name, Node { path, value }) in resources.field(kind).entries() {
+            let text = match value.as_str() {
+                Some(text) => Cow::Borrowed(text),
+                None if value.is_i64() => Cow::Owned(value.to_string()),
+                None => continue,
+            };
+            let amount = Quantity::of_json(value);
+            visit(Resource { field: path, is_limit: kind == "limits", name, text, amount });
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! How an update edits the source cluster and the advertised URLs, in words. The order of URLs makes no difference.
+
+use super::change::Change;
+use super::hash::HashSet;
+use super::view::UrlAt;
+use crate::etcd::Bootstrap;
+use crate::text::phrase::{Phrase, phrase, quote};
+
+/// Describes how the source members differ from the stored ones. Returns `None` if they don't.
+pub(in crate::rules) fn members_edit(change: &Change<'_>) -> Option<Phrase> {
+    let old_names = member_names(change.old.bootstrap()?);
+    let new_names = member_names(change.new.bootstrap()?);
+    if old_names.len() != new_names.len() {
+        return Some(phrase!("{} members would become {}", old_names.len(), new_names.len()));
+    }
+    for (old, new) in old_names.iter().zip(&new_names) {
+        if old != new {
+            return Some(phrase!("{} would become {}", show_name(*old), show_name(*new)));
+        }
+    }
+    let old_urls = change.old.urls_by_member();
+    let new_urls = change.new.urls_by_member();
+    for (member, name) in new_names.iter().enumerate() {
+        let old = old_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
+        let new = new_urls.get(&member).map(Vec::as_slice).unwrap_or_default();
+        if let Some(edit) = urls_edit(old, new) {
+            return Some(phrase!("peer URLs of {}: {}", show_name(*name), edit));
+        }
+    }
+    None
+}
+
+fn member_names<'b>(bootstrap: &'b Bootstrap<'_>) -> Vec<Option<&'b str>> {
+    bootstrap.members.get().into_iter().flatten().map(|member| member.get()?.name.text()).collect()
+}
+
+fn show_name(name: Option<&str>) -> Phrase {
+    name.map_or_else(|| "a member without a name".into(), quote)
+}
+
+/// Describes how the client endpoints differ from the stored ones. Returns `None` if they don't.
+pub(in crate::rules) fn endpoints_edit(change: &Change<'_>) -> Option<Phrase> {
+    let old: Vec<_> = change.old.client_endpoints.iter().collect();
+    let new: Vec<_> = change.new.client_endpoints.iter().collect();
+    urls_edit(&old, &new)
+}
+
+/// Describes how the advertised URLs differ from the stored ones. Returns `None` if they don't.
+pub(in crate::rules) fn advertised_edit(change: &Change<'_>) -> Option<Phrase> {
+    let old = change.old.urls_by_name();
+    let new = change.new.urls_by_name();
+    let mut names: Vec<&str> = old.keys().chain(new.keys()).copied().collect();
+    names.sort_unstable();
+    names.into_iter().find_map(|name| match (old.get(name), new.get(name)) {
+        (Some(old), Some(new)) => Some(phrase!("URLs of {}: {}", quote(name), urls_edit(old, new)?)),
+        (None, _) => Some(phrase!("URLs of {} would be added", quote(name))),
+        (_, None) => Some(phrase!("URLs of {} would be removed", quote(name))),
+    })
+}
+
+fn urls_edit(old: &[&UrlAt<'_>], new: &[&UrlAt<'_>]) -> Option<Phrase> {
+    let added = first_missing(new, old);
+    let removed = first_missing(old, new);
+    match (added, removed) {
+        (None, None) => None,
+        (Some(added), None) => Some(phrase!("{} would be added", quote(added))),
+        (None, Some(removed)) => Some(phrase!("{} would be removed", quote(removed))),
+        (Some(added), Some(removed)) => Some(phrase!("{} would replace {}", quote(added), quote(removed))),
+    }
+}
+
+/// Returns the first of `urls` that isn't in `others`.
+fn first_missing<'a>(urls: &[&UrlAt<'a>], others: &[&UrlAt<'_>]) -> Option<&'a str> {
+    let present: HashSet<_> = others.iter().map(|url| url.comparable()).collect();
+    let missing = urls.iter().find(|url| !present.contains(&url.comparable()))?;
+    Some(missing.text)
+}

@@ -1,0 +1,278 @@
+//! An Etcd prepared for the rules: the parsed object, and values that are derived from it once.
+
+use super::hash::{HashMap, map_with_capacity};
+use crate::etcd::desired::{Port, TlsSource};
+use crate::etcd::{
+    Address, AdvertisedUrls, Backup, BackupPlace, Bootstrap, DRUID_FINALIZER, Etcd, EtcdConfig, Fault, Field,
+    MemberNames, Place, SourceMember, Spec, Status, Store, StoreType, Text, is_rfc1123_label,
+};
+use std::fmt;
+
+/// Field path of the block that names the existing cluster.
+pub const BOOTSTRAP: &str = "spec.etcd.bootstrapWithExistingCluster";
+/// Field path of the further peer URLs of the Etcd's own members.
+pub const ADVERTISED: &str = "spec.etcd.additionalAdvertisePeerURLs";
+/// Field path of the TLS settings for peers.
+pub const PEER_TLS: &str = Port::Peers.field(TlsSource::Own);
+/// Field path of the TLS settings for clients.
+pub const CLIENT_TLS: &str = Port::Clients.field(TlsSource::Own);
+
+/// An Etcd prepared for the rules.
+#[derive(Debug)]
+pub struct View<'a> {
+    /// The parsed object.
+    pub etcd: &'a Etcd<'a>,
+    /// The namespace of the request.
+    pub namespace: &'a str,
+    /// The source members with their indices, without entries of the wrong type.
+    pub members: Vec<(usize, &'a SourceMember<'a>)>,
+    /// The peer URLs of all source members.
+    pub peer_urls: Vec<UrlAt<'a>>,
+    /// The client endpoints of the source cluster.
+    pub client_endpoints: Vec<UrlAt<'a>>,
+    /// The further peer URLs of the Etcd's own members.
+    pub advertised_urls: Vec<UrlAt<'a>>,
+    /// Another Etcd whose backups are already at the place that this one names, if the caller has looked for one.
+    pub backup_place_of: Option<String>,
+}
+
+/// A URL and its place in the manifest.
+#[derive(Debug)]
+pub struct UrlAt<'a, P = UrlPlace> {
+    /// The place in the manifest.
+    pub place: P,
+    /// The URL as written.
+    pub text: &'a str,
+    /// The parsed URL, or what is wrong with it.
+    pub read: Result<Address, Fault>,
+}
+
+impl<P> UrlAt<'_, P> {
+    /// Returns the parsed URL, or `None` if it is invalid.
+    pub(in crate::rules) fn address(&self) -> Option<&Address> {
+        self.read.as_ref().ok()
+    }
+
+    /// Returns the URL for comparison with others: parsed, or its text if it can't be parsed.
+    pub(in crate::rules) fn comparable(&self) -> Result<&Address, &str> {
+        self.read.as_ref().map_err(|_| self.text)
+    }
+}
+
+/// The place of a URL in the manifest. Displays as the field path.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UrlPlace {
+    /// `peerUrls[1]` of source member 0.
+    Peer(usize, usize),
+    /// `clientEndpoints[0]`.
+    Client(usize),
+    /// `urls[1]` of `additionalAdvertisePeerURLs[0]`.
+    Advertised(usize, usize),
+}
+
+impl UrlPlace {
+    /// Returns the index of the member or entry that the URL belongs to.
+    pub(in crate::rules) fn owner(self) -> usize {
+        match self {
+            Self::Peer(owner, _) | Self::Advertised(owner, _) => owner,
+            Self::Client(_) => 0,
+        }
+    }
+}
+
+impl fmt::Display for UrlPlace {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Peer(member, url) => write!(formatter, "{BOOTSTRAP}.members[{member}].peerUrls[{url}]"),
+            Self::Client(endpoint) => write!(formatter, "{BOOTSTRAP}.clientEndpoints[{endpoint}]"),
+            Self::Advertised(entry, url) => write!(formatter, "{ADVERTISED}[{entry}].urls[{url}]"),
+        }
+    }
+}
+
+impl<'a> View<'a> {
+    /// Prepares an object for the rules.
+    pub fn new(etcd: &'a Etcd<'a>, namespace: &'a str) -> Self {
+        let mut view = Self {
+            etcd,
+            namespace,
+            members: Vec::new(),
+            peer_urls: Vec::new(),
+            client_endpoints: Vec::new(),
+            advertised_urls: Vec::new(),
+            backup_place_of: None,
+        };
+        if let Some(bootstrap) = view.bootstrap() {
+            view.read_bootstrap(bootstrap);
+        }
+        view.read_advertised();
+        view
+    }
+
+    fn read_bootstrap(&mut self, bootstrap: &'a Bootstrap<'a>) {
+        self.members = items(&bootstrap.members).collect();
+        let peers_of = |&(member, source): &(usize, &'a SourceMember<'a>)| {
+            urls(&source.peer_urls, move |url| UrlPlace::Peer(member, url), Address::with_port)
+        };
+        self.peer_urls = self.members.iter().flat_map(peers_of).collect();
+        self.client_endpoints = urls(&bootstrap.client_endpoints, UrlPlace::Client, Address::read).collect();
+    }
+
+    fn read_advertised(&mut self) {
+        let Some(etcd) = self.config() else { return };
+        let urls_of = |(entry, advertised): (usize, &'a AdvertisedUrls<'a>)| {
+            urls(&advertised.urls, move |url| UrlPlace::Advertised(entry, url), Address::with_port)
+        };
+        self.advertised_urls = items(&etcd.additional_advertise_peer_urls).flat_map(urls_of).collect();
+    }
+
+    /// Returns `spec`.
+    pub fn spec(&self) -> Option<&'a Spec<'a>> {
+        self.etcd.spec.get()
+    }
+
+    /// Returns `spec.etcd`.
+    pub fn config(&self) -> Option<&'a EtcdConfig<'a>> {
+        self.spec().and_then(|spec| spec.etcd.get())
+    }
+
+    /// Returns `spec.etcd.image`.
+    pub(in crate::rules) fn image(&self) -> Option<&'a str> {
+        self.config()?.image.text()
+    }
+
+    /// Returns `spec.backup`.
+    pub fn backup(&self) -> Option<&'a Backup<'a>> {
+        self.spec().and_then(|spec| spec.backup.get())
+    }
+
+    /// Returns `spec.backup.store`.
+    pub(in crate::rules) fn store(&self) -> Option<&'a Store<'a>> {
+        self.backup()?.store.get()
+    }
+
+    /// Returns the type of that store, if its provider is known.
+    pub(in crate::rules) fn store_type(&self) -> Option<StoreType> {
+        self.store()?.kind()
+    }
+
+    /// Returns `spec.etcd.bootstrapWithExistingCluster`.
+    pub fn bootstrap(&self) -> Option<&'a Bootstrap<'a>> {
+        self.config().and_then(|etcd| etcd.bootstrap_with_existing_cluster.get())
+    }
+
+    /// Returns `status`.
+    pub fn status(&self) -> Option<&'a Status<'a>> {
+        self.etcd.status.get()
+    }
+
+    /// Returns `metadata.name`, or an empty string if the API server hasn't generated the name yet.
+    pub fn name(&self) -> &'a str {
+        self.etcd.metadata.get().and_then(|metadata| metadata.name.text()).unwrap_or_default()
+    }
+
+    /// Returns the names of the Etcd's members. Returns `None` if the Etcd has no name yet or its prefix is invalid.
+    pub fn member_names(&self) -> Option<MemberNames<'a>> {
+        let prefix = self.spec().map(|spec| &spec.member_name_prefix);
+        let prefix = match prefix {
+            None | Some(Field::Absent) => None,
+            Some(Field::Set(prefix)) if is_rfc1123_label(prefix) => Some(&**prefix),
+            Some(Field::Set(_) | Field::Wrong(_)) => return None,
+        };
+        (!self.name().is_empty()).then(|| MemberNames { prefix, name: self.name() })
+    }
+
+    /// Returns `spec.replicas`.
+    pub fn replicas(&self) -> Option<i64> {
+        self.spec().and_then(|spec| spec.replicas.number())
+    }
+
+    /// Returns the value of an annotation.
+    pub fn annotation(&self, key: &str) -> Option<&'a str> {
+        self.etcd.metadata.get()?.annotations.get()?.value(key)
+    }
+
+    /// Returns the place of the Etcd's backups if it is new: the Etcd replaces none, or one with its backups elsewhere.
+    pub fn new_backup_place(&self, old: Option<&View<'_>>) -> Option<BackupPlace> {
+        let place = |view: &View<'_>| BackupPlace::of(view.etcd, view.namespace);
+        let new = place(self)?;
+        let is_kept = old.and_then(place).is_some_and(|old| old == new);
+        (!is_kept).then_some(new)
+    }
+
+    /// Whether the object has a finalizer.
+    pub fn has_finalizer(&self, finalizer: &str) -> bool {
+        let finalizers = self.etcd.metadata.get().map(|metadata| &metadata.finalizers);
+        finalizers.is_some_and(|list| items(list).any(|(_, text)| &**text == finalizer))
+    }
+
+    /// Whether etcd-druid has taken charge of the object.
+    pub(crate) fn is_run_by_druid(&self) -> bool {
+        self.has_finalizer(DRUID_FINALIZER)
+    }
+
+    /// Whether the object is terminating, which means that it has a deletion timestamp.
+    pub fn is_terminating(&self) -> bool {
+        self.etcd.metadata.get().is_some_and(|metadata| !metadata.deletion_timestamp.is_absent())
+    }
+
+    /// Whether the join into the existing cluster is complete.
+    pub fn is_complete(&self) -> bool {
+        self.status().is_some_and(Status::bootstrapped)
+    }
+
+    /// Whether the object joins an existing cluster and the join isn't complete yet.
+    pub fn is_joining(&self) -> bool {
+        self.bootstrap().is_some() && !self.is_complete()
+    }
+
+    /// Returns the peer URLs of the source members, by the member's index.
+    pub(in crate::rules) fn urls_by_member(&self) -> HashMap<usize, Vec<&UrlAt<'a>>> {
+        let mut members: HashMap<usize, Vec<&UrlAt<'a>>> = HashMap::default();
+        for url in &self.peer_urls {
+            members.entry(url.place.owner()).or_default().push(url);
+        }
+        members
+    }
+
+    /// Returns the advertised URLs of the Etcd's own members, by the member's name.
+    pub(in crate::rules) fn urls_by_name(&self) -> HashMap<&'a str, Vec<&UrlAt<'a>>> {
+        let Some(config) = self.config() else { return HashMap::default() };
+        let entries: HashMap<usize, &str> = items(&config.additional_advertise_peer_urls)
+            .filter_map(|(index, entry)| Some((index, entry.member_name.text()?)))
+            .collect();
+        let mut named: HashMap<&str, Vec<&UrlAt<'a>>> =
+            entries.values().map(|name| (*name, Vec::new())).collect();
+        for url in &self.advertised_urls {
+            if let Some(urls) = entries.get(&url.place.owner()).and_then(|name| named.get_mut(name)) {
+                urls.push(url);
+            }
+        }
+        named
+    }
+}
+
+/// Parses the URLs of a list with `read`, and gives each its `place`.
+fn urls<'a>(
+    list: &'a Field<Vec<Field<Text<'a>>>>,
+    place: impl Fn(usize) -> UrlPlace,
+    read: fn(&str) -> Result<Address, Fault>,
+) -> impl Iterator<Item = UrlAt<'a>> {
+    items(list).map(move |(index, text)| UrlAt { place: place(index), text, read: read(text) })
+}
+
+/// Returns the valid URLs by address. If several have the same address, the first one counts.
+pub(in crate::rules) fn by_address<'u, 'a>(urls: &'u [UrlAt<'a>]) -> HashMap<Place<'u>, &'u UrlAt<'a>> {
+    let mut places = map_with_capacity(urls.len());
+    for url in urls {
+        if let Ok(address) = &url.read {
+            places.entry(address.place()).or_insert(url);
+        }
+    }
+    places
+}
+
+/// Returns the entries of a list that have the right type, with their indices.
+pub(in crate::rules) fn items<T>(list: &Field<Vec<Field<T>>>) -> impl Iterator<Item = (usize, &T)> {
+    list.get().into_iter().flatten().enumerate().filter_map(|(index, item)| Some((index, item.get()?)))
+}

@@ -1,0 +1,122 @@
+//! The printed findings that users of the library get.
+
+use std::fmt::Display;
+
+use super::engine::{Request, find};
+use super::finding::{Cause, Finding, Findings, InForce, Origin, Report, warning};
+use super::input::Settings;
+use crate::text::WOULD_BE_REJECTED;
+use crate::text::phrase::plain;
+
+/// The result of validation.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Verdict {
+    /// The violations, sorted by field. If there are none, the request is allowed.
+    pub violations: Vec<Violation>,
+    /// Number of further violations, beyond those that a report keeps.
+    pub more_violations: usize,
+    /// All warnings.
+    pub warnings: Vec<Warning>,
+    /// Warnings about violations that the old object already had with the same value. They are given only if the
+    /// request changes `spec`.
+    pub ratcheted: Vec<Warning>,
+}
+
+/// Validates a request of `user`, with the default levels.
+pub fn validate(request: &Request<'_>, settings: &Settings, user: &str) -> Verdict {
+    Verdict::of(&find(request, settings, user, &InForce::default(), Vec::new()))
+}
+
+impl Verdict {
+    fn of(findings: &Findings) -> Self {
+        let warnings = |origin| {
+            let found = findings.warnings().filter(|finding| finding.origin == origin);
+            found.map(|finding| Warning::of(finding, "")).collect()
+        };
+        Self {
+            violations: findings.rejecting().map(Violation::of).collect(),
+            more_violations: findings.left_out,
+            warnings: warnings(Origin::Warning),
+            ratcheted: warnings(Origin::Ratcheted),
+        }
+    }
+}
+
+impl From<Report> for Verdict {
+    fn from(report: Report) -> Self {
+        Self::of(&report.found)
+    }
+}
+
+/// A violation of a rule.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Violation {
+    /// The rule's id.
+    pub rule: &'static str,
+    /// Kubernetes field path.
+    pub field: String,
+    /// Cause type.
+    pub cause: Cause,
+    /// What is wrong with which value, and how to fix it. Ends with the rule's id in brackets.
+    pub message: String,
+    warning: Warning,
+}
+
+impl Violation {
+    fn of(finding: &Finding) -> Self {
+        Self {
+            rule: finding.id,
+            field: finding.field.clone(),
+            cause: finding.cause,
+            message: finding.message(),
+            warning: Warning::of(finding, WOULD_BE_REJECTED),
+        }
+    }
+
+    /// Returns the warning that is given if the violation doesn't reject the request.
+    pub fn as_warning(&self) -> Warning {
+        self.warning.clone()
+    }
+}
+
+/// A warning about a value that is valid but unwise.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Warning {
+    /// The id of the warning, or of a rule whose violation ratcheting tolerates.
+    pub id: &'static str,
+    /// One line that ends with the id in brackets; at most 256 characters.
+    pub text: String,
+    /// The Kubernetes field path, if the warning is about a field.
+    pub field: Option<String>,
+}
+
+impl Warning {
+    /// Creates a warning of one line.
+    pub fn new(id: &'static str, sentence: impl Display) -> Self {
+        Self::of(&warning("", plain(sentence)).without_fix().with_id(id), "")
+    }
+
+    /// Sets the field that the warning is about.
+    pub fn at(mut self, field: impl Display) -> Self {
+        self.field = Some(field.to_string());
+        self
+    }
+
+    /// Prints a finding as a warning that begins with `prefix`.
+    pub(crate) fn of(finding: &Finding, prefix: &str) -> Self {
+        let field = Some(finding.field.clone()).filter(|field| !field.is_empty());
+        Self { id: finding.id, text: finding.warning(prefix), field }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_warning_keeps_its_id() {
+        let warning = Warning::new("long-name", "x".repeat(1000));
+        assert_eq!(warning.text.chars().count(), 256);
+        assert!(warning.text.ends_with(" [long-name]"));
+    }
+}

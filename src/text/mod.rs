@@ -1,0 +1,217 @@
+//! Escapes and shortens untrusted text for messages, and hashes text.
+
+pub(crate) mod phrase;
+
+use std::error::Error;
+use std::fmt::{Display, Write as _};
+
+use aws_lc_rs::digest::{SHA256, digest};
+
+/// Maximum length of a value in a message, in characters. Longer values are cut in the middle, where the text matters
+/// least.
+pub const VALUE_MAX: usize = 160;
+
+/// Begins the warning about a violation while the whole server only warns.
+pub(crate) const WOULD_BE_REJECTED: &str = "would be rejected: ";
+/// Begins the warning about a violation of a rule with the level `warn`.
+pub(crate) const ONLY_A_WARNING: &str = "only a warning here: ";
+
+/// Cuts a value to [`VALUE_MAX`] characters, escapes it and puts it in quotes.
+pub fn quoted(value: &str) -> String {
+    let shown = shortened(value, VALUE_MAX);
+    format!("\"{}\"", escaped(&shown).replace('"', "\\\""))
+}
+
+/// Maximum length of another program's output in a message, in bytes.
+const TAIL_MAX: usize = 1024;
+
+/// Returns the end of another program's output, with control and invisible characters escaped.
+pub fn tail(text: &str) -> String {
+    let escaped = escaped(text.trim());
+    if escaped.len() <= TAIL_MAX {
+        return escaped;
+    }
+    let from = escaped.ceil_char_boundary(escaped.len() - TAIL_MAX);
+    format!("…{}", escaped.get(from..).unwrap_or_default())
+}
+
+/// Whether a text is printable ASCII. Without an early exit, the compiler tests many bytes at once.
+pub(crate) fn is_plain(text: &str) -> bool {
+    text.bytes().fold(true, |all, byte| all & matches!(byte, b' '..=b'~'))
+}
+
+/// Escapes control, bidirectional and line-breaking characters.
+pub fn escaped(text: &str) -> String {
+    // Nearly every text is plain.
+    if is_plain(text) {
+        return text.to_owned();
+    }
+    let mut out = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\n' | '\r' | '\t' => out.extend(character.escape_default()),
+            _ if is_unsafe(character) => out.extend(character.escape_unicode()),
+            _ => out.push(character),
+        }
+    }
+    out
+}
+
+/// Returns a key or a value as harmless text. Different bytes give different texts.
+pub(crate) fn printable(bytes: &[u8]) -> String {
+    let mut text = String::with_capacity(bytes.len());
+    for chunk in bytes.utf8_chunks() {
+        text.push_str(&escaped(&chunk.valid().replace('\\', "\\\\")));
+        for byte in chunk.invalid() {
+            // Writing to a string can't fail.
+            let _ = write!(text, "\\x{byte:02x}");
+        }
+    }
+    text
+}
+
+/// Replaces each character that [`escaped`] escapes by a single one, so that columns stay the same. Keeps tabs and line
+/// breaks, and turns `\r\n` into `\n`.
+pub fn replaced(text: &str) -> String {
+    let keep = |character| matches!(character, '\n' | '\t') || !is_unsafe(character);
+    let text = text.replace("\r\n", "\n");
+    text.chars()
+        .map(|character| if keep(character) { character } else { char::REPLACEMENT_CHARACTER })
+        .collect()
+}
+
+/// Whether a terminal, a log or an HTTP header would interpret a character instead of showing it.
+pub(crate) fn is_unsafe(character: char) -> bool {
+    character.is_control()
+        || matches!(character,
+            '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}'
+            | '\u{2060}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}')
+}
+
+/// Returns an error with all its causes, each once.
+pub fn causes(error: &dyn Error) -> String {
+    let mut text = error.to_string();
+    let mut cause = error.source();
+    while let Some(error) = cause {
+        let message = error.to_string();
+        if !text.ends_with(&message) {
+            // Writing to a string can't fail.
+            let _ = write!(text, ": {message}");
+        }
+        cause = error.source();
+    }
+    text
+}
+
+/// Returns the SHA-256 hash of bytes, in hexadecimal.
+pub fn sha256(bytes: &[u8]) -> String {
+    hexadecimal(digest(&SHA256, bytes).as_ref())
+}
+
+/// Returns bytes in hexadecimal.
+pub fn hexadecimal(bytes: &[u8]) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+}
+
+/// Cuts text to at most `max` characters: keeps both ends, with an ellipsis between them.
+pub fn shortened(text: &str, max: usize) -> String {
+    // A text has at most as many characters as bytes, so nearly every text needs no count.
+    if text.len() <= max || text.chars().count() <= max {
+        return text.to_owned();
+    }
+    let kept = max.saturating_sub(1);
+    let (head, tail) = (kept - kept / 2, kept / 2);
+    let tail_start = text.char_indices().rev().nth(tail.saturating_sub(1)).map_or(text.len(), |(at, _)| at);
+    let start: String = text.chars().take(head).collect();
+    let end = if tail == 0 { "" } else { text.get(tail_start..).unwrap_or_default() };
+    format!("{start}…{end}")
+}
+
+/// Returns the known name that was probably meant by a mistyped one.
+pub(crate) fn nearest<'k>(name: &str, known: impl IntoIterator<Item = &'k str>) -> Option<&'k str> {
+    /// Similarity, from 0 to 1, at which a name counts as another one mistyped.
+    const ALIKE: f64 = 0.8;
+    let folded = shortened(name, VALUE_MAX).to_lowercase();
+    let likeness = |known: &str| strsim::jaro_winkler(&folded, &known.to_lowercase());
+    let alike =
+        known.into_iter().map(|known| (likeness(known), known)).filter(|(likeness, _)| *likeness >= ALIKE);
+    alike.max_by(|one, other| one.0.total_cmp(&other.0)).map(|(_, known)| known)
+}
+
+/// Returns a number with its noun, such as `1 key` or `2 keys`.
+pub(crate) fn counted<N: Copy + Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
+    if count == N::from(1) { format!("1 {noun}") } else { format!("{count} {noun}s") }
+}
+
+/// Units of sizes, from 1024 bytes on.
+const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
+
+/// Formats bytes in the largest unit of which there is at least one, with one decimal.
+pub fn size(bytes: u64) -> String {
+    const STEP: u64 = 1024;
+    let powers = UNITS.iter().zip([STEP, STEP.pow(2), STEP.pow(3), STEP.pow(4)]);
+    let largest = powers.rev().find(|(_, unit)| bytes >= *unit);
+    largest.map_or_else(
+        || format!("{bytes} B"),
+        |(name, unit)| {
+            let tenths = u128::from(bytes) * 10 / u128::from(unit);
+            format!("{}.{} {name}", tenths / 10, tenths % 10)
+        },
+    )
+}
+
+/// Quotes text for a shell, if necessary.
+pub(crate) fn in_shell(text: &str) -> String {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@%+,".contains(c);
+    if !text.is_empty() && text.chars().all(plain) {
+        text.to_owned()
+    } else {
+        format!("'{}'", text.replace('\'', "'\\''"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_text_keeps_both_ends() {
+        assert_eq!(shortened("abcdefghij", 5), "ab…ij");
+        assert_eq!(shortened("abcde", 5), "abcde");
+        assert_eq!(shortened("äöüäöü", 3), "ä…ü");
+        assert_eq!(shortened("abc", 1), "…");
+    }
+
+    #[test]
+    fn lines_keep_their_columns() {
+        assert_eq!(replaced("a\u{1b}[31m\tb\r\n\u{202e}c\n"), "a\u{fffd}[31m\tb\n\u{fffd}c\n");
+    }
+
+    #[test]
+    fn control_characters_are_escaped() {
+        assert_eq!(escaped("a\u{1b}[31m\n\u{202e}b\0"), "a\\u{1b}[31m\\n\\u{202e}b\\u{0}");
+        assert_eq!(quoted("say \"hi\""), "\"say \\\"hi\\\"\"");
+    }
+
+    #[test]
+    fn tail_is_escaped_and_keeps_the_end() {
+        assert_eq!(tail(" a\u{1b}[31m\u{202e}b\n"), "a\\u{1b}[31m\\u{202e}b");
+        let long = tail(&format!("{}end", "ä".repeat(2000)));
+        assert!(long.len() <= TAIL_MAX + '…'.len_utf8() && long.ends_with("end"), "{long}");
+    }
+
+    #[test]
+    fn sizes_are_for_people() {
+        for (bytes, shown) in [
+            (0, "0 B"),
+            (1023, "1023 B"),
+            (1024, "1.0 KiB"),
+            (1_500_000, "1.4 MiB"),
+            (6 << 30, "6.0 GiB"),
+            (u64::MAX, "16777215.9 TiB"),
+        ] {
+            assert_eq!(size(bytes), shown);
+        }
+    }
+}

@@ -1,0 +1,299 @@
+//! Builds the parts of a message. Each knows which of its words quote a manifest, and which name a value to write.
+//!
+//! The audit log looks for credentials only in the quotes, and a test writes each value into the manifest. Text that is
+//! borrowed from a manifest isn't `'static`, so it gets into a phrase only through a function such as [`quote`].
+
+use std::borrow::Cow;
+use std::fmt::{self, Display};
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use super::{VALUE_MAX, escaped, quoted, shortened};
+
+/// Fills the `{}` of a template with numbers, constants and other phrases.
+macro_rules! phrase {
+    ($template:literal, $($part:expr),+ $(,)?) => {{
+        const {
+            let parts = [$(stringify!($part)),+].len();
+            assert!($crate::text::phrase::count_holes($template) == parts, "each part needs one hole");
+        }
+        $crate::text::phrase::Phrase::fill($template, [$($crate::text::phrase::Phrase::from($part)),+])
+    }};
+}
+pub(crate) use phrase;
+
+/// A part of a message.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Phrase {
+    text: Cow<'static, str>,
+    /// Where it quotes a manifest, in the order of the text.
+    quotes: Vec<Range<usize>>,
+    suggestions: Vec<Suggestion>,
+}
+
+/// An edit of the manifest that a phrase names.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Suggestion {
+    pub(crate) action: Action,
+    /// The field to edit, if it isn't the one that the message is about.
+    pub(crate) field: Option<Cow<'static, str>>,
+    /// Where the phrase has the value or the key, as YAML.
+    range: Range<usize>,
+}
+
+/// What a suggestion does to its field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Action {
+    /// Writes a value.
+    Write,
+    /// Writes one of all values that the field allows. Most need other fields to match.
+    Choose,
+    /// Gives it another key.
+    Rename,
+    /// Removes it.
+    Remove,
+}
+
+/// What is wrong, and what to do about it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Mistake {
+    /// Empty if the value says it all.
+    pub(crate) problem: Phrase,
+    pub(crate) fix: Phrase,
+}
+
+impl Mistake {
+    pub(crate) fn new(problem: impl Into<Phrase>, fix: impl Into<Phrase>) -> Self {
+        Self { problem: problem.into(), fix: fix.into() }
+    }
+}
+
+impl Display for Mistake {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let separator = if self.problem.is_empty() { "" } else { separator_before(&self.fix) };
+        write!(formatter, "{}{separator}{}", self.problem, self.fix)
+    }
+}
+
+/// Returns what separates a problem from this fix. Some fixes are a sentence, or bring their own separator.
+pub(crate) fn separator_before(fix: &Phrase) -> &'static str {
+    match fix.as_str().chars().next() {
+        None | Some(':' | ',' | ' ') => "",
+        Some(first) if first.is_ascii_uppercase() => ". ",
+        Some(_) => "; ",
+    }
+}
+
+impl Phrase {
+    /// Does the work of [`phrase!`].
+    pub(crate) fn fill<const PARTS: usize>(template: &'static str, parts: [Self; PARTS]) -> Self {
+        let length = template.len() + parts.iter().map(|part| part.text.len()).sum::<usize>();
+        let mut filled = Self { text: String::with_capacity(length).into(), ..Self::default() };
+        let mut parts = parts.into_iter();
+        let mut rest = template;
+        while let Some((before, after)) = rest.split_once('{') {
+            filled.text.to_mut().push_str(before);
+            if let Some(after_hole) = after.strip_prefix('}') {
+                filled.append(parts.next().unwrap_or_default());
+                rest = after_hole;
+            } else {
+                filled.text.to_mut().push('{');
+                rest = after;
+            }
+        }
+        filled.text.to_mut().push_str(rest);
+        filled
+    }
+
+    /// Joins phrases with commas.
+    pub(crate) fn list(items: impl IntoIterator<Item = Self>) -> Self {
+        let mut list = Self::default();
+        for (index, item) in items.into_iter().enumerate() {
+            if index > 0 {
+                list.text.to_mut().push_str(", ");
+            }
+            list.append(item);
+        }
+        list
+    }
+
+    fn append(&mut self, other: Self) {
+        let start = self.text.len();
+        let moved = |range: Range<usize>| start + range.start..start + range.end;
+        self.text.to_mut().push_str(&other.text);
+        self.quotes.extend(other.quotes.into_iter().map(moved));
+        for suggestion in other.suggestions {
+            self.suggestions.push(Suggestion { range: moved(suggestion.range), ..suggestion });
+        }
+    }
+
+    pub(crate) fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.text.is_empty()
+    }
+
+    /// Whether it quotes a manifest.
+    pub(crate) fn has_quotes(&self) -> bool {
+        !self.quotes.is_empty()
+    }
+
+    /// Returns its quotes without our words between them.
+    pub(crate) fn quoted_text(&self) -> String {
+        self.quotes.iter().filter_map(|range| self.text.get(range.clone())).collect()
+    }
+
+    /// Replaces each quote for which `replace` returns another text. The result is only for printing.
+    pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
+        let mut text = self.text.to_string();
+        for range in self.quotes.iter().rev() {
+            if let Some(replacement) = self.text.get(range.clone()).and_then(&replace) {
+                text.replace_range(range.clone(), replacement);
+            }
+        }
+        Self { text: text.into(), ..Self::default() }
+    }
+
+    /// Lists the edits that it names, each with its words.
+    #[cfg(test)]
+    pub(crate) fn suggestions(&self) -> impl Iterator<Item = (&Suggestion, &str)> {
+        self.suggestions.iter().map(|suggestion| (suggestion, &self.text[suggestion.range.clone()]))
+    }
+
+    /// Says that its edits are for another field than the one that the message is about.
+    pub(crate) fn at(mut self, field: impl Into<Cow<'static, str>>) -> Self {
+        let field = field.into();
+        for suggestion in &mut self.suggestions {
+            suggestion.field = Some(field.clone());
+        }
+        self
+    }
+
+    fn suggesting(mut self, action: Action) -> Self {
+        self.suggestions.push(Suggestion { action, field: None, range: 0..self.text.len() });
+        self
+    }
+
+    fn quoting(text: String, range: Range<usize>) -> Self {
+        Self { text: text.into(), quotes: vec![range], suggestions: Vec::new() }
+    }
+}
+
+impl Display for Phrase {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.text)
+    }
+}
+
+impl From<&'static str> for Phrase {
+    fn from(words: &'static str) -> Self {
+        Self { text: words.into(), ..Self::default() }
+    }
+}
+
+impl From<&Self> for Phrase {
+    fn from(phrase: &Self) -> Self {
+        phrase.clone()
+    }
+}
+
+macro_rules! from_numbers {
+    ($($number:ty),+) => {$(
+        impl From<$number> for Phrase {
+            fn from(number: $number) -> Self {
+                plain(number)
+            }
+        }
+    )+};
+}
+from_numbers!(u16, u64, usize, i64, i128);
+
+/// Counts the `{}` in a template.
+pub(crate) const fn count_holes(template: &str) -> usize {
+    let mut count = 0;
+    let mut rest = template.as_bytes();
+    while let [first, after @ ..] = rest {
+        if *first == b'{' && matches!(after, [b'}', ..]) {
+            count += 1;
+        }
+        rest = after;
+    }
+    count
+}
+
+/// Quotes a text of the manifest, or one that is derived from it, in quotation marks.
+pub(crate) fn quote(text: &str) -> Phrase {
+    let shown = quoted(text);
+    let within_marks = 1..shown.len() - 1;
+    Phrase::quoting(shown, within_marks)
+}
+
+/// Does the same without quotation marks.
+pub(crate) fn bare(text: impl Display) -> Phrase {
+    let shown = escaped(&shortened(&text.to_string(), VALUE_MAX));
+    let whole = 0..shown.len();
+    Phrase::quoting(shown, whole)
+}
+
+/// Returns words that hold no value of the manifest, such as the path of a field.
+pub(crate) fn plain(words: impl Display) -> Phrase {
+    Phrase { text: words.to_string().into(), ..Phrase::default() }
+}
+
+/// Names a value to write, as YAML.
+pub(crate) fn value(yaml: impl Into<Phrase>) -> Phrase {
+    yaml.into().suggesting(Action::Write)
+}
+
+/// Names a string to write, in quotation marks.
+pub(crate) fn string(text: &'static str) -> Phrase {
+    value(phrase!("\"{}\"", text))
+}
+
+/// Names one of all values that a field allows, as YAML.
+pub(crate) fn choice(yaml: impl Into<Phrase>) -> Phrase {
+    yaml.into().suggesting(Action::Choose)
+}
+
+/// Lists all values that a field allows.
+pub(crate) fn choices(words: &[&'static str]) -> Phrase {
+    Phrase::list(words.iter().map(|word| choice(*word)))
+}
+
+/// Names the key to write instead of a field's own, as YAML.
+pub(crate) fn key(yaml: impl Into<Phrase>) -> Phrase {
+    yaml.into().suggesting(Action::Rename)
+}
+
+/// Marks words that advise to remove a field.
+pub(crate) fn removal(words: impl Into<Phrase>) -> Phrase {
+    words.into().suggesting(Action::Remove)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_quotes_are_replaced() {
+        let inner = phrase!("{} would replace {}", quote("to"), bare("from"));
+        let outer = phrase!("can't change from {} to {ä}: {}", 1_i64, inner);
+        assert_eq!(outer.as_str(), "can't change from 1 to {ä}: \"to\" would replace from");
+        let replaced = outer.replace_quotes(|_| Some("?"));
+        assert_eq!(replaced.as_str(), "can't change from 1 to {ä}: \"?\" would replace ?");
+    }
+
+    #[test]
+    fn suggestions_keep_their_words_and_fields() {
+        let fix = phrase!("write {}, or {}", string("30m"), removal("remove that").at("spec.a"));
+        let fix = phrase!("first {}", fix);
+        let found = fix.suggestions().map(|(it, words)| (it.action, it.field.as_deref(), words));
+        assert_eq!(
+            found.collect::<Vec<_>>(),
+            [(Action::Write, None, "\"30m\""), (Action::Remove, Some("spec.a"), "remove that")]
+        );
+    }
+}
