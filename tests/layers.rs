@@ -150,21 +150,47 @@ mod tests {
         }
     }
 
-    #[test]
-    fn parts_of_the_controller_import_only_those_above_them() {
-        let rows = include_str!("../src/controller/mod.rs").lines();
-        let cells = rows.filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
+    /// Checks a module whose comment has a table of its parts.
+    fn assert_parts_import_only_those_above_them(name: &str, source_of_module: &str) {
+        let cells = source_of_module.lines().filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
         let order: Vec<&str> = cells.flat_map(names).collect();
         let rank = |module: &[String]| match module {
-            [top, part, ..] if top == "controller" => {
-                Some(order.iter().position(|name| name == part).expect(part))
-            }
+            [top, part, ..] if top == name => Some(order.iter().position(|name| name == part).expect(part)),
             _ => None,
         };
         let source = Source::read();
         let mut upward = source.imports(true);
         upward.retain(|(from, to)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
         assert!(upward.is_empty(), "{upward:?}");
+    }
+
+    #[test]
+    fn parts_of_the_controller_import_only_those_above_them() {
+        assert_parts_import_only_those_above_them("controller", include_str!("../src/controller/mod.rs"));
+    }
+
+    #[test]
+    fn parts_of_the_rules_import_only_those_above_them() {
+        assert_parts_import_only_those_above_them("rules", include_str!("../src/rules/mod.rs"));
+    }
+
+    /// What two rules share belongs in `rules::input` or `rules::common`.
+    #[test]
+    fn no_rule_imports_another() {
+        // A file of rules is `rules::catalogue::CHAPTER::FILE`, and may have parts of its own.
+        let file_of_rules = |module: &[String]| match module {
+            [top, catalogue, chapter, file, ..] if top == "rules" && catalogue == "catalogue" => {
+                Some(format!("{chapter}::{file}"))
+            }
+            _ => None,
+        };
+        let source = Source::read();
+        assert!(source.0.keys().filter_map(|module| file_of_rules(module)).count() > 30);
+        for (from, to) in source.imports(true) {
+            if let Some((from, to)) = file_of_rules(from).zip(file_of_rules(&to)) {
+                assert_eq!(from, to, "one rule imports another");
+            }
+        }
     }
 
     /// A directory counts as one with all that is in it, so a cycle that passes through it is found too. Imports between a

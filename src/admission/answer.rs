@@ -47,7 +47,7 @@ impl Rejection {
             "the review was not validated within {} ms: the server is overloaded",
             plain(limit.as_millis())
         );
-        Self { code: 504, reason: "Timeout", why: Mistake::new(problem, ", try again"), retry_after: None }
+        Self { code: 504, reason: "Timeout", why: Mistake::new(problem, "try again"), retry_after: None }
     }
 
     /// Rejects a Scale until its Etcd is known. The API server passes the number of seconds on as `Retry-After`, and

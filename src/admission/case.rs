@@ -5,8 +5,8 @@ use crate::etcd::{self, Etcd, Field, GROUP, Int32, Spec, Text, VERSION};
 use crate::text::phrase::{Mistake, plain};
 use crate::text::quoted;
 
-const CORRECT_THE_RULES: &str = ": correct the rules of the webhook configuration";
-const SEND_THE_OBJECT: &str = ": send the object that the request is about";
+const CORRECT_THE_RULES: &str = "correct the rules of the webhook configuration";
+const SEND_THE_OBJECT: &str = "send the object that the request is about";
 
 /// A request about an Etcd.
 #[derive(Debug)]
@@ -130,11 +130,11 @@ fn object<'a>(
         Field::Set(object) => object,
         Field::Absent => {
             let problem = format!("request.{field} is missing, but a review of {operation} needs it");
-            return Err(Mistake::new(plain(problem), ": nothing to validate"));
+            return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
         }
         Field::Wrong(wrong) => {
             let problem = format!("request.{field} is {}, not an object", wrong.found);
-            return Err(Mistake::new(plain(problem), ": nothing to validate"));
+            return Err(Mistake::new(plain(problem), SEND_THE_OBJECT));
         }
     };
     let api_version = object.api_version.text().and_then(|text| text.split_once('/'));

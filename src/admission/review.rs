@@ -63,11 +63,11 @@ impl NoReview {
             }
             Self::Deep => Mistake::new(
                 phrase!("the body nests arrays and objects deeper than {}", DEPTH_MAX),
-                "no AdmissionReview does",
+                "remove the value that is nested so deeply",
             ),
             Self::Crowded => Mistake::new(
                 phrase!("the body has more than {} values", VALUES_MAX),
-                "no AdmissionReview has so many",
+                "shorten its longest list",
             ),
             Self::NotJson(error) => Mistake::new(phrase!("the body is not JSON ({})", plain(error)), POST),
             Self::NotObject(found) => {
@@ -77,14 +77,16 @@ impl NoReview {
                 phrase!("the body's apiVersion is {} and its kind {}", plain(version), plain(kind)),
                 phrase!("post apiVersion \"{}\" and kind \"{}\"", API_VERSION, KIND),
             ),
-            Self::NoRequest => Mistake::new("the AdmissionReview has no request", "nothing to validate"),
+            Self::NoRequest => {
+                Mistake::new("the AdmissionReview has no request", "add the request to validate")
+            }
             Self::NoUid => Mistake::new(
                 "the AdmissionReview has no request.uid",
-                "the answer could not be matched with it",
+                "add one, so that the answer can be matched with it",
             ),
             Self::LongUid(bytes) => Mistake::new(
                 phrase!("the AdmissionReview's request.uid has {} bytes", *bytes),
-                phrase!("at most {} are echoed", UID_MAX),
+                phrase!("write one of at most {}", UID_MAX),
             ),
         }
     }

@@ -1,5 +1,8 @@
 //! `serve`: runs the admission server.
 
+#[cfg(test)]
+mod advice;
+
 use std::io::{self, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;

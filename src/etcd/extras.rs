@@ -56,7 +56,7 @@ pub(crate) fn reserved_name(variable: &Value) -> Option<Phrase> {
     let is_reserved =
         VARIABLES.contains(&name) || VARIABLE_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
     let remedy =
-        if name.starts_with("ETCD_") { "; etcd's settings belong in spec.etcd.settings" } else { "" };
+        if name.starts_with("ETCD_") { ", and etcd's settings belong in spec.etcd.settings" } else { "" };
     is_reserved.then(|| phrase!("the variable {} is reserved{}", quote(name), remedy))
 }
 

@@ -54,7 +54,7 @@ impl Fault {
         match self {
             Self::Long(length) => Mistake::new(
                 phrase!("has {} characters", *length),
-                phrase!("a URL here has at most {}", URL_MAX),
+                phrase!("write a URL of at most {}", URL_MAX),
             ),
             Self::Blank => Mistake::new("contains white space or a control character", "remove it"),
             Self::Comma => Mistake::new(
@@ -85,15 +85,12 @@ impl Fault {
                 Mistake::new("has no host", "write the name or the IP address at which other pods reach it")
             }
             Self::NoPort(url) => Mistake::new(
-                "has no port",
-                phrase!(
-                    "etcd refuses to start on a URL without one, write e.g. {}",
-                    value(quote(&format!("{url}:{usual_port}")))
-                ),
+                "has no port, and etcd refuses to start on a URL without one",
+                phrase!("write the port, as in {}", value(quote(&format!("{url}:{usual_port}")))),
             ),
             Self::Port(port) => Mistake::new(
                 phrase!("has the port {}", quote(port)),
-                "a port is 1 to 65535, without sign or leading zero",
+                "write a port of 1 to 65535, without sign or leading zero",
             ),
             Self::Bare6 => Mistake::new(
                 "contains an IPv6 address without brackets",
@@ -101,7 +98,7 @@ impl Fault {
             ),
             Self::NotIpv6(host) => Mistake::new(
                 phrase!("has {} for its host, and no IPv6 address in the brackets", quote(host)),
-                "zone ids are not taken",
+                "write one without a zone id, or a name without brackets",
             ),
             Self::NotIpv4(host) => Mistake::new(
                 phrase!(
@@ -112,7 +109,7 @@ impl Fault {
             ),
             Self::NotName(host) => Mistake::new(
                 phrase!("has the host {}, which is no DNS name", quote(host)),
-                ": labels of a-z 0-9 -, at most 63 characters each, joined with dots",
+                "write labels of a-z 0-9 -, at most 63 characters each, joined with dots",
             ),
         }
     }

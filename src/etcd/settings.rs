@@ -225,16 +225,20 @@ fn unknown(name: &str) -> Mistake {
     let letters = |name: &str| name.replace(['-', '_'], "").to_lowercase();
     let similar = TABLE.iter().find(|(known, ..)| strsim::levenshtein(&letters(known), &letters(bare)) <= 2);
     match (OWNED.iter().find(|(begin, _)| bare.starts_with(begin)), similar) {
-        (Some((_, Some(field))), _) => Mistake::new("the agent sets it", phrase!("write {} instead", *field)),
+        (Some((_, Some(field))), _) => Mistake::new(
+            "the agent sets it",
+            phrase!("{}, and write {} instead", removal("remove it"), *field),
+        ),
         (Some((_, None)), _) => {
             Mistake::new("the agent owns it, to keep the cluster whole", removal("remove it"))
         }
         (None, Some((known, ..))) => {
             Mistake::new("isn't a supported setting", phrase!("write {}", key(*known)))
         }
-        (None, None) => {
-            Mistake::new("isn't a supported setting", "etcd-warden explain etcd-settings lists them")
-        }
+        (None, None) => Mistake::new(
+            "isn't a supported setting",
+            phrase!("{}, or write one that etcd-warden explain etcd-settings lists", removal("remove it")),
+        ),
     }
 }
 

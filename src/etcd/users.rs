@@ -60,7 +60,7 @@ pub(crate) fn faults(users: &[OwnedUser]) -> Vec<Fault> {
                 name,
                 Mistake::new(
                     phrase!("an Etcd can declare {} users", USERS_MAX),
-                    "create further ones with etcdctl",
+                    "remove this entry, and create further ones with etcdctl",
                 ),
             );
         } else if !is_rfc1123_label(name) {

@@ -52,7 +52,7 @@ pub(super) fn name_controller_flag(
     let only_for_druid = &places(for_druid) - &places(for_controller);
     for finding in findings {
         let place = (finding.rule.as_str(), finding.field.as_deref().unwrap_or_default());
-        if only_for_druid.contains(&place) && finding.rule != "druid-security" {
+        if only_for_druid.contains(&place) {
             finding.add_help("for etcd-warden's controller, lint with --with-controller");
         }
     }

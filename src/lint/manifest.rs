@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(remedies("main", "image: 3.6"), ["write a string: \"3.6\""]);
         let duration = &remedies("main", "heartbeatDuration: 10")[0];
         assert!(
-            duration.starts_with("write a string, but not \"10\": not a duration: write numbers"),
+            duration.starts_with("write a string, but not \"10\": not a duration; write numbers"),
             "{duration}"
         );
         let name = &remedies("123", "metrics: basic")[0];

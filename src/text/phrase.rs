@@ -71,17 +71,8 @@ impl Mistake {
 
 impl Display for Mistake {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let separator = if self.problem.is_empty() { "" } else { separator_before(&self.fix) };
+        let separator = if self.problem.is_empty() { "" } else { "; " };
         write!(formatter, "{}{separator}{}", self.problem, self.fix)
-    }
-}
-
-/// Returns what separates a problem from this fix. Some fixes are a sentence, or bring their own separator.
-pub(crate) fn separator_before(fix: &Phrase) -> &'static str {
-    match fix.as_str().chars().next() {
-        None | Some(':' | ',' | ' ') => "",
-        Some(first) if first.is_ascii_uppercase() => ". ",
-        Some(_) => "; ",
     }
 }
 

@@ -1,5 +1,6 @@
 //! Creates audit logs with real servers, and runs the command that reads them.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
@@ -22,6 +23,8 @@ pub(crate) struct Said {
 /// A folder with a server's audit log.
 pub(crate) struct Logged {
     directory: tempfile::TempDir,
+    /// The responses of the server that wrote it.
+    pub(crate) answers: Vec<Value>,
 }
 
 impl Logged {
@@ -30,10 +33,13 @@ impl Logged {
         let directory = tempfile::tempdir().unwrap();
         let server = spawn(directory.path(), &[&["--audit-log", "audit.log"], flags].concat());
         let mut client = connect(server.https, &server.ca).await;
+        let mut answers = Vec::new();
         for (hook, body) in reviews {
-            assert_eq!(client.post_bytes(hook, body).await.unwrap().status, 200);
+            let answer = client.post_bytes(hook, body).await.unwrap();
+            assert_eq!(answer.status, 200);
+            answers.push(serde_json::from_str(&answer.body).unwrap());
         }
-        Self { directory }
+        Self { directory, answers }
     }
 
     /// Creates the log that the documentation shows: eleven records of two days.
@@ -43,7 +49,7 @@ impl Logged {
 
     /// Creates a log with this text.
     pub(crate) fn of(text: &str) -> Self {
-        let logged = Self { directory: tempfile::tempdir().unwrap() };
+        let logged = Self { directory: tempfile::tempdir().unwrap(), answers: Vec::new() };
         fs::write(logged.path("audit.log"), text).unwrap();
         logged
     }
@@ -89,4 +95,24 @@ pub(crate) fn said(output: Output) -> Said {
 pub(crate) fn validated_with(folder: &Path) -> Option<Vec<String>> {
     let hook = fs::read_to_string(folder.join("HOOK")).unwrap_or_default();
     matches!(hook.trim(), "" | "/validate").then(|| fixture_flags(folder))
+}
+
+/// Returns every fixture that is a review for `/validate`, grouped by the flags of its server.
+pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
+    let mut by_flags: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
+    for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
+    {
+        let Some(flags) = validated_with(&folder) else { continue };
+        for file in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {
+            let name = file.file_name().unwrap().to_string_lossy().into_owned();
+            let is_fixture = name.starts_with("accepted-") || name.starts_with("rejected-");
+            // The expected responses are in `*.answer.json`.
+            let is_review = is_fixture && name.split('.').nth(1) == Some("json");
+            if is_review && !folder.ends_with("malformed") {
+                by_flags.entry(flags.clone()).or_default().push(fs::read(&file).unwrap());
+            }
+        }
+    }
+    by_flags
 }

@@ -17,6 +17,8 @@ mod long;
 #[cfg(test)]
 mod memory;
 #[cfg(test)]
+mod messages;
+#[cfg(test)]
 mod pairs;
 #[cfg(test)]
 mod printed;

@@ -1,33 +1,11 @@
 //! Tests that `audit replay` repeats the recorded decisions if rules and settings are the same.
 
-use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::logs::{Logged, validated_with};
+use super::logs::{Logged, fixtures};
 use super::reviews::{create, delete, etcd, update};
-
-/// Returns every fixture that is a review for `/validate`, grouped by the flags of its server.
-fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
-    let mut by_flags: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    for folder in fs::read_dir(root).unwrap().map(|entry| entry.unwrap().path()).filter(|path| path.is_dir())
-    {
-        let Some(flags) = validated_with(&folder) else { continue };
-        for file in fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()) {
-            let name = file.file_name().unwrap().to_string_lossy().into_owned();
-            let is_fixture = name.starts_with("accepted-") || name.starts_with("rejected-");
-            // The expected responses are in `*.answer.json`.
-            let is_review = is_fixture && name.split('.').nth(1) == Some("json");
-            if is_review && !folder.ends_with("malformed") {
-                by_flags.entry(flags.clone()).or_default().push(fs::read(&file).unwrap());
-            }
-        }
-    }
-    by_flags
-}
 
 fn summary(output: &str) -> Value {
     serde_json::from_str::<Value>(output).expect(output)["summary"].clone()

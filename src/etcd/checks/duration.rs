@@ -99,7 +99,7 @@ pub(in crate::etcd) fn durations_with_days(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     let Some(duration) = Duration::read_with_days(text) else {
         let fix = phrase!(
-            ": write numbers with the units s, m, h or d, such as {} or {}",
+            "write numbers with the units s, m, h or d, such as {} or {}",
             string("90d"),
             string("1h30m")
         );
@@ -112,15 +112,17 @@ fn check(text: &Field<Text<'_>>, zero: bool) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     let is_negative = || text.strip_prefix('-').is_some_and(|rest| Duration::read(rest).is_some());
     match Duration::read(text) {
-        None if is_negative() && zero => {
-            Err(invalid("durations", "must not be negative", phrase!("{} turns it off", string("0s"))))
-        }
+        None if is_negative() && zero => Err(invalid(
+            "durations",
+            "must not be negative",
+            phrase!("remove the sign, or write {} to turn it off", string("0s")),
+        )),
         None if is_negative() => Err(invalid("durations", "must be above 0", take_the_default())),
         None => Err(invalid(
             "durations",
             "not a duration",
             phrase!(
-                ": write numbers with the units ns, us, ms, s, m or h, such as {} or {} (a day is \"24h\")",
+                "write numbers with the units ns, us, ms, s, m or h, such as {} or {} (a day is \"24h\")",
                 choice("\"30s\""),
                 choice("\"1h30m\"")
             ),
@@ -133,7 +135,7 @@ fn check_range(duration: Duration, zero: bool) -> Checked {
     if duration.is_zero() && !zero {
         Err(invalid("durations", "must be above 0", take_the_default()))
     } else if duration >= Duration::TOO_LONG {
-        Err(invalid("durations", "must be below \"1000000h\"", ""))
+        Err(invalid("durations", "must be below \"1000000h\"", "write a shorter duration"))
     } else {
         Ok(())
     }

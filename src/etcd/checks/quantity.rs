@@ -156,22 +156,21 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
     let Some(quantity) = quantity.get() else { return Ok(()) };
     match Quantity::read(&quantity.as_text()) {
         None => {
-            Err(invalid("quantities", "not a quantity", phrase!(": write a number {}", with_unit(example))))
+            Err(invalid("quantities", "not a quantity", phrase!("write a number {}", with_unit(example))))
         }
         Some(read) if !read.is_positive() => {
             Err(invalid("quantities", "must be above 0", take_the_default()))
         }
         Some(read) if read >= Quantity::TOO_MANY => {
             let problem = "must be below \"8Ei\": Kubernetes can't count further";
-            Err(invalid("quantities", problem, ""))
+            Err(invalid("quantities", problem, phrase!("write less, {}", with_unit(example))))
         }
         Some(_) => Ok(()),
     }
 }
 
 fn with_unit(example: &'static str) -> Phrase {
-    let _ = example;
-    phrase!("with a unit, such as {} or {}", string("8Gi"), string("512Mi"))
+    phrase!("with a unit, such as {}", string(example))
 }
 
 /// Checks that a field is the size of a volume. The example has room for the default quota.

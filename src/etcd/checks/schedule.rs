@@ -121,7 +121,7 @@ impl Schedule {
         let theirs = Self::elsewhere(text)?.for_kubernetes();
         let problem =
             phrase!("{} is due on other days here than in a CronJob or under etcd-druid", quote(text));
-        Some(Mistake::new(problem, phrase!(": for theirs, write {}", value(quote(&theirs)))))
+        Some(Mistake::new(problem, phrase!("for theirs, write {}", value(quote(&theirs)))))
     }
 
     /// Returns what a `CronJob` and etcd-druid make of a text, if that is due on other days than it is here. Their weekdays
@@ -269,7 +269,7 @@ pub fn schedules(text: &Field<Text<'_>>) -> Checked {
     let Some(text) = text.text() else { return Ok(()) };
     Schedule::parse(text).map(drop).map_err(|problem| {
         let fix = phrase!(
-            ": write minute, hour, day of month, month and day of week, such as {}",
+            "write minute, hour, day of month, month and day of week, such as {}",
             string("0 3 * * 1-5")
         );
         invalid("schedules", problem, fix)

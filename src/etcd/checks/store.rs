@@ -32,8 +32,8 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     }
     Err(invalid(
         "backup-store",
-        "",
-        "a container's name is 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
+        "is no name of a container",
+        "write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
     ))
 }
 
@@ -50,7 +50,7 @@ pub(in crate::etcd) fn endpoint_override(text: &Field<Text<'_>>) -> Checked {
     Err(invalid(
         "backup-store",
         "must be an http or https URL with a host",
-        phrase!(", such as {}", string("https://minio.example:9000")),
+        phrase!("write one such as {}", string("https://minio.example:9000")),
     ))
 }
 

@@ -89,7 +89,7 @@ pub(super) fn find_after_waking(edit: &Edit<'_>, effects: &mut Effects) {
 }
 
 fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
-    const PERIOD: &str = ": for a period with both schemes, set spec.security.plainClients first";
+    const PERIOD: &str = "for a period with both schemes, set spec.security.plainClients first";
     let TlsChange { tls, field, keeps_ca } = TlsChange::of(edit, Port::Clients);
     let [was_plain, is_plain] = edit.both(|desired| desired.spec.security.plain_clients);
     if !keeps_ca || edit.changes(|desired| desired.certificates(Port::Clients)) {
@@ -108,7 +108,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             return;
         }
         [_, None] => {
-            let remedy = if was_plain { ": move them to http first" } else { PERIOD };
+            let remedy = if was_plain { "move them to http first" } else { PERIOD };
             effects.add_with_advice(
                 ClientAccess,
                 field,
@@ -141,7 +141,7 @@ fn find_for_clients(edit: &Edit<'_>, effects: &mut Effects) {
             effects.add(ProtectionLowered, PLAIN_CLIENTS, "the client port is opened to clients without TLS");
         } else {
             let sentence = "clients that use http are locked out";
-            effects.add_with_advice(ClientAccess, PLAIN_CLIENTS, sentence, ": move them to https first");
+            effects.add_with_advice(ClientAccess, PLAIN_CLIENTS, sentence, "move them to https first");
         }
     }
     if let [Some(PortTls::Issued(_, old)), Some(PortTls::Issued(_, new))] = tls {
@@ -200,7 +200,7 @@ fn find_for_peers(edit: &Edit<'_>, cluster: &Cluster<'_>, effects: &mut Effects)
             "the members get another CA ({} changed), and reject each other unless each side trusts both",
             field
         );
-        effects.add_with_advice(PeerTrust, field, sentence, ": otherwise switch peer TLS off in between");
+        effects.add_with_advice(PeerTrust, field, sentence, "otherwise switch peer TLS off in between");
     }
     if edit.both(Desired::skips_san_verification) == [false, true] {
         effects.add(ProtectionLowered, field, "members accept a peer's certificate whatever names it has");

@@ -72,7 +72,11 @@ fn check_divisor(divisor: &Node<'_, '_>, is_cpu: bool) -> Option<Finding> {
         return divisor.check_word(divisors);
     }
     let draft = divisor.outside(&(1..=1))?.because("is no unit");
-    Some(draft.fix(phrase!("write one such as {} or {}", string("1"), string("1Mi"))))
+    Some(draft.fix(phrase!(
+        "write one such as {} or {}",
+        string("1"),
+        string(if is_cpu { "1m" } else { "1Mi" })
+    )))
 }
 
 fn is_resource(name: &str) -> bool {

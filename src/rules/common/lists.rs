@@ -35,6 +35,6 @@ pub(in crate::rules) fn check_length<T: Debug>(
     Some(too_many(field, entries).explain(remove_excess(entries.len(), most)))
 }
 
-pub(in crate::rules) fn remove_excess(length: usize, most: usize) -> Mistake {
+fn remove_excess(length: usize, most: usize) -> Mistake {
     Mistake::new(phrase!("must have at most {} entries", most), phrase!("remove {} of them", length - most))
 }

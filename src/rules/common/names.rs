@@ -43,7 +43,8 @@ pub(in crate::rules) fn check_member_name(
     let Some(ordinal) = own.ordinal(name) else {
         let problem =
             phrase!("is no member of this Etcd: they are called {}-0, {}-1, …", bare(own), bare(own));
-        let finding = invalid(field, name).because(problem).fix("");
+        let finding =
+            invalid(field, name).because(problem).fix("write one of these names, or remove the entry");
         return Some(finding.with(own).about(MEMBER_NAME_PREFIX).reads(&[NAME]));
     };
     let replicas = view.replicas().unwrap_or(0);
@@ -56,6 +57,6 @@ pub(in crate::rules) fn check_member_name(
         bare(own),
         replicas - 1
     );
-    let finding = invalid(field, name).because(problem).fix("");
+    let finding = invalid(field, name).because(problem).fix("remove the entry, or raise spec.replicas");
     Some(finding.with(replicas).about(REPLICAS).reads(&[NAME]))
 }

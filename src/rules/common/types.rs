@@ -3,7 +3,7 @@
 use super::nodes::required_by_kubernetes;
 use crate::etcd::checks::Quantity;
 use crate::etcd::shape::{Misfit, QUANTITY, Shape};
-use crate::etcd::{Decode as _, IntOrText, Operator, Path, Text, Wrong};
+use crate::etcd::{Decode as _, Int32, Int64, IntOrText, Operator, Path, Text, Wrong};
 use crate::rules::finding::{Cause, Draft, Finding, Report, forbidden, required};
 use crate::rules::input::Settings;
 use crate::rules::input::node::Node;
@@ -12,7 +12,8 @@ use crate::text::phrase::{Phrase, bare, key, phrase, quote, removal, value};
 
 /// Returns the finding about a value whose JSON type isn't that of its field.
 pub(crate) fn wrong_type(path: &Path<'_>, wrong: &Wrong) -> Finding {
-    let mut finding = draft(path, wrong).fix(phrase!("{}; this is {}", fix_type(path, wrong), wrong.found));
+    let mut finding =
+        draft(path, wrong).because(phrase!("this is {}", wrong.found)).fix(fix_type(path, wrong));
     finding.needs_string = wrong.expected == Text::EXPECTED;
     match path {
         Path::Entry(_, key) => finding.with(key),
@@ -33,7 +34,16 @@ fn fix_type(path: &Path<'_>, wrong: &Wrong) -> Phrase {
     {
         return phrase!("write {}", value(quote(&format!("{thousandths}m"))));
     }
+    let needs_number = [Int32::EXPECTED, Int64::EXPECTED].contains(&wrong.expected);
+    if needs_number && let Some(number) = number_in_quotes(&wrong.shown) {
+        return phrase!("write {}, without quotes", value(bare(number)));
+    }
     phrase!("write {}", wrong.expected)
+}
+
+/// Returns the number in a string, if it fits every field for a number.
+fn number_in_quotes(json: &str) -> Option<i32> {
+    json.strip_prefix('"')?.strip_suffix('"')?.parse().ok()
 }
 
 /// Checks an entry of a list against its schema, of which the CRD has only the name.

@@ -2,12 +2,12 @@
 
 use std::fmt::Display;
 
-use crate::etcd::{PEER_PORT, Place};
+use crate::etcd::{CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
 use crate::rules::input::hash::{HashMap, map_with_capacity};
 use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse};
 use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt};
-use crate::text::phrase::{Phrase, phrase, plain};
+use crate::text::phrase::{Phrase, phrase, plain, quote, value};
 
 /// What the URLs of a list lead to. The fix depends on it: those of a source can't be chosen, since the join compares them
 /// with the ones that the cluster has.
@@ -27,10 +27,7 @@ impl Urls {
 
 /// Reports every URL that can't be parsed.
 pub(in crate::rules) fn check_syntax(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
-    let usual_port = {
-        let _ = kind;
-        PEER_PORT
-    };
+    let usual_port = if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT };
     for url in urls {
         if let Err(fault) = &url.read {
             report.add(invalid(&url.place, url.text).explain(fault.explain(usual_port)));
@@ -58,10 +55,22 @@ pub(in crate::rules) fn check_scheme(
         } else {
             phrase!("{} is not set, so etcd connects without TLS", tls.field())
         };
-        let _ = address;
-        let fix = if has_tls { "write \"https://\"".into() } else { phrase!(": set {}", tls.field()) };
+        let mut matching = address.clone();
+        matching.https = has_tls;
+        let fix = fix_scheme(value(quote(&matching.to_string())), kind, has_tls, tls.field());
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
         report.add(finding.with(has_tls).about(tls.field()).reads(reads));
+    }
+}
+
+/// Names both ways. For a source, only the one that matches the existing cluster lets members join.
+fn fix_scheme(url: Phrase, kind: Urls, has_tls: bool, field: &'static str) -> Phrase {
+    let is_source = matches!(kind, Urls::SourcePeers | Urls::SourceClients);
+    match (is_source, has_tls) {
+        (true, true) => phrase!("write {} if the existing cluster uses TLS, or else remove {}", url, field),
+        (true, false) => phrase!("set {} if the existing cluster uses TLS, or else write {}", field, url),
+        (false, true) => phrase!("write {}, or remove {}", url, field),
+        (false, false) => phrase!("write {}, or set {}", url, field),
     }
 }
 
@@ -84,8 +93,8 @@ pub(in crate::rules) fn check_unique<P: Display>(
         };
         let fix = match kind {
             _ if is_same_list(&first.place, &url.place) => "remove one of the two",
-            Urls::SourcePeers => "remove one of the two",
-            _ => "remove one of the two",
+            Urls::SourcePeers => "write the peer URLs that each member has (etcdctl member list)",
+            _ => "give each member an address of its own",
         };
         let problem = phrase!("{} already has this address", plain(&first.place));
         report.add(duplicate(&url.place, url.text).because(problem).fix(fix).between(first.text, url.text));
@@ -97,7 +106,8 @@ pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: Urls,
     for url in urls {
         let Some(host) = url.address().and_then(|address| address.unreachable()) else { continue };
         let fix: Phrase = if kind == Urls::SourcePeers {
-            "write a name or an address that every pod can reach".into()
+            "give the member a peer URL that every pod can reach (etcdctl member update), and write that"
+                .into()
         } else {
             "write a name or an address that every pod can reach".into()
         };

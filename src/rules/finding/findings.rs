@@ -81,7 +81,7 @@ impl Findings {
     /// Sorts them by what they mean for the request, and the violations by field. Warnings keep their order.
     pub(in crate::rules) fn sort(&mut self) {
         self.all.sort_by(|one, other| match one.class().cmp(&other.class()) {
-            Ordering::Equal if one.is_violation() => {
+            Ordering::Equal if one.class() != Class::Warning => {
                 pieces(&one.field).cmp(pieces(&other.field)).then(one.id.cmp(other.id))
             }
             order => order,

@@ -1,7 +1,6 @@
 //! Prints a finding. Responses, the audit log and `lint` all get their words from here.
 
 use super::{Finding, Level, Origin};
-use crate::text::phrase::separator_before;
 use crate::text::{escaped, is_plain, shortened};
 
 /// Maximum length of a violation's message without its id, in characters.
@@ -9,7 +8,7 @@ const MESSAGE_MAX: usize = 700;
 /// Maximum length of a warning in characters, to which an API server truncates it.
 const WARNING_MAX: usize = 256;
 /// Follows the problem of a warning with the level `reject`.
-const RAISED: &str = ". The administrator has made this warning an error";
+const RAISED: &str = " (the administrator has made this warning an error)";
 
 impl Finding {
     /// Returns what is wrong, without the fix and the id.
@@ -44,25 +43,21 @@ impl Finding {
     /// Prints problem and fix after `start`, within `max` characters, and then the id in brackets.
     fn print(&self, start: String, max: usize) -> String {
         let mut text = self.problem_after(start);
+        let problem_bytes = text.len();
         if !self.fix.is_empty() {
-            let separator = if self.problem.is_empty() { ": " } else { separator_before(&self.fix) };
+            let separator = if self.problem.is_empty() { ": " } else { "; " };
             text.extend([separator, self.fix.as_str()]);
         }
-        if self.origin == Origin::Warning && self.level == Level::Reject {
-            text.push_str(RAISED);
-        }
         if text.len() > max || !is_plain(&text) {
-            text = shortened(&escaped(&text), max);
+            let (problem, fix) = text.split_at(problem_bytes);
+            text = fit(&escaped(problem), &escaped(fix), max);
         }
         text.extend([" [", self.id, "]"]);
         text
     }
 
     fn problem_after(&self, mut text: String) -> String {
-        if self.origin == Origin::Warning {
-            if self.level == Level::Reject {
-                text.push_str("Forbidden: ");
-            }
+        if self.is_plain_warning() {
             if self.names_field {
                 text.extend([&self.field, " "]);
             }
@@ -85,8 +80,19 @@ impl Finding {
         if !self.problem.is_empty() {
             text.extend([": ", self.problem.as_str()]);
         }
+        if self.origin == Origin::Warning {
+            text.push_str(RAISED);
+        }
         text
     }
+}
+
+/// Joins a problem and its fix within `max` characters. The problem is shortened first, down to a quarter of them.
+fn fit(problem: &str, fix: &str, max: usize) -> String {
+    let room_for_problem = max.saturating_sub(fix.chars().count()).max(max / 4);
+    let problem = shortened(problem, room_for_problem);
+    let room_for_fix = max.saturating_sub(problem.chars().count());
+    problem + &shortened(fix, room_for_fix)
 }
 
 /// Escapes a text, and shortens it to the length of a message.
@@ -99,7 +105,9 @@ pub(super) fn printable(text: String) -> String {
 
 #[cfg(test)]
 mod tests {
+    use super::super::{field_warning, warning};
     use super::super::{invalid, invalid_number, required};
+    use crate::text::phrase::plain;
 
     #[test]
     fn message_has_kubernetes_prefix_and_the_rule_id() {
@@ -115,6 +123,25 @@ mod tests {
                 "Required value: write it [some-rule]",
                 "Invalid value: -1: write 1\\u{1b}[31m [some-rule]",
             ]
+        );
+    }
+
+    #[test]
+    fn long_warning_keeps_its_whole_fix() {
+        let fix = "write something else, ".repeat(7);
+        let text = warning("spec.a", plain("ä".repeat(1000))).fix(plain(&fix)).with_id("id").warning("");
+        assert_eq!(text.chars().count(), 256);
+        assert!(text.ends_with(&format!("ä; {fix} [id]")), "{text}");
+    }
+
+    #[test]
+    fn raised_warning_keeps_its_fix_and_names_its_field_once() {
+        let mut finding = field_warning("spec.a", "is odd").showing(4_i64).fix("write 5").with_id("id");
+        assert_eq!(finding.warning(""), "spec.a 4: is odd; write 5 [id]");
+        finding.raise("undo it");
+        assert_eq!(
+            finding.message(),
+            "Forbidden: is odd (the administrator has made this warning an error); write 5 [id]"
         );
     }
 }

@@ -122,7 +122,9 @@ impl Finding {
     /// Turns a warning into an error. `way_out` is the fix if it only announces an effect.
     pub(super) fn raise(&mut self, way_out: &'static str) {
         self.level = Level::Reject;
-        let _ = (way_out, self.is_announcement);
+        if self.is_announcement {
+            self.fix = way_out.into();
+        }
     }
 
     /// Reports it at another field. Its message then names the present one.

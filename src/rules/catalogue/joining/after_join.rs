@@ -26,7 +26,10 @@ pub(super) fn bootstrap_member_renamed(change: &Change<'_>, report: &mut Report)
         let Some(former) = former_names.find(|former| leaving.contains(former)) else { continue };
         let problem =
             phrase!("has the peer URL of {}, which would be removed from the cluster", quote(former));
-        let fix = phrase!("Write {} again, or remove the whole entry", value(quote(former)));
+        let fix = phrase!(
+            "write {} again, or remove the whole entry if that member is to leave",
+            value(quote(former))
+        );
         let draft = invalid(format_args!("{BOOTSTRAP}.members[{index}].name"), name);
         report.add(draft.because(problem).fix(fix).reads(&["../../[*].name"]));
     }
@@ -62,7 +65,7 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
     let names = Phrase::list(leaving.iter().map(bare));
     if change.takes_members_out() {
         let effect = phrase!("members of the source leave the cluster one by one: {}", names);
-        let advice = "Clients that use their endpoints need those of this Etcd now";
+        let advice = "give their clients the endpoints of this Etcd now";
         warnings.announce_with_advice(warning(BOOTSTRAP, effect).fix(advice));
     } else if change.is_run_by_druid() {
         let effect = phrase!(
@@ -78,7 +81,10 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
 
 pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.is_joining() && view.store().is_some() {
-        let problem = "spec.backup.store: its backups are not restored into a cluster that joins another";
-        warnings.add(warning(STORE, problem).fix(""));
+        let problem = "the backups in spec.backup.store are not restored into a cluster that joins another";
+        warnings.add(
+            warning(STORE, problem)
+                .fix("if you only want new backups, you can also add the store after the join"),
+        );
     }
 }

@@ -1,8 +1,6 @@
 //! The numbers of source members, peer URLs and client endpoints, and of the voters after the join.
 
-use crate::rules::common::lists::{
-    ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than, remove_excess,
-};
+use crate::rules::common::lists::{ENTRIES_MAX, URLS_MAX, check_length, is_empty, longer_than};
 use crate::rules::finding::{Report, WarningCollector, field_warning, required, too_many, warning};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{BOOTSTRAP, Settings, View};
@@ -19,7 +17,10 @@ pub(super) fn bootstrap_members(view: &View<'_>, _: &Settings, report: &mut Repo
         let fix = "list all members of the existing cluster, 1 to 10: etcd refuses to join if one is missing";
         report.add(required(field).fix(fix));
     } else if let Some(members) = longer_than(&bootstrap.members, ENTRIES_MAX) {
-        report.add(too_many(field, members).explain(remove_excess(members.len(), ENTRIES_MAX)));
+        let problem =
+            phrase!("must have at most {} entries, and a join fails if a member is missing", ENTRIES_MAX);
+        let fix = phrase!("shrink the existing cluster to {} members first, then list them all", ENTRIES_MAX);
+        report.add(too_many(field, members).because(problem).fix(fix));
     }
 }
 
@@ -32,7 +33,13 @@ pub(super) fn bootstrap_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
                        cluster knows";
             report.add(required(field).fix(fix).with(member.name.text().unwrap_or_default()));
         } else if let Some(urls) = longer_than(&member.peer_urls, URLS_MAX) {
-            report.add(too_many(field, urls).explain(remove_excess(urls.len(), URLS_MAX)));
+            let problem =
+                phrase!("must have at most {} entries, and a join fails if a URL is missing", URLS_MAX);
+            let fix = phrase!(
+                "give the member at most {} peer URLs first (etcdctl member update), then list them all",
+                URLS_MAX
+            );
+            report.add(too_many(field, urls).because(problem).fix(fix));
         }
     }
 }
@@ -42,7 +49,7 @@ pub(super) fn bootstrap_client_endpoints(view: &View<'_>, _: &Settings, report: 
     let Some(bootstrap) = view.bootstrap() else { return };
     let field = format_args!("{BOOTSTRAP}.clientEndpoints");
     if is_empty(&bootstrap.client_endpoints) {
-        let fix = "list 1 to 10 client URLs of the existing cluster, such as \"http://10.0.0.1:2379\": new members \
+        let fix = "list 1 to 10 client URLs of the existing cluster, such as \"SCHEME://HOST:2379\": new members \
                    join through them";
         report.add(required(field).fix(fix));
     }
@@ -77,7 +84,7 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         voters,
         voters - 1
     );
-    let fix = "In a migration this is fine until the source members are removed";
+    let fix = "remove the source members soon after the join, or change spec.replicas by one";
     warnings.add(warning(REPLICAS, problem).fix(fix));
 }
 
@@ -94,12 +101,14 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         voters,
         VOTERS_MAX
     );
-    warnings.add(warning(REPLICAS, problem).fix(""));
+    warnings.add(
+        warning(REPLICAS, problem).fix("join with fewer replicas, or shrink the existing cluster first"),
+    );
 }
 
 pub(super) fn nothing_joins_yet(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.is_joining() && view.replicas() == Some(0) {
-        let draft = field_warning(REPLICAS, "is 0: nothing joins the existing cluster until it is raised");
-        warnings.add(draft.fix(""));
+        let draft = field_warning(REPLICAS, "is 0: nothing joins the existing cluster");
+        warnings.add(draft.fix("raise it to start the join"));
     }
 }

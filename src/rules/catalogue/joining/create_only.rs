@@ -11,6 +11,6 @@ pub(super) fn bootstrap_create_only(change: &Change<'_>, report: &mut Report) {
     }
     let problem = "an existing cluster can be named only when the Etcd is created: this one has its own cluster, or has \
                    left the one that it joined";
-    let fix = phrase!("{}, or create another Etcd with it", removal("Remove the field"));
+    let fix = phrase!("{}, or create another Etcd with it", removal("remove the field"));
     report.add(forbidden(BOOTSTRAP).because(problem).fix(fix));
 }

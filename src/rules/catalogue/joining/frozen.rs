@@ -40,9 +40,9 @@ fn is_left_to<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool 
 fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
     let fix = if change.was_wrong(&field) {
-        "The stored value breaks a rule itself, and only deleting the Etcd and creating it again can fix it"
+        "delete the Etcd and create it again, since the stored value breaks a rule itself"
     } else {
-        "Restore the stored value, and edit it after the join, or delete the Etcd and create it again"
+        "restore the stored value, or delete the Etcd and create it again with the new one"
     };
     forbidden(field).because(phrase!("can't be changed {}: {}", BEFORE_JOINED, edit)).fix(fix)
 }
@@ -56,7 +56,11 @@ pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
         "can't be removed or emptied {}: members may already be learners of the existing cluster",
         BEFORE_JOINED
     );
-    report.add(forbidden(BOOTSTRAP).because(problem).fix("Put the field back, or delete the Etcd"));
+    report.add(
+        forbidden(BOOTSTRAP)
+            .because(problem)
+            .fix("put the field back, or delete the Etcd to cancel the join"),
+    );
 }
 
 fn is_source_removed(change: &Change<'_>) -> bool {
@@ -85,7 +89,7 @@ pub(super) fn bootstrap_replicas_frozen(change: &Change<'_>, report: &mut Report
         new,
         BEFORE_JOINED
     );
-    let fix = phrase!("Write {}, and scale after the join", value(old));
+    let fix = phrase!("write {}, and scale after the join", value(old));
     report.add(forbidden(REPLICAS).because(problem).fix(fix));
 }
 
@@ -132,5 +136,5 @@ fn frozen_setting(field: impl Display, edit: Phrase) -> Finding {
         edit,
         BEFORE_JOINED
     );
-    forbidden(field).because(problem).fix("Restore the stored value, and change it after the join")
+    forbidden(field).because(problem).fix("restore the stored value, and change it after the join")
 }

@@ -24,7 +24,7 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut 
     for (index, name) in names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
         let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
                        ending with a letter or a digit";
-        let fix = "Rename the member at the source (restart it with another --name)";
+        let fix = "restart the source member with such a --name, and write that";
         report.add(invalid(field(index), name).because(problem).fix(fix));
     }
 }
@@ -34,7 +34,7 @@ pub(super) fn bootstrap_member_name_default(view: &View<'_>, _: &Settings, repor
     for (index, name) in names(view).filter(|(_, name)| *name == "default") {
         let problem =
             "is etcd's name for a member that was started without one, so several members can have it";
-        let fix = "Restart the source member with its own --name";
+        let fix = "restart the source member with its own --name, and write that";
         report.add(invalid(field(index), name).because(problem).fix(fix));
     }
 }
@@ -46,7 +46,8 @@ pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report
         let first = *seen.entry(name).or_insert(index);
         if first != index {
             let problem = phrase!("members[{}] already has this name", first);
-            let fix = "give each member its own name";
+            let fix = "write the name that each member has (etcdctl member list), and restart one with another --name \
+                       if two have the same";
             report.add(duplicate(field(index), name).because(problem).fix(fix));
         }
     }
@@ -61,7 +62,7 @@ pub(super) fn bootstrap_member_name_collision(view: &View<'_>, _: &Settings, rep
             bare(own),
             bare(own)
         );
-        let fix = "rename the Etcd, or set spec.memberNamePrefix";
+        let fix = "create the Etcd with another name, or with another spec.memberNamePrefix";
         report.add(invalid(field(index), name).because(problem).fix(fix).with(own).about(MEMBER_NAME_PREFIX));
     }
 }

@@ -6,7 +6,7 @@ use crate::rules::common::urls::{Urls, check_host, check_scheme, check_syntax, c
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, warning};
 use crate::rules::input::own_names::OwnNames;
 use crate::rules::input::{Settings, UrlAt, View, by_address};
-use crate::text::phrase::{phrase, plain, quote};
+use crate::text::phrase::{phrase, plain, quote, value};
 
 pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
     check_syntax(&view.peer_urls, Urls::SourcePeers, report);
@@ -80,7 +80,7 @@ pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollect
         let Some(peer) = endpoint.address().and_then(|address| peers.get(&address.place())) else { continue };
         let problem =
             phrase!("is also a peer URL ({}): etcd serves one or the other there", plain(peer.place));
-        warnings.add(field_warning(endpoint.place, problem).fix(""));
+        warnings.add(field_warning(endpoint.place, problem).fix("write the client port"));
     }
 }
 
@@ -90,7 +90,7 @@ pub(super) fn endpoint_without_port(view: &View<'_>, warnings: &mut WarningColle
         let port: u16 = if address.https { 443 } else { 80 };
         let problem =
             phrase!("{} has no port: {} is used, etcd mostly listens on 2379", quote(url.text), port);
-        let fix = "";
+        let fix = phrase!("write the port, as in {}", value(quote(&format!("{address}:2379"))));
         warnings.add(warning(url.place, problem).fix(fix));
     }
 }

@@ -18,7 +18,7 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, report: &
     let by =
         if settings.deletion_protection { "the server's --deletion-protection" } else { "its annotation" };
     let fix =
-        phrase!("Annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
+        phrase!("annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
     report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", by)).fix(fix));
 }
 
@@ -49,14 +49,14 @@ pub(super) fn dead_members_remain(view: &View<'_>, settings: &Settings, warnings
     let names = Phrase::list(members.filter_map(|(_, member)| member.name.text()).map(bare));
     let who = if names.is_empty() { "its voters".into() } else { names };
     let draft = warning(NAME, "dead members remain in the combined cluster's list");
-    warnings.announce_with_advice(draft.fix(phrase!(", remove them with etcdctl member remove: {}", who)));
+    warnings.announce_with_advice(draft.fix(phrase!("remove them with etcdctl member remove: {}", who)));
 }
 
 pub(super) fn deleted_mid_join(view: &View<'_>, _: &Settings, warnings: &mut WarningCollector) {
     let has_reported = view.status().is_some_and(|status| status.member_count() > 0);
     if view.is_joining() && !has_reported && !view.is_terminating() {
         let draft = warning(NAME, "deleted before the join is complete");
-        warnings.announce_with_advice(draft.fix(": look for a learner of it at the source"));
+        warnings.announce_with_advice(draft.fix("look for a learner of it at the source"));
     }
 }
 

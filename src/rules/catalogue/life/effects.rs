@@ -70,7 +70,7 @@ pub(super) fn restore_ignored(change: &Change<'_>, warnings: &mut WarningCollect
     let problem = phrase!("the annotation {} has no effect on a running cluster", RESTORE);
     let fix = phrase!(
         "{}: a later Etcd would go back to that moment. To go back now: etcd-warden restore {} -n {}",
-        removal("Remove it from your manifest"),
+        removal("remove it from your manifest"),
         bare(change.new.name()),
         bare(change.new.namespace)
     );

@@ -25,13 +25,15 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
 
 fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
     if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
-        let fix = phrase!("Set {}, or write an image of etcd {}", ALLOW_DOWNGRADE, plain(old));
+        let has_store = change.new.store_type().is_some_and(|kind| kind.is_supported());
+        let and_store = if has_store { "" } else { " and spec.backup.store" };
+        let fix = phrase!("set {}{}, or write an image of etcd {}", ALLOW_DOWNGRADE, and_store, plain(old));
         Mistake::new("etcd needs a downgrade first", fix)
     } else if new < old {
-        let fix = phrase!("Write an image of etcd {}", plain(old));
+        let fix = phrase!("write an image of etcd {}", plain(old));
         Mistake::new("etcd can't read the data of a later minor", fix)
     } else {
-        let fix = phrase!("Write an image of etcd {} first", plain(old.next()));
+        let fix = phrase!("write an image of etcd {} first", plain(old.next()));
         Mistake::new("skipping a minor version destroys the cluster", fix)
     }
 }
@@ -66,9 +68,8 @@ pub(super) fn image_allowed(view: &View<'_>, settings: &Settings, report: &mut R
             continue;
         }
         let prefixes = Phrase::list(allowed.iter().map(|prefix| plain(quoted(prefix))));
-        let problem =
-            phrase!("the image must begin with one of {} (the server's --allowed-images)", prefixes);
-        report.add(unsupported(field, image).because(problem).fix(""));
+        let draft = unsupported(field, image).because("the server's --allowed-images doesn't allow it");
+        report.add(draft.fix(phrase!("write an image that begins with one of {}", prefixes)));
     }
 }
 
@@ -83,5 +84,5 @@ pub(super) fn image_version_unknown(change: &Change<'_>, warnings: &mut WarningC
     let Some(unknown) = [old, new].into_iter().find(|image| !has_version(image)) else { return };
     let shown = unknown.map_or_else(|| "the default image".into(), quote);
     let draft = warning(IMAGE, phrase!("no etcd version in the tag of {}", shown));
-    warnings.announce_with_advice(draft.fix(": make sure that the minor rises by one at most"));
+    warnings.announce_with_advice(draft.fix("make sure that the minor rises by one at most"));
 }

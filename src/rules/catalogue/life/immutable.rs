@@ -55,8 +55,8 @@ fn check_immutable(
         show(new)
     );
     let undo = match old.text() {
-        Some(old) => phrase!("Write {} again", value(quote(old))),
-        None => removal("Remove the field again"),
+        Some(old) => phrase!("write {} again", value(quote(old))),
+        None => removal("remove the field again"),
     };
     Some(forbidden(field).because(problem).fix(phrase!("{}{}", undo, other_way)))
 }

@@ -29,9 +29,9 @@ pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     );
     let fix = match change.settings.operator() {
         Operator::Warden => {
-            "The controller removes the members, and then the finalizer; the condition Left says what it waits for".into()
+            "keep the finalizer: the controller removes it after the members, and the condition Left says what it waits for".into()
         }
-        Operator::Druid => phrase!("Remove the members first (etcdctl member remove), and then {}", allow_loss()),
+        Operator::Druid => phrase!("remove the members first (etcdctl member remove), and then {}", allow_loss()),
     };
     report.add(forbidden("metadata.finalizers").because(problem).fix(fix).reads(&[ALLOW_QUORUM_LOSS_FIELD]));
 }
@@ -44,7 +44,7 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
     }
     let Some(combined) = Combined::of(change.old).filter(|combined| combined.loses_quorum()) else { return };
     let problem = phrase!("can't become 0: {}", describe_loss(combined));
-    let first = first_step(combined, "Add members to the source first".into());
+    let first = first_step(combined, "keep it running until the source members have left the cluster".into());
     let fix = phrase!("{}, or {} if the cluster may stop", first, allow_loss());
     let finding = forbidden(REPLICAS).because(problem).fix(fix);
     report.add(finding.reads(&[ALLOW_QUORUM_LOSS_FIELD, SOURCES_REMOVED_FIELD]));
@@ -54,9 +54,15 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
 pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, report: &mut Report) {
     let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
     let problem = phrase!("can't be deleted: {}", describe_loss(combined));
-    let first =
-        first_step(combined, "Remove its members from the cluster first (etcdctl member remove)".into());
-    let fix = phrase!("{}, or {} if the cluster may be lost", first, allow_loss());
+    // No status shows that members were removed by hand, so the deletion needs the annotation even then.
+    let remove = phrase!(
+        "remove this Etcd's members from the cluster (etcdctl member remove), and then {}",
+        allow_loss()
+    );
+    let fix = match combined.others {
+        Others::Joined | Others::PerhapsRemoved => first_step(combined, remove),
+        Others::Joiners => phrase!("{}, or {} if the cluster may be lost", LET_JOINERS_LEAVE, allow_loss()),
+    };
     report.add(forbidden(NAME).because(problem).fix(fix));
 }
 
@@ -77,17 +83,17 @@ fn describe_loss(combined: Combined) -> Phrase {
 }
 
 const LET_JOINERS_LEAVE: &str =
-    "Let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
+    "let the joined members leave first: delete the Etcds that they belong to (status.otherVoters)";
 
 /// Returns what to do first: `if_joined` if this Etcd has joined a source cluster.
 fn first_step(combined: Combined, if_joined: Phrase) -> Phrase {
     match combined.others {
         Others::Joined => if_joined,
         Others::PerhapsRemoved => phrase!(
-            "If you have removed the source members, annotate the Etcd {}: {}. Otherwise {}",
+            "if you have removed the source members, annotate the Etcd {}: {}. Otherwise {}",
             SOURCES_REMOVED,
             string("true").at(SOURCES_REMOVED_FIELD),
-            "remove them first (etcdctl member remove)"
+            if_joined
         ),
         Others::Joiners => LET_JOINERS_LEAVE.into(),
     }

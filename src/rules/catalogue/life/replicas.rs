@@ -4,9 +4,10 @@ use crate::etcd::{Field, Operator, REPLICAS_MAX, Status};
 use crate::rules::finding::{
     Report, WarningCollector, field_warning, forbidden, invalid_number, required, warning,
 };
+use crate::rules::input::combined::Combined;
 use crate::rules::input::replicas::{KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed};
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
-use crate::text::phrase::{bare, phrase, value};
+use crate::text::phrase::{bare, choice, phrase, value};
 
 /// Checks that `replicas` is present, and neither negative nor far too large.
 pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -20,10 +21,17 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
             .because(phrase!("a cluster has at most {} members", REPLICAS_MAX)),
         Field::Set(_) | Field::Wrong(_) => return,
     };
-    let fix = match spec.replicas.number() {
-        None => "write the number of members: 1, 3 or 5, or 0 to create none yet",
-        Some(..0) => "write 1, 3 or 5, or 0 to hibernate the cluster",
-        Some(_) => "write 1, 3 or 5",
+    // Any other number would scale a running cluster.
+    let fix = match known_size(view).members {
+        members @ 1..=REPLICAS_MAX => {
+            phrase!("write {} to keep the members that the cluster has", value(members))
+        }
+        _ => phrase!(
+            "write the number of members, usually {}, {} or {}",
+            choice("1"),
+            choice("3"),
+            choice("5")
+        ),
     };
     report.add(draft.fix(fix));
 }
@@ -47,7 +55,11 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             old,
             new
         );
-        let fix = phrase!("Write {} or more, or {} to hibernate the cluster", value(old), value("0"));
+        let fix = if Combined::of(change.old).is_some_and(Combined::loses_quorum) {
+            phrase!("write {} or more", value(old))
+        } else {
+            phrase!("write {} or more, or {} to hibernate the cluster", value(old), value("0"))
+        };
         draft.because(problem).fix(fix)
     } else if old == 0 && new < members {
         let problem = phrase!(
@@ -56,7 +68,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
             members,
             source
         );
-        draft.because(problem).fix(phrase!("Write {}", value(members)))
+        draft.because(problem).fix(phrase!("write {}", value(members)))
     } else {
         return;
     };

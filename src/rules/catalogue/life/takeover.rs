@@ -17,7 +17,7 @@ pub(super) fn takeover_frozen(change: &Change<'_>, report: &mut Report) {
     let mut forbid = |field: &str| {
         let problem = "can't change during a takeover or the way back, while pods of etcd-druid and of etcd-warden work together";
         report
-            .add(forbidden(field).because(problem).fix("Restore the stored value, and change it afterwards"));
+            .add(forbidden(field).because(problem).fix("restore the stored value, and change it afterwards"));
     };
     for port in Port::ALL {
         if old.own_tls(port).source != new.own_tls(port).source {

@@ -12,7 +12,7 @@ use crate::rules::finding::{Report, duplicate, forbidden, invalid, invalid_numbe
 use crate::rules::input::hash::{HashMap, HashSet};
 use crate::rules::input::replicas::REPLICAS;
 use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, Settings, UrlAt, View, items};
-use crate::text::phrase::{phrase, removal, value};
+use crate::text::phrase::{phrase, removal};
 
 const EXTERNAL: &str = "spec.externallyManagedMemberAddresses";
 
@@ -134,13 +134,13 @@ pub(super) fn external_members(view: &View<'_>, settings: &Settings, report: &mu
         };
         if !seen.insert(host) {
             let draft = duplicate(field, text).because("another member has this address");
-            report.add(draft.fix("remove one of the two"));
+            report.add(draft.fix("write the address of this member"));
         }
     }
     if let Some(replicas) = view.replicas().filter(|replicas| usize::try_from(*replicas) != Ok(listed)) {
         let draft =
             invalid_number(REPLICAS, replicas).because(phrase!("{} has {} members", EXTERNAL, listed));
-        report.add(draft.fix(phrase!("write {}", value(listed))));
+        report.add(draft.fix("list one address for each replica"));
     }
 }
 

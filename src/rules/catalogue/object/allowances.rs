@@ -8,6 +8,7 @@ use crate::etcd::{Operator, StoreType};
 use crate::rules::finding::{Finding, warning};
 use crate::rules::input::embedded::volumes;
 use crate::rules::input::{NAME, NAMESPACE, STORE, Settings, View};
+use crate::text::phrase::{Phrase, phrase, removal};
 
 const ID: &str = "not-allowed";
 
@@ -37,7 +38,11 @@ fn find_all(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
         let Some(problem) = allowances.refuse_volume(volume.value) else { continue };
         // The rule `volumes` reports a mistyped source.
         if malformed_volume(volume.value).is_none() {
-            found.push(warning(volume.path, problem).fix("").reads(&["./**"]));
+            found.push(
+                warning(volume.path, problem)
+                    .fix(or_ask("remove the volume and its mounts"))
+                    .reads(&["./**"]),
+            );
         }
     }
     found.extend(check_local_store(view, allowances));
@@ -47,7 +52,11 @@ fn find_all(view: &View<'_>, allowances: &Allowances) -> Vec<Finding> {
 fn check_account(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
     let account = view.spec()?.service_account_name.text().filter(|name| !name.is_empty())?;
     let problem = allowances.refuse_account(view.namespace, view.name(), account)?;
-    Some(warning("spec.serviceAccountName", problem).fix("").reads(&[NAME, NAMESPACE]))
+    Some(
+        warning("spec.serviceAccountName", problem)
+            .fix(or_ask(removal("remove the field")))
+            .reads(&[NAME, NAMESPACE]),
+    )
 }
 
 fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding> {
@@ -59,5 +68,9 @@ fn check_local_store(view: &View<'_>, allowances: &Allowances) -> Option<Finding
         return None;
     }
     let problem = "spec.backup.store: no backups are taken, since the controller's --local-stores doesn't allow this Local store";
-    Some(warning(STORE, problem).fix("").reads(&["./**"]))
+    Some(warning(STORE, problem).fix(or_ask("write an object store")).reads(&["./**"]))
+}
+
+fn or_ask(fix: impl Into<Phrase>) -> Phrase {
+    phrase!("{}, or ask the administrator", fix.into())
 }

@@ -4,7 +4,7 @@ use crate::etcd::checks::Duration;
 use crate::etcd::{Field, StoreType, Text};
 use crate::rules::finding::{Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::{STORE, STORE_PREFIX, Settings, View};
-use crate::text::phrase::{bare, phrase, quote, string, value};
+use crate::text::phrase::{bare, phrase, quote, removal, string, value};
 
 const DELTA_PERIOD: &str = "spec.backup.deltaSnapshotPeriod";
 const GARBAGE_PERIOD: &str = "spec.backup.garbageCollectionPeriod";
@@ -39,7 +39,9 @@ pub(super) fn backup_store(view: &View<'_>, _: &Settings, report: &mut Report) {
         report.add(required(STORE_PREFIX).fix(fix));
     }
     if let Some(prefix) = store.prefix.text().filter(|prefix| prefix.split('/').any(|part| part == "..")) {
-        report.add(invalid(STORE_PREFIX, prefix).because("a path in a store has no \"..\"").fix("remove it"));
+        report.add(
+            invalid(STORE_PREFIX, prefix).because("a path in a store has no \"..\"").fix("remove that part"),
+        );
     }
     if store.kind().is_some_and(|kind| kind != StoreType::Local) && store.container.is_absent() {
         report.add(required("spec.backup.store.container").fix("write the bucket of the backups"));
@@ -54,9 +56,9 @@ pub(super) fn backup_store_shared(view: &View<'_>, _: &Settings, report: &mut Re
     let is_own_free =
         !view.namespace.is_empty() && !view.name().is_empty() && own != prefix.trim_matches('/');
     let fix = if is_own_free {
-        phrase!(": write another prefix, such as {}", value(quote(&own)))
+        phrase!("write another prefix, such as {}", value(quote(&own)))
     } else {
-        ": write another prefix".into()
+        "write another prefix".into()
     };
     let draft =
         invalid(STORE_PREFIX, prefix).because(phrase!("the backups of {} are there already", bare(other)));
@@ -69,17 +71,17 @@ pub(super) fn backup_part_off(view: &View<'_>, warnings: &mut WarningCollector) 
         |period: &Field<Text<'_>>| period.text().and_then(Duration::read).is_some_and(Duration::is_zero);
     if is_off(&backup.delta_snapshot_period) {
         let draft = field_warning(DELTA_PERIOD, "is 0: changes between full snapshots are not saved");
-        warnings.add(draft.fix(""));
+        warnings.add(draft.fix(removal("remove the field for the default")));
     }
     if is_off(&backup.garbage_collection_period) {
         let draft = field_warning(GARBAGE_PERIOD, "is 0: old snapshots are never removed");
-        warnings.add(draft.fix(""));
+        warnings.add(draft.fix(removal("remove the field if they may be deleted")));
     }
 }
 
 pub(super) fn store_without_provider(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.store().is_some_and(|store| store.provider.is_absent()) {
         let draft = field_warning(STORE, "has no provider: no backups are taken");
-        warnings.add(draft.fix("write one, such as \"aws\""));
+        warnings.add(draft.fix("write its provider, such as \"aws\", and its container"));
     }
 }

@@ -57,7 +57,10 @@ fn read_bound(
 
 fn check_storage(view: &View<'_>, storage: &StorageBounds<'_>, report: &mut Report) {
     let quota = Size::read(&quota(view).text());
-    let example = Phrase::from("8Gi");
+    let example = match &quota {
+        Some(quota) if quota.amount > Quantity::gibibytes(8) => bare(&quota.text),
+        _ => "8Gi".into(),
+    };
     if storage.max_quota.is_absent() {
         report.add(required(MAX_QUOTA).fix(phrase!("write the highest quota, such as {}", value(&example))));
     }

@@ -5,7 +5,7 @@ use crate::etcd::checks::Duration;
 use crate::rules::finding::{Finding, Report, WarningCollector, field_warning, invalid, required};
 use crate::rules::input::compaction::{Mode, RETENTION};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{phrase, string};
+use crate::text::phrase::{phrase, removal, string};
 
 /// Checks that the retention is valid in the compaction mode.
 pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -13,17 +13,17 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
     let Some(mode) = Mode::of(shared) else { return };
     match (&shared.auto_compaction_retention, mode) {
         (Field::Absent, Mode::Revision) => {
-            let fix = phrase!(
-                "write how many revisions to keep, such as {}: the default, 30m, is no number of revisions, and etcd would never compact",
-                string("1000")
-            );
-            report.add(required(RETENTION).fix(fix));
+            let problem = "the default, 30m, is no number of revisions, and etcd would never compact";
+            let fix = phrase!("write how many revisions to keep, such as {}", string("1000"));
+            report.add(required(RETENTION).because(problem).fix(fix));
         }
         (Field::Set(retention), Mode::Periodic) => report.add(check_period(retention)),
         (Field::Set(retention), Mode::Revision) if !is_whole(retention) => {
-            let problem = "in mode revision the retention is a number of revisions such as \"1000\": etcd reads a \
-                          duration as a huge number, and never compacts";
-            let fix = "";
+            let problem = "in mode revision, etcd reads a duration as a huge number, and never compacts";
+            let fix = phrase!(
+                "write a number of revisions such as {}, or set autoCompactionMode: periodic",
+                string("1000")
+            );
             report.add(invalid(RETENTION, retention).because(problem).fix(fix).with("revision"));
         }
         _ => {}
@@ -32,12 +32,9 @@ pub(super) fn auto_compaction(view: &View<'_>, _: &Settings, report: &mut Report
 
 fn check_period(retention: &str) -> Option<Finding> {
     let finding = if !is_whole(retention) && Duration::read(retention).is_none() {
-        let fix = phrase!(
-            "in mode periodic the retention is a duration such as {}, or whole hours such as {}",
-            string("30m"),
-            string("1")
-        );
-        invalid(RETENTION, retention).fix(fix)
+        let fix =
+            phrase!("write a duration such as {}, or whole hours such as {}", string("30m"), string("1"));
+        invalid(RETENTION, retention).because("is no period, which mode periodic needs").fix(fix)
     } else if is_usable_period(retention) {
         return None;
     } else {
@@ -66,9 +63,9 @@ pub(super) fn compaction_off(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(mode) = Mode::of(shared) else { return };
     let is_zero = is_whole(retention) && retention.bytes().all(|byte| byte == b'0');
     if is_zero || Duration::read(retention).is_some_and(Duration::is_zero) {
-        let fix = {
-            let _ = mode;
-            ""
+        let fix = match mode {
+            Mode::Periodic => removal("remove the field for the default"),
+            Mode::Revision => phrase!("write how many revisions to keep, such as {}", string("1000")),
         };
         warnings.add(field_warning(RETENTION, "is 0: etcd never compacts, and grows to its quota").fix(fix));
     }

@@ -14,7 +14,7 @@ const HIBERNATED_FIELD: &str = "metadata.annotations[etcd-warden.dev/hibernated-
 pub(super) fn druid_security(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.security().is_some() {
         let draft = warning(SECURITY, "etcd-druid ignores spec.security, and runs the cluster without it");
-        let fix = "For etcd-warden's controller, lint with --with-controller";
+        let fix = "use spec.etcd.clientUrlTls and peerUrlTls instead";
         warnings.add(draft.fix(fix));
     }
 }
@@ -23,7 +23,7 @@ pub(super) fn druid_probe_tls(view: &View<'_>, warnings: &mut WarningCollector) 
     let has_tls = view.config().is_some_and(|config| config.client_url_tls.is_set());
     if has_tls && view.backup().is_some_and(|backup| backup.tls.is_absent()) {
         let problem = "under etcd-druid, pods with clientUrlTls never become ready without spec.backup.tls";
-        warnings.add(warning(CLIENT_TLS, problem).fix(": set both"));
+        warnings.add(warning(CLIENT_TLS, problem).fix("set both"));
     }
 }
 
@@ -31,7 +31,7 @@ pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(image) = view.image() else { return };
     let name = short_name(image);
     if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
-        let fix = phrase!(": write one of etcd-wrapper, or {}", removal("none"));
+        let fix = phrase!("write one of etcd-wrapper, or {}", removal("none"));
         warnings.add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
     }
 }
@@ -47,7 +47,7 @@ pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.annotation(RESTORE).is_some() {
         let problem =
             phrase!("etcd-druid ignores {}: it restores the newest backup, or begins empty", RESTORE);
-        warnings.add(warning(RESTORE_FIELD, problem).fix(""));
+        warnings.add(warning(RESTORE_FIELD, problem).fix(removal("remove the annotation")));
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
         );
         let size = value(phrase!("\"{}\"", old)).at(HIBERNATED_FIELD);
         warnings.add(warning(REPLICAS, problem).fix(phrase!(
-            ": annotate the Etcd {}: {}",
+            "annotate the Etcd {}: {}",
             HIBERNATED_REPLICAS,
             size
         )));
@@ -73,7 +73,7 @@ pub(super) fn druid_hibernation(change: &Change<'_>, warnings: &mut WarningColle
             "the size before the hibernation isn't known: if the cluster had more members than {}, it may have no quorum",
             new
         );
-        let fix = "";
+        let fix = phrase!("first annotate the Etcd {} with that size", HIBERNATED_REPLICAS);
         warnings.add(warning(REPLICAS, problem).fix(fix));
     }
 }
@@ -84,6 +84,6 @@ pub(crate) fn overlapping_prefix(other: &str) -> Finding {
         "under etcd-druid, a restore can pick a snapshot of {}, since one prefix begins with the other",
         bare(other)
     );
-    let finding = warning(STORE_PREFIX, problem).fix(": write another prefix");
+    let finding = warning(STORE_PREFIX, problem).fix("write another prefix");
     finding.reads(&["spec.backup.store.**"]).with_id(DRUID_PREFIX)
 }

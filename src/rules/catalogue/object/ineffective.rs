@@ -17,7 +17,7 @@ use crate::rules::input::embedded::{MOUNTS, Row, VARIABLES, nodes, volumes};
 use crate::rules::input::etcd_settings::{SETTINGS, setting};
 use crate::rules::input::schedules::VERIFICATION;
 use crate::rules::input::security::{ISSUED, TLS_FIELDS};
-use crate::rules::input::{STORE, View};
+use crate::rules::input::{STORE, STORE_PROVIDER, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, removal};
 
 pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
@@ -27,7 +27,11 @@ pub(super) fn field_ignored(view: &View<'_>, warnings: &mut WarningCollector) {
     };
     let provider = view.store().and_then(|store| store.provider.text());
     for (field, why) in ignored_fields(written, provider) {
-        let fix = "".into();
+        let fix = if field == STORE_PROVIDER {
+            "write aws, azure, gcp or Local".into()
+        } else {
+            removal("remove the field")
+        };
         warnings.add(ignored(field, why, fix));
     }
     check_reserved(view, VARIABLES, "name", reserved_name, warnings);
@@ -46,7 +50,7 @@ fn check_reserved(
         // Rules reject the entries without that field.
         for entry in list.items().filter(|entry| !entry.field(key).text().is_empty()) {
             if let Some(why) = why_reserved(entry.value) {
-                warnings.add(ignored(entry.path, why, "".into()));
+                warnings.add(ignored(entry.path, why, phrase!("remove the entry, or write another {}", key)));
             }
         }
     }

@@ -66,15 +66,15 @@ fn check_labels(field: &str, map: &Field<StringMap<'_>>, report: &mut Report) {
             report.add(invalid_key(field, key));
         }
         if let Some(value) = value.text().filter(|value| !is_label_value(value)) {
-            let draft = invalid(format_args!("{field}[{key}]"), value);
-            let fix = "a label's value is empty, or at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit";
+            let draft = invalid(format_args!("{field}[{key}]"), value).because("is no value of a label");
+            let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit";
             report.add(draft.fix(fix).with(key));
         }
     }
 }
 
 fn invalid_key(field: &str, key: &str) -> Finding {
-    let fix = "a key is at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit, after \
+    let fix = "write at most 63 characters of A-Z a-z 0-9 - _ ., beginning and ending with a letter or a digit, after \
                an optional DNS subdomain and \"/\"";
-    invalid(format_args!("{field}[{key}]"), key).fix(fix).at_key()
+    invalid(format_args!("{field}[{key}]"), key).because("is no valid key").fix(fix).at_key()
 }

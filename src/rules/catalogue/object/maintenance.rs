@@ -7,7 +7,7 @@ use crate::rules::finding::{Finding, Report, forbidden, invalid, required};
 use crate::rules::input::schedules::WINDOW;
 use crate::rules::input::{STORE, Settings, View};
 use crate::text::nearest;
-use crate::text::phrase::{Phrase, phrase, string, value};
+use crate::text::phrase::{Phrase, phrase, removal, string, value};
 
 /// How long a window may be open, in seconds.
 const OPEN_SECONDS: RangeInclusive<u64> = 1800..=31 * 86_400;
@@ -41,7 +41,7 @@ fn check_downgrade(view: &View<'_>) -> Option<Finding> {
         return None;
     };
     let draft = forbidden("spec.etcd.allowDowngrade").because("a full snapshot must precede a downgrade");
-    Some(draft.fix(fix).reads(&[STORE]))
+    Some(draft.fix(phrase!("{}, or {}", fix, removal("remove this field"))).reads(&[STORE]))
 }
 
 fn write_a_schedule() -> Phrase {

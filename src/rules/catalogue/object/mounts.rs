@@ -48,7 +48,7 @@ fn check_names<'a>(view: &View<'a>, report: &mut Report) -> BTreeSet<&'a str> {
             report.add(draft.fix("rename one of the two"));
         } else if name.fails(is_rfc1123_label) {
             let draft = name.invalid().because("a volume's name is an RFC 1123 label");
-            report.add(draft.fix("write 1 to 63 of a-z, 0-9 and -"));
+            report.add(draft.fix("write 1 to 63 of a-z, 0-9 and -, here and in its mounts"));
         }
     }
     names

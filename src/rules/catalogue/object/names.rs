@@ -3,7 +3,7 @@
 use crate::etcd::{Field, LABEL_MAX, Operator, is_dns1035_label, is_rfc1123_label};
 use crate::rules::finding::{Finding, Report, invalid, required};
 use crate::rules::input::{MEMBER_NAME_PREFIX, NAME, NAMESPACE, Settings, View};
-use crate::text::phrase::{phrase, quote, string};
+use crate::text::phrase::{phrase, quote, string, value};
 
 const GENERATE_NAME: &str = "metadata.generateName";
 /// Maximum length of an Etcd's name. The names and labels of its pods, Services and controller revisions are derived
@@ -55,15 +55,26 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
             characters,
             NAME_MAX
         );
-        return Some(invalid(field, written).because(problem).fix(""));
+        return Some(invalid(field, written).because(problem).fix("shorten it"));
     }
     if is_dns1035_label(&format!("{written}{}", "x".repeat(appended))) {
         return None;
     }
-    let problem = "Services are named after it, so it must be a DNS-1035 label: a-z, 0-9 and -, beginning with a letter \
-                   and ending with a letter or a digit";
-    let fix = "";
+    let problem = "Services are named after it, so it must be a DNS-1035 label";
+    let rule = "a-z, 0-9 and -, beginning with a letter and ending with a letter or a digit";
+    let fix = match similar_label(written) {
+        Some(label) => phrase!("write {}, such as {}", rule, value(quote(&label))),
+        None => phrase!("write {}", rule),
+    };
     Some(invalid(field, written).because(problem).fix(fix))
+}
+
+/// Returns the most similar DNS-1035 label, if the text has one.
+fn similar_label(text: &str) -> Option<String> {
+    let lower = text.to_lowercase();
+    let words = lower.split(|character: char| !character.is_ascii_alphanumeric());
+    let label = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+    is_dns1035_label(&label).then_some(label)
 }
 
 /// Checks that etcd-druid can put the name into a label of its Role.
@@ -94,10 +105,9 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
     let Some(prefix) = view.spec().and_then(|spec| spec.member_name_prefix.text()) else { return };
     if !is_rfc1123_label(prefix) {
         let draft = invalid(MEMBER_NAME_PREFIX, prefix).because("must be an RFC 1123 label");
-        report
-            .add(draft.fix(
-                ": 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit",
-            ));
+        report.add(draft.fix(
+            "write 1 to 63 characters of a-z, 0-9 and -, beginning and ending with a letter or a digit",
+        ));
         return;
     }
     let Some(names) = view.member_names().filter(|names| names.name.len() <= NAME_MAX) else { return };
@@ -112,6 +122,25 @@ pub(super) fn member_name_prefix(view: &View<'_>, _: &Settings, report: &mut Rep
         longest.len(),
         LABEL_MAX
     );
-    let fix = "Shorten the prefix or the Etcd's name";
+    let fits_with_fewer = format!("{names}-{}", ORDINALS_MIN - 1).len() <= LABEL_MAX;
+    let fix = if fits_with_fewer {
+        phrase!("write at most {} replicas, or create the Etcd with a shorter prefix or name", ORDINALS_MIN)
+    } else {
+        "create the Etcd with a shorter prefix or name".into()
+    };
     report.add(invalid(MEMBER_NAME_PREFIX, prefix).because(problem).fix(fix).with(longest).reads(&[NAME]));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn offered_label_is_valid() {
+        for (name, offered) in
+            [("orders_db", Some("orders-db")), ("Orders.DB.", Some("orders-db")), ("0a", None), ("__", None)]
+        {
+            assert_eq!(similar_label(name).as_deref(), offered, "{name}");
+        }
+    }
 }

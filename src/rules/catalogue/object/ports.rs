@@ -32,6 +32,6 @@ pub(super) fn ports(view: &View<'_>, _: &Settings, report: &mut Report) {
 }
 
 fn collision(port: PodPort, number: i64, other: &'static str, how: &'static str) -> Finding {
-    let problem = phrase!("{} {}; one pod can't listen on a port twice", other, how);
-    duplicate_number(port.field, number).because(problem).fix(", write another")
+    let problem = phrase!("{} {}, and one pod can't listen on a port twice", other, how);
+    duplicate_number(port.field, number).because(problem).fix("write another port")
 }

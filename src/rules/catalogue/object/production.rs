@@ -4,7 +4,7 @@
 use crate::etcd::desired::{Port, TlsSource};
 use crate::etcd::{Field, Operator, Spec};
 use crate::rules::finding::{Finding, Report, forbidden, required, unsupported};
-use crate::rules::input::security::{AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS};
+use crate::rules::input::security::{AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_CLIENTS, TLS_FIELDS};
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{choice, phrase, removal, value};
 
@@ -37,6 +37,13 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
             Some(required(own).because(problem).fix("name their certificates"))
         }
         None if view.security().is_some_and(|security| security.tls.is_wrong()) => None,
+        None if view.is_joining() => {
+            let fix = phrase!(
+                "switch it on in the existing cluster first, then set {} and write its https URLs",
+                own
+            );
+            Some(required(ISSUED).because(problem).fix(fix))
+        }
         None => Some(required(ISSUED).because(problem).fix(phrase!(
             "write \"tls: {}\", or set {}",
             value("{}"),
@@ -44,7 +51,7 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
         ))),
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
-            Some(forbidden(tls.field()).because(problem).fix(phrase!("set {} instead", ISSUED)))
+            Some(forbidden(tls.field()).because(problem).fix(phrase!("remove the field, and set {}", ISSUED)))
         }
         Some(_) if port == Port::Clients && view.has_both_schemes() => {
             Some(forbidden(PLAIN_CLIENTS).because(problem).fix(removal("remove the field")))
@@ -62,7 +69,7 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
         if view.config().is_none_or(|config| config.client_url_tls.is_absent()) {
             let problem =
                 "authentication is required here, and etcd-druid authenticates clients only by certificates";
-            report.add(required(CLIENT_TLS).because(problem).fix("name them"));
+            report.add(required(CLIENT_TLS).because(problem).fix("name them, here and in spec.backup.tls"));
         }
         return;
     }
@@ -71,7 +78,11 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
     if !lacks_secret || !lacks_block {
         return;
     }
-    let fix = phrase!("write \"authentication: {}\"", value("{}"));
+    let fix = if view.is_joining() {
+        phrase!("name the Secret with the password of the existing cluster's root in {}", AUTH_SECRET)
+    } else {
+        phrase!("write \"authentication: {}\"", value("{}"))
+    };
     report.add(required(AUTHENTICATION).because("authentication is required here").fix(fix));
 }
 
@@ -99,7 +110,7 @@ fn check_store(view: &View<'_>, operator: Operator) -> Option<Finding> {
     let is_unsupported = store.kind().is_some_and(|kind| !kind.is_supported());
     match &store.provider {
         Field::Absent => {
-            let fix = phrase!("write a provider, such as {}", choice("\"aws\""));
+            let fix = "write the store's provider, such as \"aws\", and its container";
             Some(required(STORE_PROVIDER).because(REQUIRED).fix(fix))
         }
         Field::Set(name) if operator == Operator::Warden && is_unsupported => {

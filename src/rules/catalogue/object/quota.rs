@@ -6,7 +6,7 @@ use crate::rules::finding::{WarningCollector, field_warning};
 use crate::rules::input::View;
 use crate::rules::input::etcd_settings::setting;
 use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
-use crate::text::phrase::{bare, phrase};
+use crate::text::phrase::{bare, phrase, value};
 
 /// The largest quota that etcd's documentation advises.
 const ADVISED_MAX: Quantity = Quantity::gibibytes(8);
@@ -25,7 +25,7 @@ pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
         return;
     };
     let draft = field_warning(field, "etcd's own advice is 8Gi at most").showing(shown);
-    warnings.add(draft.fix(""));
+    warnings.add(draft.fix(phrase!("write {}, unless the database is larger", value("8Gi"))));
 }
 
 pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollector) {
@@ -46,7 +46,7 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
             CAPACITY,
             bare(capacity)
         );
-        field_warning(QUOTA, problem).fix("write at most half of it")
+        field_warning(QUOTA, problem).fix("write at most half of it, or raise the capacity")
     } else if room_mebibytes < wal_mebibytes {
         let problem = phrase!(
             "({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",

@@ -33,9 +33,8 @@ fn check_is_named(Reference { path, field, holds }: &Reference<'_>) -> Option<Fi
         Field::Set(name) if name.is_empty() => invalid(format_args!("{path}.name"), name),
         Field::Set(_) | Field::Wrong(_) => return None,
     };
-    Some(
-        draft.fix(phrase!("write the name of the Secret that holds {}; a pod without it can't start", holds)),
-    )
+    let fix = phrase!("write the name of the Secret that holds {}", holds);
+    Some(draft.because("a pod can't start without this Secret").fix(fix))
 }
 
 fn check_namespace(Reference { path, field, .. }: &Reference<'_>, own: &str) -> Option<Finding> {

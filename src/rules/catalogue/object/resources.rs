@@ -9,7 +9,7 @@ use crate::rules::finding::{Report, invalid};
 use crate::rules::input::embedded::{RESOURCES, nodes};
 use crate::rules::input::sizes::{HUGE_PAGES, Resource, USUAL_RESOURCES, visit_resources};
 use crate::rules::input::{Settings, View};
-use crate::text::phrase::{Mistake, bare, phrase, plain, removal, string};
+use crate::text::phrase::{Mistake, bare, choice, phrase, plain, removal, string};
 
 /// Below this limit of memory or disk, the container is killed before etcd has started.
 const LIMIT_MIN: Quantity = Quantity::mebibytes(16);
@@ -71,7 +71,14 @@ fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
     let name = resource.name;
     let valid = Quantity::units(0)..Quantity::TOO_MANY;
     let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {
-        let fix = ": write a number with a unit, such as \"512Mi\" or \"100m\"";
+        let fix = match name {
+            "cpu" => phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\"")),
+            _ => phrase!(
+                "write a number with a unit, such as {} or {}",
+                choice("\"2Gi\""),
+                choice("\"512Mi\"")
+            ),
+        };
         return Some(Mistake::new("not a quantity of 0 or more", fix));
     };
     let written_limit = at(resources, "limits").get(name).unwrap_or(&Value::Null);

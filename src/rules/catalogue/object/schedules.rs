@@ -18,7 +18,7 @@ pub(super) fn schedules(view: &View<'_>, settings: &Settings, report: &mut Repor
             continue;
         }
         let fix = phrase!(
-            ": write minute, hour, day of month, month and day of week (1-7), each as *, a number, a-b, a/step or */step, \
+            "write minute, hour, day of month, month and day of week (1-7), each as *, a number, a-b, a/step or */step, \
              such as {}",
             string("0 */24 * * *")
         );
@@ -40,7 +40,7 @@ pub(super) fn schedule_never(view: &View<'_>, warnings: &mut WarningCollector) {
     for (field, text) in schedules::schedules(view) {
         if Schedule::read(text).is_some_and(|schedule| !schedule.is_ever_due()) {
             let draft = field_warning(field, "this time never comes").showing(quote(text));
-            warnings.add(draft.fix(""));
+            warnings.add(draft.fix("write a date that exists, and each range with its lower number first"));
         }
     }
 }

@@ -152,7 +152,7 @@ fn check_toleration(toleration: &Node<'_, '_>, report: &mut Report) {
     let seconds = toleration.field("tolerationSeconds");
     if key.text().is_empty() && toleration.value.is_object() && operator.text() != "Exists" {
         let draft = toleration.forbidden().because("a toleration without a key needs operator: Exists");
-        report.add(draft.fix("write that, or a key").reads(&["./operator"]));
+        report.add(draft.fix("write a key, or that operator to tolerate every taint").reads(&["./operator"]));
     }
     report.add(check_label_key(&key));
     report.add(operator.check_word(&["Equal", "Exists"]));

@@ -38,7 +38,8 @@ pub(super) fn unlikely_value(view: &View<'_>, warnings: &mut WarningCollector) {
         && view.bootstrap().is_none()
     {
         let draft = field_warning(REPLICAS, phrase!("more than {} members slow each write", MEMBERS_MAX));
-        warnings.add(draft.showing(replicas).fix("").reads(&[BOOTSTRAP]));
+        warnings
+            .add(draft.showing(replicas).fix(phrase!("write at most {}", MEMBERS_MAX)).reads(&[BOOTSTRAP]));
     }
     check_resources(view, warnings);
     check_settings(view, warnings);
@@ -103,7 +104,7 @@ fn check_settings(view: &View<'_>, warnings: &mut WarningCollector) {
         let problem = "max-request-bytes is above etcd's advice of 10 MiB: one such request delays all others, and can \
                        cause an election";
         let draft = warning(format_args!("{SETTINGS}[{REQUEST_BYTES}]"), problem);
-        warnings.add(draft.fix(""));
+        warnings.add(draft.fix(phrase!("write at most {}", value(REQUEST_BYTES_MAX))));
     }
     let has_ecdsa_keys =
         matches!(view.tls(Port::Clients).source, Some(TlsSource::Automatic | TlsSource::Issued));

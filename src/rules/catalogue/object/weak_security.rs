@@ -18,7 +18,7 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
         let tls = view.tls(port);
         if tls.source == Some(TlsSource::Automatic) {
             let draft = field_warning(tls.field(), "encrypts, but authenticates no one");
-            add(draft.fix(phrase!(": set {} instead", ISSUED)));
+            add(draft.fix(phrase!("remove it, and set {}", ISSUED)));
         }
     }
     let has_block = view.security().is_some_and(|security| security.authentication.is_set());
@@ -27,20 +27,20 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     if has_passwords && view.tls(Port::Clients).is_on == Some(false) {
         let field = if has_block { AUTHENTICATION } else { AUTH_SECRET };
         let draft = warning(field, "without TLS for clients, passwords and tokens are sent as plain text");
-        add(draft.fix(phrase!(": set {}", ISSUED)));
+        add(draft.fix(phrase!("set {}", ISSUED)));
     }
     let Some(security) = view.security() else { return };
     if is_empty(security) {
-        let fix = ": write tls: {} and authentication: {}, since a key without a value is dropped";
+        let fix = "write tls: {} and authentication: {}, since a key without a value is dropped";
         add(field_warning(SECURITY, "switches nothing on").fix(fix));
     }
     if view.has_both_schemes() {
         let draft = field_warning(PLAIN_CLIENTS, "lets clients in without a certificate");
-        add(draft.fix(removal(": remove it once they have moved")));
+        add(draft.fix(removal("remove it once they have moved")));
     }
     if has_one_issuer(view, security) {
         let problem = "peers and clients have one issuer, so each client's certificate can act as a member";
-        let fix = phrase!(": name another issuer for peers, or {}", removal("remove peerIssuerRef"));
+        let fix = phrase!("name another issuer for peers, or {}", removal("remove peerIssuerRef"));
         add(warning(Port::Peers.issuer_field(), problem).fix(fix));
     }
 }

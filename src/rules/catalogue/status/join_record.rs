@@ -29,7 +29,7 @@ pub(super) fn status_snapshot_write_once(change: &Change<'_>, report: &mut Repor
         if new.is_absent() { "removed" } else { "changed" }
     );
     report.add(
-        forbidden("status.bootstrapWithExistingCluster").because(problem).fix("Restore the stored value"),
+        forbidden("status.bootstrapWithExistingCluster").because(problem).fix("restore the stored value"),
     );
 }
 
@@ -81,7 +81,7 @@ pub(super) fn status_bootstrap_sticky(change: &Change<'_>, report: &mut Report) 
             "{} can't leave True while status.bootstrapWithExistingCluster is set: the members have joined",
             BOOTSTRAPPED
         );
-        let fix = phrase!("Write {}, and say what is wrong in another condition", string("True"));
+        let fix = phrase!("write {}, and say what is wrong in another condition", string("True"));
         report.add(forbidden(format_args!("status.conditions[{index}].status")).because(problem).fix(fix));
     }
 }

@@ -1,0 +1,193 @@
+//! Tests the advice of every finding in the fixtures by following it, with the flags that the server gets for them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::Path;
+
+use clap::{Args as _, FromArgMatches as _};
+use serde_json::{Value, json};
+
+use super::Args;
+use crate::admission::{ReviewSettings, Stored, check_review};
+use crate::cli::stored;
+use crate::kubernetes::{Etcds, Metrics};
+use crate::rules::{
+    CANONICAL_URL, Finding, Findings, Level, Levels, MORE_WARNINGS, NOT_VALIDATED, Setting, WARNINGS,
+};
+use crate::text::phrase::{Action, Suggestion};
+
+/// A server with the flags of a folder of fixtures.
+struct Server {
+    settings: ReviewSettings,
+    stored: Option<Etcds>,
+}
+
+impl Server {
+    fn of(folder: &Path) -> Self {
+        let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
+        let command = Args::augment_args(clap::Command::new("serve").no_binary_name(true));
+        let args = Args::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
+        let settings = ReviewSettings { rules: args.rules.settings(None), ..args.review_settings().unwrap() };
+        let stored = args.stored_etcds.map(|file| {
+            let etcds = Etcds::new(Metrics::default());
+            etcds.fill(stored::read(&Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap());
+            etcds
+        });
+        Self { settings, stored }
+    }
+
+    /// Returns `None` if no rule gets to see the review.
+    fn find(&self, review: &Value) -> Option<Findings> {
+        let stored = self.stored.as_ref().map(|etcds| etcds as &dyn Stored);
+        check_review(review.to_string().as_bytes(), &self.settings, stored).ok()?.ok()
+    }
+}
+
+/// Calls `visit` with the name and the review of each fixture that is JSON.
+fn visit_fixtures(mut visit: impl FnMut(&mut Server, &str, &Value)) {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
+    let entries = |folder: &Path| -> BTreeSet<_> {
+        fs::read_dir(folder).unwrap().map(|it| it.unwrap().path()).collect()
+    };
+    for folder in entries(&root).iter().filter(|path| path.is_dir()) {
+        let mut server = Server::of(folder);
+        for file in entries(folder) {
+            let Ok(review) = serde_json::from_slice::<Value>(&fs::read(&file).unwrap()) else { continue };
+            if review["request"].is_object() {
+                visit(&mut server, file.strip_prefix(&root).unwrap().to_str().unwrap(), &review);
+            }
+        }
+    }
+}
+
+/// Splits a field path into its names, keys and indices.
+fn steps(field: &str) -> Vec<&str> {
+    let mut steps = Vec::new();
+    let mut rest = field;
+    while !rest.is_empty() {
+        let (step, after) = match rest.strip_prefix('[') {
+            Some(key) => key.split_once(']').unwrap(),
+            None => rest.split_at(rest.find(['.', '[']).unwrap_or(rest.len())),
+        };
+        steps.push(step);
+        rest = after.strip_prefix('.').unwrap_or(after);
+    }
+    steps
+}
+
+/// Returns a part of a value, and creates it if it is a missing field.
+fn child<'v>(parent: &'v mut Value, step: &str) -> &'v mut Value {
+    if parent.is_array() { &mut parent[step.parse::<usize>().unwrap()] } else { &mut parent[step] }
+}
+
+/// Does what a suggestion says. Its words are read as kubectl reads YAML.
+fn follow(review: &Value, finding: &Finding, suggestion: &Suggestion, words: &str) -> Value {
+    let mut review = review.clone();
+    let object = if review["request"]["operation"] == "DELETE" { "oldObject" } else { "object" };
+    let mut steps = steps(suggestion.field.as_deref().unwrap_or(&finding.field));
+    let last = steps.pop().unwrap();
+    let parent = steps.into_iter().fold(&mut review["request"][object], child);
+    let named = || crate::manifest::read(words).documents[0].root(words).value();
+    match suggestion.action {
+        Action::Write | Action::Choose => *child(parent, last) = named(),
+        Action::Rename => {
+            let value = parent.as_object_mut().unwrap().remove(last).unwrap();
+            parent[named().as_str().unwrap()] = value;
+        }
+        Action::Remove => drop(parent.as_object_mut().unwrap().remove(last).unwrap()),
+    }
+    review
+}
+
+/// Counts findings by rule and field.
+fn places<'f>(findings: impl Iterator<Item = &'f Finding>) -> BTreeMap<(&'f str, &'f str), usize> {
+    let mut counts = BTreeMap::new();
+    for finding in findings {
+        *counts.entry((finding.id, finding.field.as_str())).or_default() += 1;
+    }
+    counts
+}
+
+/// Says what is still wrong after a finding's advice was followed.
+fn describe_failure(finding: &Finding, before: &Findings, after: &Findings) -> Option<String> {
+    let place = (finding.id, finding.field.as_str());
+    let remaining = places(after.all.iter()).get(&place).copied().unwrap_or(0);
+    if remaining >= places(before.all.iter())[&place] {
+        return Some("the finding stays".to_owned());
+    }
+    let known = places(before.rejecting());
+    let new = after.rejecting().find(|new| !known.contains_key(&(new.id, new.field.as_str())))?;
+    Some(format!("{}: {}", new.field, new.message()))
+}
+
+#[test]
+fn following_a_fix_removes_its_finding_without_a_new_error() {
+    let mut failures = Vec::new();
+    let mut fixes = 0;
+    let mut edits = 0;
+    let mut rules = BTreeSet::new();
+    visit_fixtures(|server, name, review| {
+        let Some(before) = server.find(review) else { return };
+        for finding in &before.all {
+            // One of all allowed values is enough, since most of them need other fields to match.
+            let mut choices = Vec::new();
+            for (suggestion, words) in finding.fix.suggestions() {
+                let after = server.find(&follow(review, finding, suggestion, words)).unwrap();
+                let failure = describe_failure(finding, &before, &after);
+                let failure = failure.map(|why| {
+                    format!("{name}: {}: {}\n  after {words}: {why}", finding.field, finding.message())
+                });
+                if suggestion.action == Action::Choose {
+                    choices.push(failure);
+                } else {
+                    failures.extend(failure);
+                }
+                edits += 1;
+            }
+            if choices.iter().all(Option::is_some) {
+                failures.extend(choices.pop().flatten());
+            }
+            if finding.fix.suggestions().next().is_some() {
+                fixes += 1;
+                rules.insert(finding.id);
+            }
+        }
+    });
+    println!("followed {fixes} fixes of {} rules and warnings, with {edits} edits", rules.len());
+    assert!(failures.is_empty(), "{} of {edits} edits fail:\n{}", failures.len(), failures.join("\n"));
+    assert!(fixes > 300 && rules.len() > 50, "only {fixes} fixes of {} rules name an edit", rules.len());
+}
+
+#[test]
+fn every_error_has_its_fix_even_if_it_is_a_raised_warning() {
+    let has_level = |id: &&str| ![CANONICAL_URL, MORE_WARNINGS, NOT_VALIDATED].contains(id);
+    let mut unseen: BTreeSet<&str> = WARNINGS.iter().map(|warning| warning.id).filter(has_level).collect();
+    let raised: Vec<String> = unseen.iter().map(|id| format!("{id}=reject")).collect();
+    let raised = Levels::new(Setting::parse_all(&raised.join(",")).unwrap()).unwrap();
+    let mut errors = 0;
+    visit_fixtures(|server, name, review| {
+        let as_configured = server.find(review).unwrap_or_default();
+        let levels = std::mem::replace(&mut server.settings.levels, raised.clone());
+        let with_raised_warnings = server.find(review).unwrap_or_default();
+        server.settings.levels = levels;
+        for error in
+            as_configured.all.iter().chain(&with_raised_warnings.all).filter(|it| it.level == Level::Reject)
+        {
+            let fix = error.describe_fix().unwrap_or_default();
+            assert!(fix.starts_with(char::is_lowercase), "{name}: {}", error.message());
+            assert!(
+                error.message().ends_with(&format!("{fix} [{}]", error.id)),
+                "{name}: {}",
+                error.message()
+            );
+            unseen.remove(error.id);
+            errors += 1;
+        }
+    });
+    assert!(errors > 1000 && unseen.is_empty(), "{errors} errors, and none of {unseen:?}");
+}
+
+#[test]
+fn field_path_is_split_into_steps() {
+    assert_eq!(json!(steps("a.b[0].c[d.e/f][1]")), json!(["a", "b", "0", "c", "d.e/f", "1"]));
+}
