@@ -60,3 +60,19 @@ fn destructive_changes_fail_with_deny_warnings() {
         assert!(run.status == status && run.out.contains(warning), "{run:?}");
     }
 }
+
+#[test]
+fn empty_class_of_an_ephemeral_volume_is_a_change() {
+    let spec = |more: &str| {
+        let claim =
+            format!("accessModes: [ReadWriteOnce], resources: {{requests: {{storage: 1Gi}}}}, {more}");
+        format!("volumes: [{{name: a, ephemeral: {{volumeClaimTemplate: {{spec: {{{claim}}}}}}}}}]")
+    };
+    let folder = folder();
+    write(folder.path(), "old.yaml", manifest(&spec("")));
+    let old = format!("--old={}/old.yaml", folder.path().display());
+    for (more, restarts) in [("storageClassName: ''", true), ("volumeName: ''", false)] {
+        let run = check(&spec(more), &["--with-controller", "--volume-types=ephemeral", &old]);
+        assert_eq!((run.status, run.out.contains("[restart]")), (0, restarts), "{run:?}");
+    }
+}

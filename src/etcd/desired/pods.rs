@@ -16,6 +16,12 @@ use crate::etcd::{IntOrText, Operator};
 /// Resources of a container that can be changed while it runs.
 pub(crate) const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 
+/// The maps in a volume. An empty value in one of them is a value.
+const MAPS: [&str; 5] = ["annotations", "labels", "matchLabels", "options", "volumeAttributes"];
+
+/// The fields of a PVC in which `""` means no class. If they are absent, the PVC gets the default class.
+const CLASSES: [&str; 2] = ["storageClassName", "volumeAttributesClassName"];
+
 /// A container whose resources the spec names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Container {
@@ -57,7 +63,7 @@ impl<'a> Desired<'a> {
 
     /// Returns the further volumes that the API server accepts.
     pub(crate) fn volumes(self) -> impl Iterator<Item = Value> {
-        self.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none()).map(as_stored)
+        self.spec.volumes.iter().filter(|volume| malformed_volume(volume).is_none()).map(without_unset)
     }
 
     pub(crate) fn resources(self, container: Container) -> ResourceRequirements {
@@ -144,19 +150,81 @@ fn last_of_each<'v>(key: &str, entries: impl Iterator<Item = &'v Value>) -> Vec<
     let entries: Vec<&Value> = entries.collect();
     let mut later = BTreeSet::new();
     let last = entries.into_iter().rev().filter(|entry| later.insert(entry.get(key).and_then(Value::as_str)));
-    let mut all: Vec<Value> = last.map(as_stored).collect();
+    let mut all: Vec<Value> = last.map(without_unset).collect();
     all.reverse();
     all
 }
 
-/// Removes the values that the API server doesn't store.
-fn as_stored(value: &Value) -> Value {
+/// Removes each `false` and `""` that means the same as an absent field, so that both spellings give the same pod.
+fn without_unset(value: &Value) -> Value {
     match value {
-        Value::Array(items) => items.iter().map(as_stored).collect(),
+        Value::Array(items) => items.iter().map(without_unset).collect(),
         Value::Object(fields) => {
-            let set = fields.iter().filter(|(_, value)| **value != false && **value != "");
-            set.map(|(key, value)| (key.clone(), as_stored(value))).collect::<Map<_, _>>().into()
+            let mut kept = Map::new();
+            for (name, field) in fields {
+                if MAPS.contains(&name.as_str()) || CLASSES.contains(&name.as_str()) {
+                    kept.insert(name.clone(), field.clone());
+                } else if *field != false && *field != "" {
+                    kept.insert(name.clone(), without_unset(field));
+                }
+            }
+            kept.into()
         }
         other => other.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn empty_text_with_a_meaning_stays() {
+        let claim = json!({
+            "metadata": {"labels": {"a": ""}, "annotations": {"a": ""}},
+            "spec": {"storageClassName": "", "volumeAttributesClassName": "", "selector": {"matchLabels": {"a": ""}}},
+        });
+        for volume in [
+            json!({"ephemeral": {"volumeClaimTemplate": claim}}),
+            json!({"csi": {"volumeAttributes": {"a": ""}}}),
+            json!({"flexVolume": {"options": {"a": ""}}}),
+            json!({"projected": {"sources": [{"clusterTrustBundle": {"labelSelector": {"matchLabels": {"a": ""}}}}]}}),
+        ] {
+            assert_eq!(without_unset(&volume), volume);
+        }
+    }
+
+    /// Keeping one of these would change the pods' hash, and so restart members at an upgrade.
+    #[test]
+    fn unset_fields_are_removed() {
+        for (written, rendered) in [
+            (json!({"name": "A", "value": ""}), json!({"name": "A"})),
+            (json!({"name": "a", "readOnly": false, "subPath": ""}), json!({"name": "a"})),
+            (json!({"emptyDir": {"medium": ""}}), json!({"emptyDir": {}})),
+            (json!({"hostPath": {"type": ""}}), json!({"hostPath": {}})),
+            (json!({"csi": {"fsType": "", "readOnly": false}}), json!({"csi": {}})),
+            (json!({"sources": [{"secret": {"optional": false}}]}), json!({"sources": [{"secret": {}}]})),
+        ] {
+            assert_eq!(without_unset(&written), rendered);
+        }
+    }
+
+    #[test]
+    fn every_map_of_texts_in_the_schemas_is_known() {
+        let schemas: Value = serde_json::from_str(include_str!("../json/kubernetes.json")).unwrap();
+        let mut open = vec![&schemas["Volume"], &schemas["VolumeMount"], &schemas["EnvVar"]];
+        let mut maps = BTreeSet::new();
+        while let Some(schema) = open.pop() {
+            open.extend(schema.get("items"));
+            for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+                if field["additionalProperties"]["type"] == "string" {
+                    maps.insert(name.as_str());
+                }
+                open.push(field);
+            }
+        }
+        assert_eq!(maps, MAPS.into());
     }
 }
