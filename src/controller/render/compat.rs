@@ -1,4 +1,6 @@
 //! The released way to render, as an adapter. The controller doesn't use it.
+#![deprecated = "rendering isn't part of the library's future API"]
+#![allow(deprecated, reason = "adapters use each other")]
 
 use std::collections::BTreeMap;
 

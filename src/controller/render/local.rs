@@ -82,6 +82,7 @@ impl LocalStores {
 }
 
 #[cfg(test)]
+#[allow(deprecated, reason = "the released adapter renders without a cluster")]
 mod tests {
     use serde_json::json;
 

@@ -42,6 +42,7 @@ pub use crate::etcd::desired::{MANAGED_BY, PART_OF};
 pub(super) use backup::has_local_store;
 pub use backup::{BackupStore, backup_store};
 pub(super) use backup::{Destination, can_restore, restore_request};
+#[allow(deprecated)]
 pub use compat::{RenderInputs, render};
 pub(super) use config_map::config;
 pub(super) use disruption_budget::Hold;

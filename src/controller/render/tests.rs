@@ -1,3 +1,5 @@
+#![allow(deprecated, reason = "the released adapter renders without a cluster")]
+
 use std::path::PathBuf;
 use std::{env, fs};
 
