@@ -4,6 +4,7 @@
 mod json;
 mod manual;
 mod markdown;
+mod search;
 mod text;
 
 use super::Failure;
@@ -11,7 +12,7 @@ use super::format::Output;
 use super::ids::TextParser;
 use super::output::{self, ColorArgs};
 use crate::controller::status::{Explanation, explanations};
-use crate::lint::{entries, find, search};
+use crate::lint::{entries, find};
 use crate::rules::Entry;
 use manual::{Excerpt, Reference};
 
@@ -22,6 +23,7 @@ Examples:
   etcd-warden explain                               lists all rules and warnings
   etcd-warden explain bootstrap-peer-url-scheme     explains one, with an example and its fix
   etcd-warden explain peer url                      lists those that contain these words
+  etcd-warden explain immutable                     lists the rules that forbid a change
   etcd-warden explain 'member count is unequal'     finds the rules that prevent an error of etcd
   etcd-warden explain DataLost                      explains a reason that status shows
   etcd-warden explain BackupReady                   lists the reasons of a condition
@@ -88,7 +90,7 @@ fn look_up(words: &str) -> Result<Found, Failure> {
         Ok(entry) => return Ok(Found::One(entry)),
         Err(unknown) => unknown,
     };
-    let rules = search(words);
+    let rules = search::rules(words);
     let word = words.trim().trim_matches(['[', ']', ':', ',']);
     // In lower case, a word such as "certificate" is a search for rules.
     let is_named = |name: &str| name == word || rules.is_empty() && name.eq_ignore_ascii_case(word);

@@ -1,0 +1,100 @@
+//! Finds rules by the words that people use for them.
+
+use crate::lint::{find, search};
+use crate::rules::Entry;
+
+/// Terms that ids and summaries spell differently or not at all, and their rules, the most relevant first. The terms have only
+/// lower-case letters and digits.
+const SYNONYMS: [(&[&str], &[&str]); 6] = [
+    (
+        &["immutable", "immutability", "readonly", "unchangeable", "freeze", "locked"],
+        &[
+            "bootstrap-frozen",
+            "bootstrap-create-only",
+            "bootstrap-no-removal",
+            "bootstrap-replicas-frozen",
+            "bootstrap-settings-frozen",
+            "member-name-prefix-immutable",
+            "storage-class-immutable",
+            "volume-claim-template-immutable",
+            "takeover-frozen",
+            "status-snapshot-write-once",
+            "status-bootstrap-sticky",
+        ],
+    ),
+    (&["createonly", "creationonly", "creationtime", "oncreate"], &["bootstrap-create-only"]),
+    (&["membercount", "numberofmembers", "minitems", "maxitems"], &["bootstrap-members"]),
+    (&["rfc1123", "dns1123", "dnslabel"], &["bootstrap-member-name", "member-name-prefix"]),
+    (
+        &["urlscheme", "tlsscheme", "https"],
+        &["bootstrap-peer-url-scheme", "bootstrap-client-endpoint-scheme"],
+    ),
+    (&["scaledown"], &["replicas-no-shrink", "scale-in"]),
+];
+
+/// Returns the rules and warnings that the words are a synonym for, and then those whose id, summary or page contains them.
+pub(super) fn rules(words: &str) -> Vec<Entry> {
+    let mut containing = search(words);
+    if containing.is_empty() {
+        containing = search(&words.replace(['-', '_'], " "));
+    }
+    let asked: String = words.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
+    // Further words may narrow a search, as in "storage class immutable". If they find nothing, the term alone counts.
+    let is_asked = |term: &&str| asked == *term || containing.is_empty() && asked.contains(term);
+    let rows = SYNONYMS.iter().filter(|(terms, _)| terms.iter().any(is_asked));
+    let named: Vec<Entry> = rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
+
+    let mut found: Vec<Entry> = Vec::new();
+    for entry in named.into_iter().chain(containing) {
+        if !found.iter().any(|earlier| earlier.id == entry.id) {
+            found.push(entry);
+        }
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::text::list;
+    use super::*;
+
+    fn ids(words: &str) -> Vec<&'static str> {
+        rules(words).iter().map(|entry| entry.id).collect()
+    }
+
+    #[test]
+    fn relevant_rule_is_printed_first() {
+        for (words, first) in [
+            ("immutable", "bootstrap-frozen"),
+            ("rfc1123", "bootstrap-member-name"),
+            ("RFC-1123", "bootstrap-member-name"),
+            ("rfc1123 names", "bootstrap-member-name"),
+            ("creation-only", "bootstrap-create-only"),
+            ("create-only", "bootstrap-create-only"),
+            ("member-count", "bootstrap-members"),
+            ("url scheme", "bootstrap-peer-url-scheme"),
+            ("storage class immutable", "storage-class-immutable"),
+            ("peer_url_unique", "bootstrap-peer-url-unique"),
+        ] {
+            let printed = anstream::adapter::strip_str(&list(&rules(words), 98)).to_string();
+            let line = printed.lines().nth(1).unwrap();
+            assert_eq!(line.split_whitespace().next(), Some(first), "{words}: {printed}");
+        }
+    }
+
+    #[test]
+    fn each_synonym_finds_its_rules_once() {
+        for (terms, expected) in SYNONYMS {
+            for term in terms {
+                let found = ids(term);
+                assert!(found.starts_with(expected), "{term}: {found:?}");
+                assert!(!found[expected.len()..].iter().any(|id| expected.contains(id)), "{term}: {found:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn unknown_word_finds_nothing() {
+        assert_eq!(ids("xyzzy"), [""; 0]);
+    }
+}
