@@ -4,7 +4,6 @@ use std::ffi::{OsStr, OsString};
 use std::path::Path;
 
 use clap::Command;
-use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// The flags with a value that kubectl also takes before its command.
 const GLOBAL: [&str; 4] = ["-n", "--namespace", "--context", "--kubeconfig"];
@@ -53,19 +52,6 @@ fn with_command_first(root: &Command, arguments: &[OsString]) -> Option<Vec<OsSt
     Some(names.into_iter().chain(flags).chain(rest).cloned().collect())
 }
 
-/// Suggests the whole name for a command that was given without its group, such as `undo` for `backup undo`.
-pub(super) fn suggest_group(mut error: clap::Error, root: &Command) -> clap::Error {
-    let unknown =
-        error.get(ContextKind::InvalidSubcommand).filter(|_| error.kind() == ErrorKind::InvalidSubcommand);
-    let name = unknown.map(ToString::to_string).unwrap_or_default();
-    let groups = root.get_subcommands().filter(|group| group.find_subcommand(&name).is_some());
-    let meant: Vec<String> = groups.map(|group| format!("{group} {name}")).collect();
-    if !meant.is_empty() {
-        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(meant));
-    }
-    error
-}
-
 /// Inserts `serve` if the arguments name no command: if there are none, or if they begin with a flag.
 fn with_command(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let of_root = ["-h", "--help", "-V", "--version"].map(OsStr::new);
@@ -102,12 +88,6 @@ mod tests {
         ] {
             assert_eq!(normalize(&command(), arguments(given)), arguments(meant));
         }
-    }
-
-    #[test]
-    fn command_without_its_group_is_suggested() {
-        let error = crate::cli::parse(arguments("it undo main")).unwrap_err().to_string();
-        assert!(error.contains("'backup undo'"), "{error}");
     }
 
     #[test]

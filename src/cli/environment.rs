@@ -14,6 +14,9 @@ use crate::text::escaped;
 /// Prefix of every flag's variable.
 const PREFIX: &str = "ETCD_WARDEN_";
 
+/// Never suggested: it starts an operator, which must not run next to etcd-druid.
+const CONTROLLER: &str = "ETCD_WARDEN_CONTROLLER";
+
 /// Similarity, from 0 to 1, at which a name counts as a mistyped variable.
 const ALIKE: f64 = 0.7;
 
@@ -80,7 +83,8 @@ fn is_service_link(name: &str, names: &BTreeSet<String>) -> bool {
 fn nearest(name: &str, variables: &BTreeSet<String>) -> Option<String> {
     let own = |name: &str| name.strip_prefix(PREFIX).unwrap_or(name).to_owned();
     let likeness = |variable: &String| strsim::normalized_damerau_levenshtein(&own(name), &own(variable));
-    let alike = variables.iter().map(|variable| (likeness(variable), variable));
+    let harmless = variables.iter().filter(|variable| *variable != CONTROLLER);
+    let alike = harmless.map(|variable| (likeness(variable), variable));
     let nearest = alike.filter(|(how, _)| *how >= ALIKE).max_by(|(one, _), (other, _)| one.total_cmp(other));
     nearest.map(|(_, variable)| variable.clone())
 }
@@ -128,6 +132,7 @@ mod tests {
         for (name, nearest) in [
             ("ETCD_WARDEN_LISTN", Some("ETCD_WARDEN_LISTEN")),
             ("ETCD_WARDEN_ALLOWED_IMAGE", Some("ETCD_WARDEN_ALLOWED_IMAGES")),
+            ("ETCD_WARDEN_CONTROLER", None),
             ("ETCD_WARDEN_PORT", None),
             ("ETCD_WARDEN_LISTEN_PORT", None),
         ] {

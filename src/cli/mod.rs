@@ -31,6 +31,7 @@ mod scan;
 mod serve;
 mod status;
 mod stored;
+mod tips;
 mod ui;
 mod values;
 mod version;
@@ -54,7 +55,7 @@ const NAME: &str = "etcd-warden";
 /// The release and, if `build.rs` found it, the commit.
 const VERSION: &str = env!("VERSION_WITH_COMMIT");
 
-/// Checks Etcd manifests, and runs etcd clusters on Kubernetes
+/// Admission webhook for Etcd objects, and operator for etcd clusters on Kubernetes
 #[derive(Debug, Parser)]
 #[command(
     name = NAME,
@@ -80,7 +81,7 @@ struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Run the admission server (the default)
+    /// Run the admission webhook (the default)
     Serve(Box<serve::Args>),
     /// Run the controller, which creates and updates clusters
     Controller(Box<controller::Args>),
@@ -249,7 +250,8 @@ fn parse(arguments: Vec<OsString>) -> Result<Cli, clap::Error> {
     let matches = command.clone().try_get_matches_from(&arguments);
     let parsed = matches.and_then(|matches| Cli::from_arg_matches(&matches));
     parsed.map_err(|error| {
-        environment::with_variable(arguments::suggest_group(error, &command), &command, &arguments)
+        let error = tips::improve(error, &command, &arguments);
+        environment::with_variable(error, &command, &arguments)
     })
 }
 
@@ -295,6 +297,7 @@ mod tests {
     #[test]
     fn usage_shows_that_the_command_is_optional() {
         let help = parse(arguments("etcd-warden --help")).unwrap_err().to_string();
+        assert!(help.starts_with("Admission webhook "), "{help}");
         assert!(help.contains("\nUsage: etcd-warden [COMMAND]\n"), "{help}");
         for unclear in ["etcd-warden nonsense", "etcd-warden audit"] {
             assert_eq!(parse(arguments(unclear)).unwrap_err().exit_code(), 2, "{unclear}");

@@ -152,7 +152,9 @@ enum MinimumVersion {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Enforced {
+    #[value(alias = "reject")]
     Deny,
+    #[value(alias = "warn-only")]
     Warn,
 }
 

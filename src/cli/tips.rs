@@ -1,0 +1,187 @@
+//! The tips for an unknown command or flag. clap suggests what is spelled alike; these tables add what means the same.
+
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Command, Error};
+
+/// The command and the flag that start an operator. No tip names them: next to etcd-druid, two operators would undo each
+/// other's work.
+const CONTROLLER: &str = "controller";
+const CONTROLLER_FLAG: &str = "--controller";
+
+/// Commands that people try, and the one that they mean.
+const COMMANDS: [(&[&str], &str); 3] = [
+    (&["webhook", "admission", "run", "start"], "serve"),
+    (&["validate", "check"], "lint"),
+    (&["rules", "rule", "docs"], "explain"),
+];
+
+/// Flags that people try, and what to write instead.
+struct Slip {
+    tried: &'static [&'static str],
+    /// The tip applies to each command that has this flag.
+    flag: &'static str,
+    tip: &'static str,
+}
+
+const WARN_ONLY: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
+
+/// The first row that applies gives the tip.
+const FLAGS: [Slip; 5] = [
+    Slip { tried: WARN_ONLY, flag: "enforcement", tip: "for warn-only mode, write '--enforcement warn'" },
+    Slip {
+        tried: WARN_ONLY,
+        flag: "rule-levels",
+        tip: "to turn rejections into warnings, write --rule-levels '*=warn'",
+    },
+    Slip {
+        tried: &["--with-controller", CONTROLLER_FLAG],
+        flag: "controller-user",
+        tip: "if etcd-warden's controller runs your Etcds, name its user: \
+              '--controller-user system:serviceaccount:etcd-warden:etcd-warden-controller'",
+    },
+    Slip {
+        tried: &["--controller-user", CONTROLLER_FLAG],
+        flag: "with-controller",
+        tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', without a user",
+    },
+    Slip {
+        tried: &["--port", "--address", "--host", "--bind"],
+        flag: "listen",
+        tip: "write address and port together: '--listen 127.0.0.1:9443'",
+    },
+];
+
+/// Replaces clap's suggestions where a table knows better, and removes those that would start an operator.
+pub(super) fn improve(mut error: Error, root: &Command, arguments: &[OsString]) -> Error {
+    match error.kind() {
+        ErrorKind::InvalidSubcommand => suggest_command(&mut error, root),
+        ErrorKind::UnknownArgument => suggest_flag(&mut error, named_command(root, arguments)),
+        _ => {}
+    }
+    error
+}
+
+fn suggest_command(error: &mut Error, root: &Command) {
+    let tried = context(error, ContextKind::InvalidSubcommand);
+    let groups = root.get_subcommands().filter(|group| group.find_subcommand(&tried).is_some());
+    let mut meant: Vec<String> = groups.map(|group| format!("{group} {tried}")).collect();
+    for (words, command) in COMMANDS {
+        if words.contains(&tried.as_str()) {
+            meant.insert(0, command.to_owned());
+        }
+    }
+    if let Some(ContextValue::Strings(alike)) = error.remove(ContextKind::SuggestedSubcommand)
+        && meant.is_empty()
+    {
+        meant.extend(alike.into_iter().filter(|name| name != CONTROLLER));
+    }
+    if !meant.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(meant));
+    }
+}
+
+fn suggest_flag(error: &mut Error, command: &Command) {
+    let mut tried = context(error, ContextKind::InvalidArg);
+    let is_like_controller = context(error, ContextKind::SuggestedArg) == CONTROLLER_FLAG;
+    if is_like_controller {
+        CONTROLLER_FLAG.clone_into(&mut tried);
+    }
+    let has_flag = |name: &str| command.get_arguments().any(|flag| flag.get_long() == Some(name));
+    let slip = FLAGS.iter().find(|slip| slip.tried.contains(&tried.as_str()) && has_flag(slip.flag));
+    if slip.is_some() || is_like_controller {
+        error.remove(ContextKind::SuggestedArg);
+        // clap writes its suggestion into the usage, too.
+        error.remove(ContextKind::Usage);
+    }
+    if let Some(slip) = slip {
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![slip.tip.into()]));
+    }
+}
+
+fn context(error: &Error, kind: ContextKind) -> String {
+    error.get(kind).map(ToString::to_string).unwrap_or_default()
+}
+
+/// Returns the command that the first arguments name, such as `audit replay`.
+fn named_command<'c>(root: &'c Command, arguments: &[OsString]) -> &'c Command {
+    let mut command = root;
+    for word in arguments.iter().skip(1) {
+        let Some(below) = command.find_subcommand(word) else { break };
+        command = below;
+    }
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::{Cli, NAME};
+
+    fn parse(line: &str) -> Result<Cli, Error> {
+        crate::cli::parse([NAME].into_iter().chain(line.split(' ')).map(OsString::from).collect())
+    }
+
+    #[test]
+    fn slip_gets_a_tip_that_the_command_accepts() {
+        let user = "--controller-user system:serviceaccount:etcd-warden:etcd-warden-controller";
+        for (command, tried, tip) in [
+            ("serve", "--warn-only", "--enforcement warn"),
+            ("serve", "--dry-run=true", "--enforcement warn"),
+            ("serve", "--with-controller", user),
+            ("serve", "--port 443", "--listen 127.0.0.1:9443"),
+            ("audit replay", "--with-controller", user),
+            ("audit replay", "--controller", user),
+            ("lint .", "--controller-user me", "--with-controller"),
+            ("lint .", "--warn-only", "--rule-levels '*=warn'"),
+            ("scan", "--controller", "--with-controller"),
+            ("scan", "--enforcement warn", "--rule-levels '*=warn'"),
+        ] {
+            let error = parse(&format!("{command} {tried}")).unwrap_err().to_string();
+            assert!(error.contains(tip), "{error}");
+            assert_eq!(error.matches("tip:").count(), 1, "{error}");
+            parse(&format!("{command} {}", tip.replace('\'', ""))).unwrap();
+        }
+    }
+
+    #[test]
+    fn unknown_command_gets_the_one_that_is_meant() {
+        for (tried, meant) in [
+            ("undo main", "'backup undo'"),
+            ("webhook", "'serve'"),
+            ("validate", "'lint'"),
+            ("rules", "'explain'"),
+            ("stauts", "'status'"),
+        ] {
+            let error = parse(tried).unwrap_err().to_string();
+            assert!(error.contains(meant), "{error}");
+        }
+    }
+
+    #[test]
+    fn enforcement_takes_the_words_of_the_manual() {
+        for (word, meant) in [("reject", "enforcement: Deny"), ("warn-only", "enforcement: Warn")] {
+            let parsed = parse(&format!("serve --enforcement {word}")).unwrap();
+            assert!(format!("{parsed:?}").contains(meant), "{word}");
+        }
+    }
+
+    #[test]
+    fn no_tip_starts_an_operator() {
+        let mut words: Vec<String> =
+            ["with-controller", "no-controller", "controllers", "control", "config"].map(String::from).into();
+        for at in 0..CONTROLLER.len() {
+            let mut word = CONTROLLER.to_owned();
+            word.remove(at);
+            words.push(word);
+        }
+        for word in words {
+            for line in [format!("--{word}"), format!("serve --{word}"), format!("help {word}"), word] {
+                let error = parse(&line).unwrap_err().to_string();
+                let mut shown = error.split([' ', '\'', '\n']);
+                assert!(!shown.any(|it| it == CONTROLLER_FLAG) && !error.contains("'controller'"), "{error}");
+            }
+        }
+    }
+}
