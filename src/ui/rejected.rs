@@ -1,6 +1,6 @@
 //! Follows audit logs, and keeps their newest rejections.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -30,6 +30,8 @@ pub(crate) enum FollowError {
 
 struct Found {
     groups: Groups<Rejection>,
+    /// The logs that are still being read, as people know them.
+    watched: Vec<String>,
     skipped: u64,
     /// Why later records may be missing.
     notes: Vec<String>,
@@ -41,15 +43,19 @@ pub(crate) struct Rejected(Arc<Mutex<Found>>);
 impl Rejected {
     /// Starts a thread for each log, and one that collects. They exit with the process.
     pub(crate) fn follow(paths: &[PathBuf]) -> Result<Self, FollowError> {
-        let found = Found { groups: Groups::new(ENTRIES_MAX), skipped: 0, notes: Vec::new() };
+        let watched = paths.iter().map(|path| name(path)).collect();
+        let found = Found { groups: Groups::new(ENTRIES_MAX), watched, skipped: 0, notes: Vec::new() };
         let (rejected, (sender, receiver)) = (Self(Arc::new(Mutex::new(found))), sync_channel(WAITING_MAX));
         let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
         for path in paths {
             let log = Log::open(path)?.follow();
             let (rejected, sender) = (rejected.clone(), sender.clone());
+            let name = name(path);
             let read = move || {
                 let why = read(log, &sender);
-                rejected.found().notes.push(why);
+                let mut found = rejected.found();
+                found.notes.push(why);
+                found.watched.retain(|other| *other != name);
             };
             thread("audit-log").spawn(read)?;
         }
@@ -104,8 +110,15 @@ impl Rejected {
             json!({"id": group.first, "rank": [time.as_millisecond(), number], "times": group.times, "html": html})
         });
         let entries: Vec<_> = entries.collect();
-        json!({"entries": entries, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes})
+        json!({
+            "entries": entries, "count": found.groups.added(), "skipped": found.skipped, "notes": found.notes,
+            "watched": found.watched,
+        })
     }
+}
+
+fn name(log: &Path) -> String {
+    if log.as_os_str() == "-" { "standard input".to_owned() } else { log.display().to_string() }
 }
 
 /// Passes records on while there can be more. Returns why there can't.

@@ -5,7 +5,7 @@ import { appendFileSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
-import { launch, screenshots } from './chromium.mjs';
+import { launch } from './chromium.mjs';
 import { HOSTILE, log, record } from './log.mjs';
 import { look, start, tabTo } from './ui.mjs';
 
@@ -76,7 +76,41 @@ test('the entries are those of the report, with the rule once and the fix', asyn
   }, await entry.locator('mark').elementHandle());
   await page.mouse.move(0, 0);
   await look(page, 'sample');
-  await page.screenshot({ path: join(screenshots, 'rejected.png'), fullPage: true });
+  await close();
+});
+
+test('object, rule, problem and request stand in columns', async (t) => {
+  const { page, close } = await start(t, browser, folder, '--no-cluster', '--audit-log', SAMPLE);
+  await page.getByText('9 requests').waitFor();
+  const edges = (rows) => rows.map((row) => [...row.children].map((cell) => cell.getBoundingClientRect().left));
+  const [titles, ...entries] = await page.locator('.titles, .record summary').evaluateAll(edges);
+  assert.equal(new Set(titles).size, 4);
+  assert.deepEqual(entries, many(7, () => titles));
+  const cells = await page.locator('.record summary').first().locator('> *').allInnerTexts();
+  assert.deepEqual(cells.slice(0, 2), ['prod/c2', 'bootstrap-peer-url-scheme']);
+  await close();
+});
+
+test('an empty page names its log as text, until the first rejection', async (t) => {
+  const path = join(folder, '<img src=x>.log');
+  writeFileSync(path, '');
+  const { page, close } = await start(t, browser, folder, '--no-cluster', '--audit-log', path);
+  await page.getByRole('heading', { name: 'No rejections yet' }).waitFor();
+  assert.ok((await page.locator('.empty:visible').innerText()).includes(`Watching ${path}.`));
+  assert.equal(await page.locator('form:visible, .titles:visible').count(), 0);
+  await look(page, 'empty');
+  appendFileSync(path, log(1));
+  await page.locator('.record').waitFor();
+  assert.deepEqual([await page.locator('.empty:visible').count(), await page.locator('form').isVisible()], [0, true]);
+  await close();
+});
+
+test('a page whose input has ended watches nothing', async (t) => {
+  const { page, program, close } = await start(t, browser, folder, '--no-cluster', '--audit-log', '-');
+  await page.getByText('Watching standard input').waitFor();
+  program.stdin.end();
+  await page.getByText('The input has ended').waitFor();
+  assert.equal(await page.locator('.empty:visible').innerText(), 'No rejections');
   await close();
 });
 
@@ -84,7 +118,7 @@ test('retries displace nothing, and api/rejected counts them', async (t) => {
   const { page, url, append, close } = await follow(t, 20);
   await append(many(500, () => attempt(5)));
   assert.equal(await status(page), '20 of 20 entries shown');
-  assert.match(await page.locator('.record').first().innerText(), /team-5\/etcd-5 .*501 times/);
+  assert.match(await page.locator('.record').first().innerText(), /^team-5\/etcd-5\s.*501 times/s);
   const { records, ...rest } = await (await fetch(`${url}api/rejected`)).json();
   assert.deepEqual([records.length, rest], [20, { count: 520, skipped: 0, notes: [] }]);
   const [{ rule, field, message }] = record(5, 20).violations;
@@ -150,6 +184,7 @@ test('a chosen filter stays when its last record is dropped', async (t) => {
   await page.getByLabel('Text').focus();
   await append(many(200, (at) => attempt(3 + 40 * at)));
   assert.equal(await status(page), '0 of 200 entries shown');
+  assert.equal(await page.locator('.empty:visible').innerText(), 'No entry matches these filters.');
   assert.deepEqual(await page.getByLabel('Namespace').locator('option').allTextContents(), ['all', 'team-2', 'team-3']);
   assert.equal(await page.locator('input:focus').count(), 1);
   await close();
@@ -162,7 +197,7 @@ test('markup stays text, and a huge record gives a small entry', async (t) => {
   huge.user.name = HOSTILE.repeat(10_000);
   huge.manifest.spec.labels = many(5000, () => HOSTILE);
   await append([huge, { ...attempt(2), stage: 'mutate', decision: 'found', user: { name: 'dave' } }]);
-  assert.match(await page.locator('.record').first().innerText(), /rejected CREATE .*dave, rejected by the CRD/);
+  assert.match(await page.locator('.record').first().innerText(), /rejected CREATE\sby dave, rejected by the CRD/);
   await page.locator('.record summary').nth(1).click();
   assert.match(await page.locator('.record[open] .fix:visible').first().innerText(), /^Fix: <script>.*\\u\{202e\}/);
   assert.equal(await page.evaluate('window.broken'), undefined);

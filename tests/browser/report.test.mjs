@@ -97,6 +97,21 @@ test('a log of nothing makes a page that says so', async () => {
   await close();
 });
 
+test('the records start near the top, and one record has neither chart nor commonest rule', async () => {
+  for (const [count, extras] of [[1, 0], [200, 2]]) {
+    const { page, close } = await open(report(count));
+    const { y } = await page.locator('.record').first().boundingBox();
+    assert.ok(y < 400, `${y} pixels`);
+    assert.equal(await page.locator('figure').count() + await page.getByText('requests break the same rule').count(), extras);
+    await page.getByRole('link', { name: 'Statistics' }).click();
+    await page.waitForFunction(() => {
+      const { top } = document.querySelector('#statistics').getBoundingClientRect();
+      return top > -1 && top < window.innerHeight;
+    });
+    await close();
+  }
+});
+
 test('fifty thousand records open at once', async () => {
   const path = report(50000);
   const began = performance.now();
@@ -125,7 +140,7 @@ test('fifty thousand records open at once', async () => {
 test('on a telephone, the chart has all columns and readable labels', async () => {
   const sample = join(folder, 'sample.html');
   execFileSync(process.env.ETCD_WARDEN, ['audit', 'report', '--html', sample, '../audit/sample.log']);
-  for (const path of [sample, report(1), report(3), report(200)]) {
+  for (const path of [sample, report(2), report(3), report(200)]) {
     const { page, close } = await open(path, { viewport: { width: 390, height: 844 } });
     const boxes = (selector) => page.locator(selector).evaluateAll((all) => all.map((it) => it.getBoundingClientRect().toJSON()));
     const [columns, labels] = [await boxes('.column'), await boxes('figure text:visible')];

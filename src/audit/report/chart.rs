@@ -21,10 +21,10 @@ const BELOW: f64 = 44.0;
 /// Maximum width of a column, in percent.
 const COLUMN_WIDTH_MAX: f64 = 9.0;
 
-/// Writes the chart, or nothing if there are no records.
+/// Writes the chart, or nothing if it would have no two columns to compare.
 pub(super) fn chart(html: &mut Html, times: &Timeline) {
     let (seconds, spans) = times.at_most(COLUMNS_MAX);
-    if spans.is_empty() {
+    if spans.len() < 2 {
         return;
     }
     let top = round_up(spans.iter().map(|span| span.count).max().unwrap_or(1));
@@ -145,7 +145,12 @@ mod tests {
         assert!(chart.contains("height=\"180\"") && chart.contains("height=\"90\""), "{chart}");
         assert!(chart.contains(">2026-11-29</text>") && chart.contains(">16:00</text>"), "{chart}");
         assert!(chart.contains("Records in each hour, times in UTC"), "{chart}");
+    }
+
+    #[test]
+    fn single_column_gives_no_chart() {
         assert_eq!(chart_of(&[]), "");
+        assert_eq!(chart_of(&["2026-11-29T16:10:00Z", "2026-11-29T16:20:00Z"]), "");
     }
 
     #[test]

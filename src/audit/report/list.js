@@ -22,7 +22,7 @@ function showWrongLine({ target: record }) {
   manifest.scrollTop += mark.getBoundingClientRect().top - manifest.getBoundingClientRect().top - manifest.clientHeight / 2;
 }
 
-// Puts a form before `list`. Call `refresh` when the list has changed.
+// Puts a form and the titles of the columns before `list`. Call `refresh` when the list has changed.
 export function addFilters(list) {
   const text = create('input', { type: 'search', name: 'text', autocomplete: 'off' });
   const [rule, namespace] = ['rule', 'namespace'].map((name) => create('select', { name }));
@@ -30,6 +30,9 @@ export function addFilters(list) {
   const form = create('form', { role: 'search' },
     create('label', {}, 'Text ', text), create('label', {}, 'Rule ', rule), create('label', {}, 'Namespace ', namespace),
     create('button', { type: 'reset' }, 'Show all'), shown);
+  const titles = create('div', { className: 'titles', ariaHidden: 'true' },
+    ...['Object', 'Rule', 'Problem and fix', 'Request (UTC)'].map((title) => create('span', {}, title)));
+  const noMatch = create('p', { className: 'empty' }, 'No entry matches these filters.');
   let records = [];
 
   // Read on the first search only: most readers never search.
@@ -44,6 +47,9 @@ export function addFilters(list) {
       record.element.hidden = !fits;
       count += fits;
     }
+    form.hidden = records.length === 0;
+    titles.hidden = count === 0;
+    noMatch.hidden = form.hidden || count > 0;
     const status = `${count} of ${records.length} entries shown`;
     // A screen reader announces every assignment.
     if (shown.value !== status) shown.textContent = status;
@@ -59,7 +65,7 @@ export function addFilters(list) {
   form.addEventListener('input', apply);
   form.addEventListener('reset', () => setTimeout(apply));
   list.addEventListener('toggle', showWrongLine, { capture: true });
-  list.before(form);
+  list.before(form, titles, noMatch);
   refresh();
   return { form, refresh };
 }

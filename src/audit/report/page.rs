@@ -43,7 +43,6 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
     head(&mut html);
     opening(&mut html, report);
     insight(&mut html, report);
-    overview(&mut html, report);
     if report.summary.records > 0 {
         let groups = group_repeats(report.newest);
         let options = Options { about_rule: report.about_rule, is_found_rejected: false };
@@ -54,6 +53,7 @@ pub fn page(report: &Report<'_>, out: &mut dyn Write) -> io::Result<()> {
         }
         html.markup("</div>\n");
         left_out(&mut html, report);
+        statistics(&mut html, report);
     }
     html.markup("</main><script type=\"module\">").markup(SCRIPT).markup("</script></body></html>\n");
     out.write_all(html.take().as_bytes())
@@ -84,12 +84,15 @@ fn day(time: &Time) -> String {
     time.at.strftime("%-d %B %Y").to_string()
 }
 
-/// Writes which rule was broken most, and what it requires.
+/// Writes which rule was broken most, and what it requires, if several requests broke it.
 fn insight(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
     let rows = summary.rules.rows();
     let Some((row, about)) = rows.first().and_then(|row| Some((row, about_rule(&row.name)?))) else { return };
-    html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ");
-    html.counted(summary.records, " request breaks ", " requests break ").markup("one rule:</b> ");
+    if row.count < 2 {
+        return;
+    }
+    html.markup("<p class=\"insight\"><b>").count(row.count).markup(" of ").count(summary.records);
+    html.markup(" requests break the same rule:</b> ");
     sentence(html, about);
     html.markup(" <code>etcd-warden explain ").text(&row.name).markup("</code> shows how to fix it.</p>\n");
 }
@@ -114,6 +117,9 @@ fn opening(html: &mut Html, Report { made, version, selection, summary, skipped,
     if summary.dry_runs > 0 {
         html.markup(", ").count(summary.dry_runs).markup(" of them dry runs");
     }
+    if summary.records > 0 {
+        html.markup(". <a href=\"#statistics\">Statistics by rule, namespace, user and object</a>");
+    }
     html.markup("</p><p class=\"note\">Selected: ").text(selection).markup(". Times are UTC. ");
     if *skipped > 0 {
         html.counted(
@@ -125,7 +131,8 @@ fn opening(html: &mut Html, Report { made, version, selection, summary, skipped,
     html.markup("Made ").text(made).markup(" by etcd-warden ").text(version).markup(".</p></header>\n");
 }
 
-fn overview(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
+fn statistics(html: &mut Html, Report { summary, about_rule, .. }: &Report<'_>) {
+    html.markup("<h2 id=\"statistics\">Statistics</h2>\n");
     chart(html, &summary.times);
     let nothing = |_: &str| None;
     html.markup("<div class=\"tables\">\n");
@@ -151,7 +158,7 @@ fn list_heading(html: &mut Html, Report { newest, summary, .. }: &Report<'_>, en
     if newest.left_out() > 0 {
         html.markup("<p class=\"note\">The newest ").count(shown).markup(" of ").count(summary.records);
         html.markup(if shown == 1 { " is" } else { " are" });
-        html.markup(" on this page; the rest is counted above.</p>\n");
+        html.markup(" on this page; the rest is counted in the statistics.</p>\n");
     }
     if (entries as u64) < shown {
         html.markup("<p class=\"note\">Requests with the same manifest share one entry.</p>\n");
@@ -213,6 +220,12 @@ mod tests {
         );
         assert!(page.contains("2 lines of the log were no records"));
         assert!(!page_of(3, 3).contains("on this page"));
+    }
+
+    #[test]
+    fn records_precede_the_statistics() {
+        let page = page_of(3, 3);
+        assert!(page.rfind("class=\"record\"").unwrap() < page.find("class=\"tables\"").unwrap());
     }
 
     #[test]

@@ -31,10 +31,12 @@ impl Rendered {
         let mut html = Html::default();
         html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
+        html.markup("<b>").short_text(&entry.object()).markup("</b> ");
+        brief(&mut html, entry);
+        html.markup("<span class=\"request\">");
         request(&mut html, entry, options);
         let head = html.take();
-        brief(&mut html, entry);
-        html.markup("</summary>");
+        html.markup("</span></summary>");
         violations(&mut html, entry, options.about_rule);
         warnings(&mut html, entry);
         html.markup("<div class=\"evidence\">");
@@ -58,15 +60,27 @@ impl Rendered {
     }
 }
 
-/// Writes when, by whom and for which object the request was made.
+/// Writes when and by whom the request was made, and what was decided.
 fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
     let is_by_crd = entry.decision == Decision::Found && options.is_found_rejected;
-    let decision = if is_by_crd { Decision::Rejected.word() } else { entry.decision.word() };
-    html.markup("<time>").text(&entry.time.to_the_second()).markup("</time> ");
-    html.markup("<span class=\"decision ").markup(decision).markup("\">").markup(decision).markup("</span> ");
-    html.markup("<span>").short_text(&entry.operation()).markup("</span> ");
-    html.markup("<b>").short_text(&entry.object()).markup("</b> ");
-    html.markup("<span class=\"user\">").short_text(&entry.user.name);
+    let time = entry.time.to_the_second();
+    html.markup("<time datetime=\"").text(&time).markup("\">");
+    html.text(&time.trim_end_matches('Z').replace('T', " ")).markup("</time> <span>");
+    // Most entries are rejections, so only the others get a badge.
+    if is_by_crd || entry.decision == Decision::Rejected {
+        html.markup(Decision::Rejected.word());
+    } else {
+        let decision = entry.decision.word();
+        html.markup("<span class=\"decision ")
+            .markup(decision)
+            .markup("\">")
+            .markup(decision)
+            .markup("</span>");
+    }
+    html.markup(" ").short_text(&entry.operation()).markup("</span> ");
+    // The open entry has the whole name.
+    let user = entry.user.name.strip_prefix("system:serviceaccount:").unwrap_or(&entry.user.name);
+    html.markup("<span>by ").short_text(user);
     if entry.dry_run {
         html.markup(", dry run");
     }
@@ -173,6 +187,14 @@ mod tests {
         }
         assert!(closed.contains("and 2 more") && open.contains("<b>Fix:</b> write another<"), "{html}");
         assert!(open.contains("[even-replicas]"), "{open}");
+    }
+
+    #[test]
+    fn only_other_decisions_than_rejected_get_a_badge() {
+        let rejected = written(|record| record.decision = Decision::Rejected);
+        assert!(rejected.contains("<span>rejected ") && !rejected.contains("class=\"decision"), "{rejected}");
+        let warned = written(|record| record.decision = Decision::Warned);
+        assert!(warned.contains("<span class=\"decision warned\">warned</span>"), "{warned}");
     }
 
     #[test]

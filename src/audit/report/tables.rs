@@ -23,7 +23,7 @@ pub(super) struct Table<'t> {
 pub(super) fn table(html: &mut Html, Table { title, tally, filters, about }: &Table<'_>) {
     let rows = tally.rows();
     let Some(most) = rows.first().map(|row| row.count) else { return };
-    html.markup("<section class=\"table\"><h2>").markup(title).markup("</h2><table><tbody>\n");
+    html.markup("<section class=\"table\"><h3>").markup(title).markup("</h3><table><tbody>\n");
     // A single further name takes no more space than the row that would sum it up.
     let shown = if tally.folded() == 0 && rows.len() == ROWS_MAX + 1 { ROWS_MAX + 1 } else { ROWS_MAX };
     for row in rows.iter().take(shown) {

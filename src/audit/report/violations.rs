@@ -27,24 +27,30 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
     entry.rules().into_iter().take(RULES_MAX).map(|id| shortened(id, ID_MAX)).collect()
 }
 
-/// Writes what a closed record shows: the rules, and the first violation.
+/// Returns what is wrong, and how to fix it.
+fn problem_and_fix(found: &Found) -> Sentence {
+    Sentence::read(&found.message, &found.rule)
+}
+
+/// Writes the two columns that only a closed record shows: the rules, and the first violation.
 pub(super) fn brief(html: &mut Html, entry: &Entry) {
-    html.markup("<span class=\"brief\">");
+    html.markup("<span class=\"rules\">");
     for id in rule_ids(entry) {
         html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
     }
+    html.markup("</span><span class=\"brief\">");
     if let Some(first) = entry.violations.first() {
-        let Sentence { what, help } = Sentence::read(&first.message, &first.rule);
+        let Sentence { what, help } = problem_and_fix(first);
         let what = shortened(&with_short_value(&what), PROBLEM_MAX);
         violation(html, &first.field, &Sentence { what, help });
         let more = (entry.violations.len() - 1).saturating_add(entry.violations_left_out);
         if more > 0 {
-            html.markup("<span class=\"problem\">and ").count(more as u64).markup(" more</span>");
+            html.markup("<span class=\"note\">and ").count(more as u64).markup(" more</span>");
         }
     } else if let Some(message) = &entry.message {
         html.markup("<span class=\"problem\">").text(&shortened(message, PROBLEM_MAX)).markup("</span>");
     }
-    html.markup("</span>");
+    html.markup("</span> ");
 }
 
 /// Writes the violations by rule, each rule with what it requires.
@@ -54,11 +60,14 @@ pub(super) fn violations(html: &mut Html, entry: &Entry, about_rule: &dyn Fn(&st
     let mut rule = None;
     html.list("violations", &sorted, |html, found| {
         if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
-            html.markup("<p><code class=\"rule\">").text(&shortened(&found.rule, ID_MAX)).markup("</code> ");
+            html.markup("<p class=\"about\"><code class=\"rule\">").text(&shortened(&found.rule, ID_MAX));
+            html.markup("</code> <span>");
             sentence(html, about_rule(&found.rule).unwrap_or_default());
-            html.markup("</p>");
+            html.markup("</span></p>");
         }
-        violation(html, &found.field, &Sentence::read(&found.message, &found.rule));
+        html.markup("<p>");
+        violation(html, &found.field, &problem_and_fix(found));
+        html.markup("</p>");
     });
     if entry.violations_left_out > 0 {
         html.markup("<p class=\"note\">and ").count(entry.violations_left_out as u64);
@@ -82,8 +91,8 @@ pub(super) fn warnings(html: &mut Html, entry: &Entry) {
 }
 
 fn violation(html: &mut Html, field: &str, Sentence { what, help }: &Sentence) {
-    html.markup("<span class=\"problem\"><code>").short_text(field).markup("</code>: ");
-    html.short_text(what).markup("</span> ");
+    html.markup("<code class=\"path\">").short_text(field).markup(":</code> ");
+    html.markup("<span class=\"problem\">").short_text(what).markup("</span> ");
     if let Some(help) = help {
         html.markup("<span class=\"fix\"><b>Fix:</b> ").short_text(help).markup("</span> ");
     }

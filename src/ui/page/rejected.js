@@ -64,14 +64,26 @@ function merge(known, entries) {
   return moved;
 }
 
-function describe({ entries, count: all, skipped, notes }) {
+const named = (logs) => logs.map((log, at) => [at > 0 && ', ', h('code', {}, log)]);
+
+function describeNothing(watched) {
+  if (watched.length === 0) return h('div', { class: 'empty' }, h('h2', {}, 'No rejections'));
+  return h('div', { class: 'empty' },
+    h('h2', {}, 'No rejections yet'),
+    h('p', {}, 'Watching ', named(watched), '. New rejections appear here by themselves.'),
+    note('If you expected one, check that this is the log of your admission server: the file of ', h('code', {}, 'serve --audit-log FILE'),
+      ', or else the server\'s standard output.'));
+}
+
+function describe({ entries, count: all, skipped, notes, watched }) {
   const shown = entries.reduce((sum, { times }) => sum + times, 0);
   return [
     notes.map((text) => h('p', { class: 'insight' }, text)),
-    note(count(all, 'request'), shown < all && `, the newest ${shown.toLocaleString('en')} here`, '. ',
-      entries.length < shown && 'Requests with the same manifest share one entry. ', 'Times are UTC. ',
-      skipped > 0 && `Skipped, since they are no records: ${count(skipped, 'line')}. `,
+    all === 0 ? describeNothing(watched) : note(count(all, 'request'), shown < all && `, the newest ${shown.toLocaleString('en')} here`, '. ',
+      watched.length > 0 && ['Watching ', named(watched), '. '],
+      entries.length < shown && 'Requests with the same manifest share one entry. ',
       h('code', {}, 'etcd-warden explain RULE'), ' shows an example with its fix.'),
+    skipped > 0 && note(`Skipped, since they are no records: ${count(skipped, 'line')}.`),
   ];
 }
 
