@@ -1,6 +1,7 @@
 //! Tests that the documentation of rules, flags and metrics matches the code.
 //!
-//! `BLESS=1 cargo test --test documentation` writes the generated parts again.
+//! `BLESS=1 cargo test --test documentation` writes the generated parts again. `BLESS=pictures` also renews the screenshots, which
+//! needs Node.js and Chromium.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 #[cfg(test)]
@@ -26,6 +27,23 @@ mod fields;
 #[cfg(test)]
 #[path = "support/references.rs"]
 mod references;
+
+#[cfg(test)]
+#[path = "support/reviews.rs"]
+#[allow(dead_code, reason = "each test program uses its part of what is shared")]
+mod reviews;
+
+#[cfg(test)]
+#[path = "support/sample.rs"]
+mod sample;
+
+#[cfg(test)]
+#[path = "support/tour.rs"]
+mod tour;
+
+#[cfg(test)]
+#[path = "support/pictures.rs"]
+mod pictures;
 
 #[cfg(test)]
 mod tests {
@@ -186,8 +204,8 @@ mod tests {
     fn output_of_lint_is_up_to_date() {
         let (status, output) = lint("join-broken.yaml");
         assert_eq!(status, Some(1));
-        let shown = format!("```text\n{output}```\n");
-        check_part("README.md", "lint", &shown);
+        let shown = format!("```text\n$ etcd-warden lint examples/join-broken.yaml\n{output}```\n");
+        check_part("docs/lint.md", "lint", &shown);
     }
 
     #[test]
@@ -299,76 +317,6 @@ mod tests {
         ] {
             let offered = completed(words);
             assert!(offered.iter().any(|word| word == expected), "{words:?}: {offered:?}");
-        }
-    }
-
-    /// The documentation shows real responses of the server.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn responses_are_up_to_date() {
-        let server = start(|_| {});
-        for (name, fixture) in
-            [("rejected", "rejected-http-with-peer-tls.json"), ("accepted", "accepted-peer-tls-alone.json")]
-        {
-            let body = fs::read_to_string(path("fixtures/bootstrap-peer-url-scheme").join(fixture)).unwrap();
-            let answer = client::post(server.addresses.https, &server.ca, "/validate", &body).await;
-            check_part("docs/server.md", name, &format!("```json\n{}\n```\n", answer.body));
-        }
-    }
-
-    /// The README's `curl` command sends the broken example, which is rejected and recorded.
-    #[tokio::test(flavor = "multi_thread")]
-    async fn review_of_the_readme_is_rejected_and_recorded() {
-        let read = |file: &str| fs::read_to_string(path(file)).unwrap();
-        let body = read(read("README.md").split_once("-d @").unwrap().1.split_whitespace().next().unwrap());
-        let example: Value = serde_saphyr::from_str(&read("examples/join-broken.yaml")).unwrap();
-        assert_eq!(serde_json::from_str::<Value>(&body).unwrap()["request"]["object"], example);
-        let server = start(|_| {});
-        assert!(!client::post(server.addresses.https, &server.ca, "/validate", &body).await.allowed());
-        for rule in ["bootstrap-peer-url-scheme", "bootstrap-peer-url-host"] {
-            assert!(server.audit().contains(rule), "{}", server.audit());
-        }
-    }
-
-    #[test]
-    fn registration_of_the_readme_is_the_installed_one() {
-        let read = |file: &str| fs::read_to_string(path(file)).unwrap();
-        let readme = read("README.md");
-        let shown = readme.split_once("```yaml\n").unwrap().1.split_once("```").unwrap().0;
-        let shown: Value = serde_saphyr::from_str(shown).unwrap();
-        let installed: Vec<Value> =
-            serde_saphyr::from_multiple(&read("manifests/base/registration.yaml")).unwrap();
-        let installed = installed.iter().find(|object| object["kind"] == shown["kind"]).unwrap();
-        assert!(is_part_of(&shown, installed), "{shown}");
-    }
-
-    /// Whether a value only leaves out fields of another.
-    fn is_part_of(part: &Value, whole: &Value) -> bool {
-        match (part, whole) {
-            (Value::Object(fields), _) => fields.iter().all(|(key, field)| is_part_of(field, &whole[key])),
-            (Value::Array(items), Value::Array(all)) => {
-                items.len() == all.len() && items.iter().zip(all).all(|(item, other)| is_part_of(item, other))
-            }
-            _ => part == whole,
-        }
-    }
-
-    /// The pages about the audit log show what the command prints about a real log.
-    #[test]
-    fn output_of_audit_is_up_to_date() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::copy(path("tests/audit/sample.log"), folder.path().join("audit.log")).unwrap();
-        for (file, part, arguments) in [
-            ("docs/audit.md", "list", "list --since 2026-11-28 audit.log"),
-            ("docs/audit.md", "show", "show 525e audit.log"),
-            ("docs/audit.md", "summary", "summary --top 3 audit.log"),
-            ("docs/audit.md", "replay", "replay --deletion-protection audit.log"),
-        ] {
-            let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-            command.arg("audit").args(arguments.split(' ')).current_dir(folder.path());
-            let output = command.output().unwrap();
-            let printed = [output.stdout, output.stderr].concat();
-            let printed = format!("$ etcd-warden audit {arguments}\n{}", String::from_utf8(printed).unwrap());
-            check_part(file, part, &format!("```text\n{printed}```\n"));
         }
     }
 

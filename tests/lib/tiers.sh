@@ -82,12 +82,12 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/lib/* tests/{alerts,browser}/run \
-    tests/json-schema tests/browser/packages tests/cluster/earlier-images manifests/{release,image/build,chart/package}
+    tests/json-schema tests/browser/{packages,picture} tests/cluster/earlier-images manifests/{release,image/build,chart/package}
   tests/json-schema
   go -C tests/cluster/client vet .
   actionlint .github/workflows/*.yml
   tests/browser/packages
-  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,rejected.test,ui,ui.test}.mjs
+  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
 }
 
 # Scenarios use the optimised image if this run needs it anyway.
