@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use etcd_warden::etcd::crd::Enforcement;
+use etcd_warden::etcd::crd::{Enforcement, TYPE_RULE};
 use etcd_warden::lint::entries;
 use etcd_warden::rules::{Block, Entry, Group, Kind, Page};
 
@@ -63,13 +63,14 @@ fn by_definition(entry: &Entry) -> String {
     if entry.kind == Kind::Warning {
         return String::new();
     }
-    let structural = if by.structural { "; also in the structural one" } else { "" };
-    let enforced = format!("{}{structural}", means.join(" and "));
     if let ([], Some(why)) = (means.as_slice(), entry.beyond_crd) {
-        return format!("- In the [CRD](crd.md): not enforced: {why}\n");
+        return format!("- Not enforced by [etcd-warden's CRD](crd.md): {why}\n");
     }
+    let is_in_both = by.structural || entry.id == TYPE_RULE;
+    let variants = if is_in_both { "in both variants" } else { "only with `crd --validation full`" };
+    let means = means.join(" and ");
     let unseen = entry.beyond_crd.map(|why| format!(", but {why}")).unwrap_or_default();
-    format!("- In the [CRD](crd.md): {enforced}{unseen}\n")
+    format!("- Also enforced by [etcd-warden's CRD](crd.md), {variants} ({means}){unseen}\n")
 }
 
 #[test]
