@@ -36,7 +36,7 @@ function rememberPlace(list, entries) {
   const visible = boxes.filter(({ box }) => box.bottom > 0 && box.top < innerHeight).sort((one, other) => isInUse(other.entry) - isInUse(one.entry));
   return (moved) => {
     const anchor = visible.find(({ entry }) => !moved.has(entry) && entry.element.offsetParent);
-    const shift = () => (anchor ? Math.trunc(anchor.entry.element.getBoundingClientRect().top - anchor.box.top) : 0);
+    const shift = () => (anchor ? Math.round(anchor.entry.element.getBoundingClientRect().top - anchor.box.top) : 0);
     list.style.paddingBottom = '';
     if (!shift()) return;
     scrollBy(0, shift());
