@@ -32,12 +32,13 @@ impl Rendered {
         html.markup("<details class=\"record\" data-namespace=\"").short_text(&entry.object.namespace);
         html.markup("\" data-rules=\"").text(&rule_ids(entry).join(" ")).markup("\"><summary>");
         html.markup("<b>").short_text(&entry.object()).markup("</b> ");
-        brief(&mut html, entry);
+        let explained = recorded.explain_violations();
+        brief(&mut html, entry, &explained);
         html.markup("<span class=\"request\">");
         request(&mut html, entry, options);
         let head = html.take();
         html.markup("</span></summary>");
-        violations(&mut html, entry, options.about_rule);
+        violations(&mut html, entry, explained, options.about_rule);
         warnings(&mut html, entry);
         html.markup("<div class=\"evidence\">");
         if let Some(value) = &evidence.manifest {

@@ -1,6 +1,6 @@
 //! Writes a record's violations and warnings. Each rule is named once, and each fix has its own line.
 
-use crate::audit::query::{Entry, Found};
+use crate::audit::query::{Entry, Explained};
 use crate::diagnostics::Sentence;
 use crate::text::{ONLY_A_WARNING, WOULD_BE_REJECTED, shortened};
 
@@ -27,22 +27,16 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
     entry.rules().into_iter().take(RULES_MAX).map(|id| shortened(id, ID_MAX)).collect()
 }
 
-/// Returns what is wrong, and how to fix it.
-fn problem_and_fix(found: &Found) -> Sentence {
-    Sentence::read(&found.message, &found.rule)
-}
-
 /// Writes the two columns that only a closed record shows: the rules, and the first violation.
-pub(super) fn brief(html: &mut Html, entry: &Entry) {
+pub(super) fn brief(html: &mut Html, entry: &Entry, explained: &[Explained<'_>]) {
     html.markup("<span class=\"rules\">");
     for id in rule_ids(entry) {
         html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
     }
     html.markup("</span><span class=\"brief\">");
-    if let Some(first) = entry.violations.first() {
-        let Sentence { what, help } = problem_and_fix(first);
-        let what = shortened(&with_short_value(&what), PROBLEM_MAX);
-        violation(html, &first.field, &Sentence { what, help });
+    if let Some(first) = explained.first() {
+        let what = shortened(&with_short_value(&first.sentence.what), PROBLEM_MAX);
+        violation(html, &first.found.field, &Sentence { what, help: first.sentence.help.clone() });
         let more = (entry.violations.len() - 1).saturating_add(entry.violations_left_out);
         if more > 0 {
             html.markup("<span class=\"note\">and ").count(more as u64).markup(" more</span>");
@@ -54,11 +48,15 @@ pub(super) fn brief(html: &mut Html, entry: &Entry) {
 }
 
 /// Writes the violations by rule, each rule with what it requires.
-pub(super) fn violations(html: &mut Html, entry: &Entry, about_rule: &dyn Fn(&str) -> Option<&'static str>) {
-    let mut sorted: Vec<&Found> = entry.violations.iter().collect();
-    sorted.sort_by_key(|found| found.rule.as_str());
+pub(super) fn violations(
+    html: &mut Html,
+    entry: &Entry,
+    mut explained: Vec<Explained<'_>>,
+    about_rule: &dyn Fn(&str) -> Option<&'static str>,
+) {
+    explained.sort_by_key(|violation| violation.found.rule.as_str());
     let mut rule = None;
-    html.list("violations", &sorted, |html, found| {
+    html.list("violations", &explained, |html, Explained { found, sentence: parts, .. }| {
         if rule.replace(found.rule.as_str()) != Some(found.rule.as_str()) {
             html.markup("<p class=\"about\"><code class=\"rule\">").text(&shortened(&found.rule, ID_MAX));
             html.markup("</code> <span>");
@@ -66,7 +64,7 @@ pub(super) fn violations(html: &mut Html, entry: &Entry, about_rule: &dyn Fn(&st
             html.markup("</span></p>");
         }
         html.markup("<p>");
-        violation(html, &found.field, &problem_and_fix(found));
+        violation(html, &found.field, parts);
         html.markup("</p>");
     });
     if entry.violations_left_out > 0 {

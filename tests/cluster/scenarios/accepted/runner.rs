@@ -1,4 +1,5 @@
 //! Finds out without admission whether a spec can run: a real API server validates its objects and pods, and real etcd starts.
+#![allow(deprecated, reason = "the released adapter renders without a cluster")]
 
 use std::collections::HashMap;
 use std::time::Duration;
