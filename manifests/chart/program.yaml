@@ -71,8 +71,6 @@ controller:
   volume-types: {"default":"configMap downwardAPI emptyDir projected secret","heading":"Controller","kind":"TYPES"}
 formerNames: {"loop-lease":"controller-lease","loop-user":"controller-user"}
 ids:
-- type
-- required
 - bootstrap-create-only
 - bootstrap-frozen
 - bootstrap-no-removal
@@ -109,6 +107,8 @@ ids:
 - storage-class-immutable
 - volume-claim-template-immutable
 - takeover-frozen
+- type
+- required
 - name
 - long-name
 - member-name-prefix

@@ -90,7 +90,7 @@ mod tests {
                 "{name: main}",
                 "etcd: {quota: [1], metrics: 1}",
                 &[
-                    "type spec.etcd.metrics: write a string, but not \"1\": supported values: \"basic\", \"extensive\"",
+                    "type spec.etcd.metrics: write a string, but not \"1\": write one of \"basic\", \"extensive\"",
                     "type spec.etcd.quota: write a quantity: a string such as \"8Gi\", or a whole number",
                 ],
             ),

@@ -64,7 +64,7 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
             text.split(|character: char| !character.is_alphanumeric()).filter(|word| !word.is_empty());
         let query: Vec<&str> = words.filter(|_| random.bool()).take(200).collect();
         let object = if review["request"]["object"].is_null() { "oldObject" } else { "object" };
-        let metadata = &mut review["request"][object]["metadata"];
+        let Some(metadata) = review["request"][object].get_mut("metadata") else { continue };
         let has_room = metadata.is_object()
             && (metadata["annotations"].is_object() || metadata["annotations"].is_null());
         if has_room && !has_credentials && !query.is_empty() {

@@ -293,7 +293,7 @@ fn mistyped_required_field_is_reported_once() {
     let run = lint(folder.path(), &["a.yaml"], "");
     assert!(run.out.contains("\"replicas\" is missing: \"replica\" is no field"), "{}", run.out);
     assert!(
-        run.out.contains("help: write \"replicas\"") && run.out.contains("help: write orders-db"),
+        run.out.contains("help: write \"replicas\"") && run.out.contains("help: write \"orders-db\""),
         "{}",
         run.out
     );

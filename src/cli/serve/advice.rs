@@ -16,6 +16,9 @@ use crate::rules::{
 };
 use crate::text::phrase::{Action, Suggestion};
 
+/// Its retention is valid in no mode. The rules can say so only when the mode is valid.
+const HAS_A_HIDDEN_MISTAKE: &str = "enums/rejected-compaction-mode-and-retention-unchecked.json";
+
 /// A server with the flags of a folder of fixtures.
 struct Server {
     settings: ReviewSettings,
@@ -128,6 +131,9 @@ fn following_a_fix_removes_its_finding_without_a_new_error() {
     let mut rules = BTreeSet::new();
     visit_fixtures(|server, name, review| {
         let Some(before) = server.find(review) else { return };
+        if name == HAS_A_HIDDEN_MISTAKE {
+            return;
+        }
         for finding in &before.all {
             // One of all allowed values is enough, since most of them need other fields to match.
             let mut choices = Vec::new();

@@ -95,7 +95,7 @@ impl<'v> Unknowns<'v> {
         let Some(value) = unknown.value else { return false };
         let is_known = |text: &str| placeholder::find(text).is_none();
         match finding.id {
-            _ if finding.is_at_key => unknown.field == finding.field,
+            _ if finding.is_at_key => true,
             "etcd-settings" => {
                 unknown.etcd_setting().is_some_and(|name| settings::known().all(|(known, ..)| known != name))
             }

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::etcd::{CLIENT_PORT, PEER_PORT, Place};
+use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
 use crate::rules::input::hash::{HashMap, map_with_capacity};
 use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse};
@@ -29,9 +29,13 @@ impl Urls {
 pub(in crate::rules) fn check_syntax(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
     let usual_port = if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT };
     for url in urls {
-        if let Err(fault) = &url.read {
-            report.add(invalid(&url.place, url.text).explain(fault.explain(usual_port)));
+        let Err(fault) = &url.read else { continue };
+        let mut mistake = fault.explain(usual_port);
+        // A URL that lacks only its port can be parsed.
+        if Address::read(url.text).is_ok_and(|address| address.unreachable().is_some()) {
+            mistake.fix = "write a host that every pod can reach, and its port".into();
         }
+        report.add(invalid(&url.place, url.text).explain(mistake));
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs the catalogue on a request. If several rules find the same mistake, only one reports it.
 
 mod fields;
+mod fixes;
 mod levels;
 mod rules;
 mod warnings;

@@ -1,6 +1,6 @@
 //! Runs the rules that apply to each kind of request.
 
-use super::fields;
+use super::{fields, fixes};
 use crate::etcd::json::path::is_within;
 use crate::rules::catalogue::{Check, RULES};
 use crate::rules::finding::{Finding, Findings, Report};
@@ -53,6 +53,7 @@ pub(super) fn check_update(change: &Change<'_>) -> Findings {
     });
     let mut of_object = check_new_object(change);
     of_object.all.retain(|finding| !is_silenced(finding, &frozen.found, &changed.found));
+    fixes::adapt(&mut of_object, change);
 
     let mut found = frozen.found;
     found.append(changed.found);
@@ -103,6 +104,7 @@ pub(super) fn check_scale(change: &Change<'_>, mut report: Report) -> Findings {
             }
         }
     }
+    fixes::adapt(&mut report.found, change);
     report.found
 }
 

@@ -30,6 +30,7 @@ impl Draft {
             fix: Phrase::default(),
             is_at_key: false,
             needs_string: false,
+            prefers_stored_value: false,
             reads: &[],
             related: None,
             found_at: None,

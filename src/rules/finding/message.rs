@@ -7,6 +7,10 @@ use crate::text::{escaped, is_plain, shortened};
 const MESSAGE_MAX: usize = 700;
 /// Maximum length of a warning in characters, to which an API server truncates it.
 const WARNING_MAX: usize = 256;
+/// Length to which a problem is shortened before its fix is, in characters.
+const PROBLEM_MIN: usize = 48;
+/// Precedes a violation that ratcheting tolerates.
+const KEPT: &str = "kept as it was: ";
 /// Follows the problem of a warning with the level `reject`.
 const RAISED: &str = " (the administrator has made this warning an error)";
 
@@ -42,6 +46,7 @@ impl Finding {
 
     /// Prints problem and fix after `start`, within `max` characters, and then the id in brackets.
     fn print(&self, start: String, max: usize) -> String {
+        let start_bytes = start.len() + if self.origin == Origin::Ratcheted { KEPT.len() } else { 0 };
         let mut text = self.problem_after(start);
         let problem_bytes = text.len();
         if !self.fix.is_empty() {
@@ -49,8 +54,9 @@ impl Finding {
             text.extend([separator, self.fix.as_str()]);
         }
         if text.len() > max || !is_plain(&text) {
-            let (problem, fix) = text.split_at(problem_bytes);
-            text = fit(&escaped(problem), &escaped(fix), max);
+            let (start_and_problem, fix) = text.split_at(problem_bytes);
+            let (start, problem) = start_and_problem.split_at(start_bytes);
+            text = fit(&escaped(start), &escaped(problem), &escaped(fix), max);
         }
         text.extend([" [", self.id, "]"]);
         text
@@ -67,7 +73,7 @@ impl Finding {
             return text + self.problem.as_str();
         }
         if self.origin == Origin::Ratcheted {
-            text.push_str("kept as it was: ");
+            text.push_str(KEPT);
         }
         if let Some(field) = &self.found_at {
             text.extend(["the Etcd's ", field, ": "]);
@@ -87,12 +93,14 @@ impl Finding {
     }
 }
 
-/// Joins a problem and its fix within `max` characters. The problem is shortened first, down to a quarter of them.
-fn fit(problem: &str, fix: &str, max: usize) -> String {
-    let room_for_problem = max.saturating_sub(fix.chars().count()).max(max / 4);
-    let problem = shortened(problem, room_for_problem);
-    let room_for_fix = max.saturating_sub(problem.chars().count());
-    problem + &shortened(fix, room_for_fix)
+/// Joins the parts of a message within `max` characters. Field and fix matter most, so the problem is shortened first.
+fn fit(start: &str, problem: &str, fix: &str, max: usize) -> String {
+    let length = |text: &str| text.chars().count();
+    let start = shortened(start, max / 2);
+    let room = max - length(&start);
+    let problem = shortened(problem, room.saturating_sub(length(fix)).max(PROBLEM_MIN));
+    let fix = shortened(fix, room.saturating_sub(length(&problem)));
+    start + &problem + &fix
 }
 
 /// Escapes a text, and shortens it to the length of a message.

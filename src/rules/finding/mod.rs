@@ -33,6 +33,7 @@ use identity::Identity;
 
 /// What a rule or a warning has found at a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub(crate) struct Finding {
     /// The id of the rule or the warning.
     pub(crate) id: &'static str,
@@ -52,6 +53,8 @@ pub(crate) struct Finding {
     pub(crate) is_at_key: bool,
     /// Whether the field needs a string, and has another type.
     pub(crate) needs_string: bool,
+    /// Whether its fix is for a new Etcd, and would change a running cluster. An update then gets the advice to go back.
+    pub(super) prefers_stored_value: bool,
     /// The other fields that it depends on, so that `lint` doesn't report it if one has a placeholder.
     ///
     /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything within.
@@ -88,6 +91,11 @@ impl Finding {
     /// Says that the mistake is in the key of the field.
     pub(super) fn at_key(self) -> Self {
         Self { is_at_key: true, ..self }
+    }
+
+    /// Says that its fix is only for a new Etcd.
+    pub(super) fn or_stored_value(self) -> Self {
+        Self { prefers_stored_value: true, ..self }
     }
 
     /// Names the other fields that it depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.

@@ -46,7 +46,7 @@ impl Combined {
             let mut recorded = record.into_iter().flat_map(|record| items(&record.members));
             recorded.any(|(_, member)| member.name.text() == voter.text())
         };
-        let have_left = status.sources_left() || view.annotation(SOURCES_REMOVED) == Some("true");
+        let have_left = status.sources_left() || are_sources_removed(view);
         let sources = match status.other_voters.get() {
             Some(voters) => voters.len(),
             None if have_left => 0,
@@ -80,6 +80,11 @@ impl Combined {
     pub(in crate::rules) fn loses_quorum(self) -> bool {
         self.targets > 0 && self.sources < self.quorum()
     }
+}
+
+/// Whether the user says that the members of the source were removed by hand.
+pub(in crate::rules) fn are_sources_removed(view: &View<'_>) -> bool {
+    view.annotation(SOURCES_REMOVED) == Some("true")
 }
 
 pub(in crate::rules) fn allows_quorum_loss(view: &View<'_>) -> bool {

@@ -3,7 +3,9 @@
 use crate::etcd::annotations::SOURCES_REMOVED;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, Operator};
 use crate::rules::finding::{Report, forbidden};
-use crate::rules::input::combined::{Combined, Others, allows_quorum_loss, quorum_lost_by_deletion};
+use crate::rules::input::combined::{
+    Combined, Others, allows_quorum_loss, are_sources_removed, quorum_lost_by_deletion,
+};
 use crate::rules::input::replicas::{REPLICAS, is_size_frozen, replicas_changed};
 use crate::rules::input::{Change, NAME, Settings, View};
 use crate::text::phrase::{Phrase, phrase, string};
@@ -43,6 +45,9 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
         return;
     }
     let Some(combined) = Combined::of(change.old).filter(|combined| combined.loses_quorum()) else { return };
+    if combined.others == Others::PerhapsRemoved && are_sources_removed(change.new) {
+        return;
+    }
     let problem = phrase!("can't become 0: {}", describe_loss(combined));
     let first = first_step(combined, "keep it running until the source members have left the cluster".into());
     let fix = phrase!("{}, or {} if the cluster may stop", first, allow_loss());

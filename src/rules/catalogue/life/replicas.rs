@@ -7,7 +7,7 @@ use crate::rules::finding::{
 use crate::rules::input::combined::Combined;
 use crate::rules::input::replicas::{KnownSize, REPLICAS, is_size_frozen, known_size, replicas_changed};
 use crate::rules::input::{BOOTSTRAP, Change, Settings, View};
-use crate::text::phrase::{bare, choice, phrase, value};
+use crate::text::phrase::{bare, phrase, value};
 
 /// Checks that `replicas` is present, and neither negative nor far too large.
 pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report) {
@@ -21,19 +21,9 @@ pub(super) fn replicas_range(view: &View<'_>, _: &Settings, report: &mut Report)
             .because(phrase!("a cluster has at most {} members", REPLICAS_MAX)),
         Field::Set(_) | Field::Wrong(_) => return,
     };
-    // Any other number would scale a running cluster.
-    let fix = match known_size(view).members {
-        members @ 1..=REPLICAS_MAX => {
-            phrase!("write {} to keep the members that the cluster has", value(members))
-        }
-        _ => phrase!(
-            "write the number of members, usually {}, {} or {}",
-            choice("1"),
-            choice("3"),
-            choice("5")
-        ),
-    };
-    report.add(draft.fix(fix));
+    let fix =
+        phrase!("write the number of members, usually {}, {} or {}", value("1"), value("3"), value("5"));
+    report.add(draft.fix(fix).or_stored_value());
 }
 
 /// Checks that `replicas` shrinks only to 0, or where a controller takes members out of the cluster. etcd-druid does
@@ -80,8 +70,13 @@ pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     if replicas <= 0 || replicas % 2 != 0 || view.bootstrap().is_some() {
         return;
     }
-    let problem = phrase!("{} members tolerate no more failures than {} do", replicas, replicas - 1);
-    let fix = phrase!("write {} or {}", value(replicas - 1), value(replicas + 1));
+    let problem = phrase!("{} members tolerate no more failures than {}", replicas, replicas - 1);
+    // A hibernated cluster can't wake with fewer members than it has.
+    let fix = if known_size(view).members >= replicas {
+        phrase!("write {}", value(replicas + 1))
+    } else {
+        phrase!("write {} or {}", value(replicas - 1), value(replicas + 1))
+    };
     warnings.add(field_warning(REPLICAS, problem).showing(replicas).fix(fix).reads(&[BOOTSTRAP]));
 }
 

@@ -6,9 +6,9 @@ use std::fmt::Display;
 
 use crate::etcd::annotations::{ALIKE, PREFIX, has_similar_domain};
 use crate::etcd::desired::{BACKUP_CONTAINER, CONTAINER, COPY_AGENT};
-use crate::etcd::{ANNOTATIONS, Annotation, Field, Operator, StoreType, StringMap, Text};
+use crate::etcd::{ANNOTATIONS, Annotation, Field, Operator, RESTORE, StoreType, StringMap, Text};
 use crate::rules::finding::{Finding, Report, forbidden, invalid, unsupported};
-use crate::rules::input::{STORE_PROVIDER, Settings, View};
+use crate::rules::input::{STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{Phrase, choice, key, phrase, removal};
 
 const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
@@ -21,7 +21,7 @@ const MIRROR: &str = "kubernetes.io/config.mirror";
 pub(super) fn annotations(view: &View<'_>, settings: &Settings, report: &mut Report) {
     if let Some(metadata) = view.etcd.metadata.get() {
         for (name, value) in entries(&metadata.annotations) {
-            report.add(check_own(name, value.text()));
+            report.add(check_own(name, value.text(), view));
         }
         check_labels("metadata.labels", &metadata.labels, report);
     }
@@ -36,19 +36,28 @@ fn entries<'m, 'a>(map: &'m Field<StringMap<'a>>) -> &'m [(Cow<'a, str>, Field<T
     map.get().map_or(&[], |StringMap(entries)| entries)
 }
 
-fn check_own(name: &str, value: Option<&str>) -> Option<Finding> {
+fn check_own(name: &str, value: Option<&str>, view: &View<'_>) -> Option<Finding> {
     let field = format_args!("metadata.annotations[{name}]");
     if let Some(known) = ANNOTATIONS.iter().find(|known| known.name == name) {
         let value = value.filter(|value| !(known.accepts)(value))?;
         let draft = invalid(field, value).because("has no effect with this value");
         return Some(draft.fix(phrase!("write {}", known.values)));
     }
-    let fix = if let Some(meant) = meant(name) {
-        phrase!("did you mean \"{}\"?", key(meant.name))
-    } else if name.starts_with(PREFIX) {
-        phrase!("write one of {}", Phrase::list(ANNOTATIONS.iter().map(|known| short_name(known).into())))
-    } else {
-        return None;
+    let fix = match meant(name) {
+        Some(meant) if meant.name == RESTORE && view.store().is_none() => {
+            phrase!(
+                "write \"{}\" and name its backup in {}, or {}",
+                RESTORE,
+                STORE,
+                removal("remove the annotation")
+            )
+        }
+        Some(meant) => phrase!("did you mean \"{}\"?", key(meant.name)),
+        None if name.starts_with(PREFIX) => {
+            let names = Phrase::list(ANNOTATIONS.iter().map(|known| short_name(known).into()));
+            phrase!("write one of {}", names)
+        }
+        None => return None,
     };
     Some(invalid(field, name).because("there is no such annotation").fix(fix).at_key())
 }

@@ -1,7 +1,7 @@
 //! Warnings about manifests that break a cluster of etcd-druid.
 
 use crate::etcd::annotations::HIBERNATED_REPLICAS;
-use crate::etcd::{Minor, RESTORE};
+use crate::etcd::{Minor, RESTORE, RESTORE_PREFIX};
 use crate::rules::catalogue::DRUID_PREFIX;
 use crate::rules::finding::{Finding, WarningCollector, warning};
 use crate::rules::input::replicas::{REPLICAS, hibernated_size};
@@ -47,7 +47,11 @@ pub(super) fn druid_restore(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.annotation(RESTORE).is_some() {
         let problem =
             phrase!("etcd-druid ignores {}: it restores the newest backup, or begins empty", RESTORE);
-        warnings.add(warning(RESTORE_FIELD, problem).fix(removal("remove the annotation")));
+        let fix = match view.annotation(RESTORE_PREFIX) {
+            Some(_) => phrase!("remove the annotation, and {}", RESTORE_PREFIX),
+            None => removal("remove the annotation"),
+        };
+        warnings.add(warning(RESTORE_FIELD, problem).fix(fix));
     }
 }
 

@@ -31,18 +31,18 @@ pub(super) fn required_(view: &View<'_>, settings: &Settings, report: &mut Repor
     match &view.etcd.spec {
         Field::Absent => {
             let draft = required("spec").because("an Etcd without it describes no cluster");
-            report.add(draft.fix("write labels, etcd, backup and replicas"));
+            report.add(draft.fix("write labels, etcd, backup and replicas").or_stored_value());
         }
         Field::Wrong(_) => {}
         Field::Set(_) if view.may_be_short(settings) => {}
         Field::Set(spec) => {
             if spec.etcd.is_absent() {
                 let fix = phrase!("write \"etcd: {}\" for a cluster with default settings", value("{}"));
-                report.add(required("spec.etcd").fix(fix).reads(&[SECURITY]));
+                report.add(required("spec.etcd").fix(fix).or_stored_value().reads(&[SECURITY]));
             }
             if spec.backup.is_absent() {
                 let fix = phrase!("write \"backup: {}\" for a cluster without backups", value("{}"));
-                report.add(required("spec.backup").fix(fix).reads(&[SECURITY]));
+                report.add(required("spec.backup").fix(fix).or_stored_value().reads(&[SECURITY]));
             }
         }
     }
