@@ -147,7 +147,7 @@ fn placeholder_in_any_field_causes_no_error() {
             }
         }
     }
-    assert!(wrong.is_empty(), "seed {seed}: src/lint/unknown/reads.rs lacks rows for {wrong:#?}");
+    assert!(wrong.is_empty(), "seed {seed}: these findings lack `.reads(…)`: {wrong:#?}");
     assert!(reported.len() > 500, "{}", reported.len());
 }
 
