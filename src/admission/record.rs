@@ -169,14 +169,13 @@ fn is_long(before: &[Before], body: &str) -> bool {
 
 fn record_violations(violations: Vec<Printed<'_>>, objects: &Objects<'_>) -> Vec<FullFinding> {
     let mut recorded = Vec::new();
-    let mut bytes = 0;
+    let mut bytes = "[".len();
     for Printed { finding, message } in violations.into_iter().take(RECORDED_MAX) {
         let violation = match objects.clean_quotes(finding) {
             Some(clean) => record_violation(&clean, clean.message()),
             None => record_violation(finding, message),
         };
-        // Problem and fix repeat the message.
-        bytes += violation.field.len() + 2 * violation.message.len();
+        bytes += serde_json::to_vec(&violation).map_or(0, |json| json.len() + ",".len());
         if bytes > RECORDED_BYTES {
             break;
         }

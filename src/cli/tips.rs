@@ -12,7 +12,7 @@ const CONTROLLER_FLAG: &str = "--controller";
 
 /// Commands that people try, and the one that they mean.
 const COMMANDS: [(&[&str], &str); 3] = [
-    (&["webhook", "admission", "run", "start"], "serve"),
+    (&["webhook", "admission", "server", "run", "start"], "serve"),
     (&["validate", "check"], "lint"),
     (&["rules", "rule", "docs"], "explain"),
 ];
@@ -44,7 +44,7 @@ const FLAGS: [Slip; 5] = [
     Slip {
         tried: &["--controller-user", CONTROLLER_FLAG],
         flag: "with-controller",
-        tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', without a user",
+        tip: "if etcd-warden's controller runs your Etcds, write '--with-controller', which takes no value",
     },
     Slip {
         tried: &["--port", "--address", "--host", "--bind"],
@@ -150,6 +150,7 @@ mod tests {
         for (tried, meant) in [
             ("undo main", "'backup undo'"),
             ("webhook", "'serve'"),
+            ("server", "exists: 'serve'"),
             ("validate", "'lint'"),
             ("rules", "'explain'"),
             ("stauts", "'status'"),

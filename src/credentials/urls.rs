@@ -16,8 +16,8 @@ pub(crate) fn without_credentials(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Finds them in a value of a manifest. If that is one URL, it may be malformed: without a scheme, or with spaces and
-/// quotation marks in its password.
+/// Finds them in a value of a manifest. If that is one URL, it may be malformed: without a scheme, with spaces and
+/// quotation marks in its password, or with quotation marks in its query.
 pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
     if !may_have_credentials(text) {
         return Vec::new();
@@ -28,7 +28,9 @@ pub(super) fn find_in_value(text: &str) -> Vec<Range<usize>> {
         first.split_once(':').is_some_and(|(user, after)| !user.contains('@') && !after.is_empty())
     });
     let is_one_url = !scheme.trim_start().contains(char::is_whitespace) && has_password && rest.contains('@');
-    if is_one_url { find_after_scheme(rest, start) } else { find_in_text(text) }
+    let is_word = !text.contains(char::is_whitespace) && !text.starts_with(['{', '[']);
+    let has_query = rest.split_once('?').is_some_and(|(_, query)| query.contains('=') || !scheme.is_empty());
+    if is_one_url || (is_word && has_query) { find_after_scheme(rest, start) } else { find_in_text(text) }
 }
 
 fn may_have_credentials(text: &str) -> bool {
@@ -77,6 +79,21 @@ pub(super) fn replaced(text: &str, parts: &[Range<usize>], mark: &str) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn query_of_a_malformed_url_is_removed() {
+        for value in [
+            "KEPT:2379?token=PLANTED",
+            "https://KEPT:1?a=\"PLANTED\"",
+            r#"{"a":"s3://h?PLANTED","b":"KEPT"}"#,
+        ] {
+            let text = replaced(value, &find_in_value(value), REMOVED);
+            assert!(!text.contains("PLANTED") && text.contains("KEPT"), "{text}");
+        }
+        for value in ["0 0 ? * MON", "^a?b$", "why?"] {
+            assert!(find_in_value(value).is_empty(), "{value}");
+        }
+    }
 
     #[test]
     fn credentials_in_urls_are_removed() {

@@ -67,7 +67,10 @@ impl Fault {
             ),
             Self::NoScheme => Mistake::new(
                 "doesn't begin with \"http://\" or \"https://\"",
-                "write one of them before the host",
+                phrase!(
+                    "write SCHEME://HOST:{}, with https if the port has TLS, and otherwise with http",
+                    usual_port
+                ),
             ),
             Self::Scheme(scheme) => {
                 Mistake::new(phrase!("has the scheme {}", quote(scheme)), "write http or https")

@@ -199,12 +199,11 @@ fn advise_quotes(found: &mut Findings, part: Part<'_>, validate: impl Fn(Value) 
         still_wrong.entry(violation.field.as_str()).or_insert(violation);
     }
     for (finding, written) in unquoted {
-        finding.fix = match still_wrong.get(finding.field.as_str()) {
-            Some(wrong) => {
-                let why = Mistake::new(&wrong.problem, &wrong.fix);
-                phrase!("{}, but not {}: {}", &finding.fix, quote(written), plain(why))
-            }
-            None => phrase!("{}: {}", &finding.fix, quote(written)),
+        finding.fix = if let Some(wrong) = still_wrong.get(finding.field.as_str()) {
+            let why = Mistake::new(&wrong.problem, &wrong.fix);
+            phrase!("{}, but not {}: {}", &finding.fix, quote(written), plain(why))
+        } else {
+            phrase!("{}: {}", &finding.fix, quote(written))
         };
     }
 }

@@ -27,9 +27,23 @@ pub(crate) use phrase;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Phrase {
     text: Cow<'static, str>,
-    /// Where it quotes a manifest, in the order of the text.
-    quotes: Vec<Range<usize>>,
-    suggestions: Vec<Suggestion>,
+    /// The quotes among them are in the order of the text.
+    marks: Vec<Mark>,
+}
+
+/// Some words of a phrase.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Mark {
+    range: Range<usize>,
+    role: Role,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Role {
+    /// They quote a manifest.
+    Quote,
+    /// They are the value or the key of an edit, as YAML.
+    Suggestion(Suggestion),
 }
 
 /// An edit of the manifest that a phrase names.
@@ -38,8 +52,6 @@ pub(crate) struct Suggestion {
     pub(crate) action: Action,
     /// The field to edit, if it isn't the one that the message is about.
     pub(crate) field: Option<Cow<'static, str>>,
-    /// Where the phrase has the value or the key, as YAML.
-    range: Range<usize>,
 }
 
 /// What a suggestion does to its field.
@@ -111,12 +123,14 @@ impl Phrase {
 
     fn append(&mut self, other: Self) {
         let start = self.text.len();
-        let moved = |range: Range<usize>| start + range.start..start + range.end;
         self.text.to_mut().push_str(&other.text);
-        self.quotes.extend(other.quotes.into_iter().map(moved));
-        for suggestion in other.suggestions {
-            self.suggestions.push(Suggestion { range: moved(suggestion.range), ..suggestion });
+        for Mark { range, role } in other.marks {
+            self.marks.push(Mark { range: start + range.start..start + range.end, role });
         }
+    }
+
+    fn quotes(&self) -> impl DoubleEndedIterator<Item = &Range<usize>> {
+        self.marks.iter().filter(|mark| mark.role == Role::Quote).map(|mark| &mark.range)
     }
 
     pub(crate) fn as_str(&self) -> &str {
@@ -129,18 +143,18 @@ impl Phrase {
 
     /// Whether it quotes a manifest.
     pub(crate) fn has_quotes(&self) -> bool {
-        !self.quotes.is_empty()
+        self.quotes().next().is_some()
     }
 
     /// Returns its quotes without our words between them.
     pub(crate) fn quoted_text(&self) -> String {
-        self.quotes.iter().filter_map(|range| self.text.get(range.clone())).collect()
+        self.quotes().filter_map(|range| self.text.get(range.clone())).collect()
     }
 
     /// Replaces each quote for which `replace` returns another text. The result is only for printing.
     pub(crate) fn replace_quotes<'r>(&self, replace: impl Fn(&str) -> Option<&'r str>) -> Self {
         let mut text = self.text.to_string();
-        for range in self.quotes.iter().rev() {
+        for range in self.quotes().rev() {
             if let Some(replacement) = self.text.get(range.clone()).and_then(&replace) {
                 text.replace_range(range.clone(), replacement);
             }
@@ -151,25 +165,31 @@ impl Phrase {
     /// Lists the edits that it names, each with its words.
     #[cfg(test)]
     pub(crate) fn suggestions(&self) -> impl Iterator<Item = (&Suggestion, &str)> {
-        self.suggestions.iter().map(|suggestion| (suggestion, &self.text[suggestion.range.clone()]))
+        self.marks.iter().filter_map(|mark| match &mark.role {
+            Role::Suggestion(suggestion) => Some((suggestion, &self.text[mark.range.clone()])),
+            Role::Quote => None,
+        })
     }
 
     /// Says that its edits are for another field than the one that the message is about.
     pub(crate) fn at(mut self, field: impl Into<Cow<'static, str>>) -> Self {
         let field = field.into();
-        for suggestion in &mut self.suggestions {
-            suggestion.field = Some(field.clone());
+        for mark in &mut self.marks {
+            if let Role::Suggestion(suggestion) = &mut mark.role {
+                suggestion.field = Some(field.clone());
+            }
         }
         self
     }
 
     fn suggesting(mut self, action: Action) -> Self {
-        self.suggestions.push(Suggestion { action, field: None, range: 0..self.text.len() });
+        let role = Role::Suggestion(Suggestion { action, field: None });
+        self.marks.push(Mark { range: 0..self.text.len(), role });
         self
     }
 
     fn quoting(text: String, range: Range<usize>) -> Self {
-        Self { text: text.into(), quotes: vec![range], suggestions: Vec::new() }
+        Self { text: text.into(), marks: vec![Mark { range, role: Role::Quote }] }
     }
 }
 

@@ -43,8 +43,9 @@ fn recorded(record: &Value) -> Vec<&str> {
 
 /// Returns the record of a review, unless the response had no room for all of it.
 fn record_of<'r>(answer: &Value, records: &'r [Value]) -> Option<&'r Value> {
-    let record = records.iter().find(|record| record["uid"] == answer["response"]["uid"]).unwrap();
-    (!answer.to_string().contains("found no room")).then_some(record)
+    let record = records.iter().find(|record| record["uid"] == answer["response"]["uid"]);
+    assert!(record.is_some(), "{answer}");
+    if answer.to_string().contains("found no room") { None } else { record }
 }
 
 /// The query of a link is removed from the manifest, since it may be a token. This one has words of the messages.
@@ -145,7 +146,19 @@ async fn raised_warning_is_recorded_and_shown_with_its_own_fix() {
         &[("/validate", review.to_string().into_bytes())],
     )
     .await;
-    assert_eq!(log.records()[0]["violations"][0]["fix"], "write 3 or 5");
+    assert_eq!(log.records()[0]["violations"][0]["fix"], "write 5, or 3 for a new cluster");
     let shown = log.audit(&["show", review["request"]["uid"].as_str().unwrap(), "audit.log"]).out;
-    assert!(shown.contains("write 3 or 5"), "{shown}");
+    assert!(shown.contains("write 5, or 3 for a new cluster"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn violations_stay_within_their_documented_size() {
+    for wrong in ["a ".to_owned(), "\"".repeat(60)] {
+        let mut etcd = super::reviews::etcd();
+        etcd["spec"]["labels"] = (0..1200).map(|number| (format!("key-{number}"), json!(wrong))).collect();
+        let record = log(&[super::reviews::create(&etcd)]).await.records().remove(0);
+        let bytes = record["violations"].to_string().len();
+        assert!((250 * 1024..=256 * 1024).contains(&bytes), "{bytes} bytes");
+        assert_eq!(json!(1200 - items(&record["violations"]).len()), record["violationsLeftOut"]);
+    }
 }

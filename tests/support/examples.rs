@@ -13,12 +13,9 @@ use etcd_warden::lint::{Lint, Stored};
 use etcd_warden::rules::{Entry, Kind, Page, Section, Settings};
 use serde_json::{Value, json};
 
+use super::reviews;
 use super::support::stored::Known;
 use super::support::{client, process};
-
-#[path = "reviews.rs"]
-#[allow(dead_code, reason = "each test program uses its part of what is shared")]
-mod reviews;
 
 /// Returns the Etcd that each example changes. `docs/rules.md` shows it.
 pub(crate) fn base() -> Value {

@@ -218,7 +218,7 @@ fn not_by_time(late: u64) -> String {
 
 fn no_record_fits(read: u64) -> String {
     match read {
-        0 => "no record fits: there is none in the log".to_owned(),
+        0 => "the log has no records".to_owned(),
         1 => "no record fits: the one in the log isn't of those that the flags select".to_owned(),
         read => format!("no record fits: none of the {read} in the log is of those that the flags select"),
     }

@@ -113,7 +113,7 @@ fn text(recorded: &Recorded, style: Style) -> Result<String, Failure> {
     text += &block("Stored before", before.iter().flatten().map(stored));
     match manifest {
         Some(manifest) => {
-            text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, recorded, style) + "\n"
+            text = text + "Manifest:\n" + &underlined(&yaml(&manifest)?, recorded, style) + "\n";
         }
         None => text += &block("Violations", entry.violations.iter().map(sentence)),
     }

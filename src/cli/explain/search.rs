@@ -1,11 +1,11 @@
 //! Finds rules by the words that people use for them.
 
 use crate::lint::{find, search};
-use crate::rules::Entry;
+use crate::rules::{Entry, entries};
 
 /// Terms that ids and summaries spell differently or not at all, and their rules, the most relevant first. The terms have only
 /// lower-case letters and digits.
-const SYNONYMS: [(&[&str], &[&str]); 6] = [
+const SYNONYMS: [(&[&str], &[&str]); 8] = [
     (
         &["immutable", "immutability", "readonly", "unchangeable", "freeze", "locked"],
         &[
@@ -29,6 +29,18 @@ const SYNONYMS: [(&[&str], &[&str]); 6] = [
         &["urlscheme", "tlsscheme", "https"],
         &["bootstrap-peer-url-scheme", "bootstrap-client-endpoint-scheme"],
     ),
+    (&["tls", "ssl", "mtls"], &["bootstrap-peer-url-scheme", "bootstrap-client-endpoint-scheme"]),
+    (
+        &["join", "joining", "bootstrapwithexistingcluster"],
+        &[
+            "bootstrap-create-only",
+            "bootstrap-frozen",
+            "bootstrap-members",
+            "bootstrap-member-name",
+            "bootstrap-peer-url-scheme",
+            "bootstrap-client-endpoint-scheme",
+        ],
+    ),
     (&["scaledown"], &["replicas-no-shrink", "scale-in"]),
 ];
 
@@ -40,17 +52,28 @@ pub(super) fn rules(words: &str) -> Vec<Entry> {
     }
     let asked: String = words.to_lowercase().chars().filter(char::is_ascii_alphanumeric).collect();
     // Further words may narrow a search, as in "storage class immutable". If they find nothing, the term alone counts.
-    let is_asked = |term: &&str| asked == *term || containing.is_empty() && asked.contains(term);
+    let is_asked = |term: &&str| {
+        asked == *term || containing.is_empty() && (asked.contains(term) || is_one_slip_from(&asked, term))
+    };
     let rows = SYNONYMS.iter().filter(|(terms, _)| terms.iter().any(is_asked));
     let named: Vec<Entry> = rows.flat_map(|(_, ids)| *ids).filter_map(|id| find(id).ok()).collect();
 
+    // If nothing else is found, the caller offers the nearest ids.
+    let finds_others = !containing.is_empty() || !named.is_empty();
+    let mistyped = entries().filter(|entry| finds_others && is_one_slip_from(words, entry.id));
+
     let mut found: Vec<Entry> = Vec::new();
-    for entry in named.into_iter().chain(containing) {
+    for entry in mistyped.chain(named).chain(containing) {
         if !found.iter().any(|earlier| earlier.id == entry.id) {
             found.push(entry);
         }
     }
     found
+}
+
+/// Short words are one letter away from too many others.
+fn is_one_slip_from(typed: &str, word: &str) -> bool {
+    word.len() >= 8 && strsim::damerau_levenshtein(typed, word) == 1
 }
 
 #[cfg(test)]
@@ -74,6 +97,9 @@ mod tests {
             ("member-count", "bootstrap-members"),
             ("url scheme", "bootstrap-peer-url-scheme"),
             ("storage class immutable", "storage-class-immutable"),
+            ("imutable", "bootstrap-frozen"),
+            ("bootstrap-peer-url-schema", "bootstrap-peer-url-scheme"),
+            ("bootstrapWithExistingCluster", "bootstrap-create-only"),
             ("peer_url_unique", "bootstrap-peer-url-unique"),
         ] {
             let printed = anstream::adapter::strip_str(&list(&rules(words), 98)).to_string();

@@ -32,8 +32,8 @@ pub(in crate::etcd) fn container(text: &Field<Text<'_>>) -> Checked {
     }
     Err(invalid(
         "backup-store",
-        "is no name of a container",
-        "write 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
+        "isn't the name of a bucket or a container",
+        "write only its name, without a scheme or a path: 3 to 63 characters of A-Z a-z 0-9 . _ -, beginning and ending with a letter or a digit",
     ))
 }
 

@@ -55,7 +55,7 @@ fn arguments((kind, store): Used<'_>) -> (StoreType, [Option<&str>; 4]) {
 
 fn find_deletions(edit: &Edit<'_>, operator: Operator, effects: &mut Effects) {
     let mut add = |field: &'static str, what: &str| {
-        effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field))
+        effects.add(Effect::BackupsDeleted, field, phrase!("{} ({} changed)", plain(what), field));
     };
     match edit.both(Desired::keeps_all_backups) {
         [_, true] => return,

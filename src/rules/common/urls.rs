@@ -108,7 +108,7 @@ pub(in crate::rules) fn check_unique<P: Display>(
 /// Reports every URL whose host other pods can't reach.
 pub(in crate::rules) fn check_host(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
     for url in urls {
-        let Some(host) = url.address().and_then(|address| address.unreachable()) else { continue };
+        let Some(host) = url.address().and_then(Address::unreachable) else { continue };
         let fix: Phrase = if kind == Urls::SourcePeers {
             "give the member a peer URL that every pod can reach (etcdctl member update), and write that"
                 .into()

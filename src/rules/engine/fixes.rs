@@ -2,19 +2,22 @@
 
 use serde_json::Value;
 
+use crate::etcd::Operator;
 use crate::etcd::fields::Walk;
 use crate::etcd::json::path::is_within;
-use crate::rules::finding::{Findings, Origin};
-use crate::rules::input::{BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME};
+use crate::rules::finding::{Finding, Findings, Origin};
+use crate::rules::input::ports::etcd_ports;
+use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change, MEMBER_NAME_PREFIX, NAME};
 use crate::text::phrase::{Phrase, bare, phrase, value};
 
 /// The fields that no update of a valid Etcd can correct.
 const IMMUTABLE: [&str; 3] = [NAME, MEMBER_NAME_PREFIX, "spec.volumeClaimTemplate"];
+const STORAGE_CLASS: &str = "spec.storageClass";
 
 pub(super) fn adapt(found: &mut Findings, change: &Change<'_>) {
     for finding in &mut found.all {
         let fix = if finding.origin == Origin::Ratcheted {
-            leave_frozen_field(&finding.field, change)
+            fix_kept(finding, change).map(Phrase::from)
         } else if finding.prefers_stored_value {
             restore(&finding.field, change)
         } else {
@@ -26,15 +29,28 @@ pub(super) fn adapt(found: &mut Findings, change: &Change<'_>) {
     }
 }
 
-/// Another rule would reject the correction of such a field.
-fn leave_frozen_field(field: &str, change: &Change<'_>) -> Option<Phrase> {
+/// Returns the fix for a tolerated mistake, if another rule would reject its own one, or if that would disturb a running cluster.
+fn fix_kept(finding: &Finding, change: &Change<'_>) -> Option<&'static str> {
+    let field = finding.field.as_str();
     if IMMUTABLE.contains(&field) {
-        Some("leave it, since no update can change it".into())
-    } else if change.old.is_joining() && is_within(field, BOOTSTRAP) {
-        Some("leave it during the join, or create the Etcd again if the join fails".into())
+        Some("leave it, since no update can change it")
+    } else if field == STORAGE_CLASS && change.settings.operator() == Operator::Warden {
+        Some(
+            "leave it, or correct it together with spec.replaceVolumes, which moves the members to new volumes",
+        )
+    } else if field == STORAGE_CLASS {
+        Some("leave it, since no update can change it")
+    } else if change.old.is_joining() && is_frozen_by_join(field, change) {
+        Some("leave it during the join, or create the Etcd again if the join fails")
     } else {
-        None
+        finding.fix_if_kept.filter(|_| !change.old.is_joining())
     }
+}
+
+fn is_frozen_by_join(field: &str, change: &Change<'_>) -> bool {
+    let [peers, clients, _] = etcd_ports(change.new);
+    let frozen = [BOOTSTRAP, ADVERTISED, ADDITIONAL_PEER_URLS, peers.field, clients.field];
+    frozen.iter().any(|frozen| is_within(field, frozen))
 }
 
 /// Advises the stored value, if there is one to go back to.

@@ -43,11 +43,16 @@ pub(super) fn of_update(change: &Change<'_>) -> Vec<Finding> {
                 function(change.old, warnings);
             }
         });
-        let before: HashSet<String> = before.iter().map(|old| old.warning("")).collect();
-        found.retain(|new| !before.contains(&new.warning("")));
+        let before: HashSet<_> = before.iter().map(statement).collect();
+        found.retain(|new| !before.contains(&statement(new)));
     }
     found.extend(of_change(change));
     found
+}
+
+/// Returns what makes two warnings the same. The fix doesn't count, since it may depend on other fields.
+fn statement(warning: &Finding) -> (&'static str, String) {
+    (warning.id, warning.describe_problem())
 }
 
 fn of_change(change: &Change<'_>) -> Vec<Finding> {
@@ -82,7 +87,8 @@ impl Standing {
     }
 
     fn contains(&self, warning: &Finding) -> bool {
-        self.unchanged.contains(warning) || (self.keeps_size && warning.field == REPLICAS)
+        let is_same = |old: &Finding| old.field == warning.field && statement(old) == statement(warning);
+        self.unchanged.iter().any(is_same) || (self.keeps_size && warning.field == REPLICAS)
     }
 }
 

@@ -31,6 +31,7 @@ impl Draft {
             is_at_key: false,
             needs_string: false,
             prefers_stored_value: false,
+            fix_if_kept: None,
             reads: &[],
             related: None,
             found_at: None,

@@ -7,8 +7,10 @@ use crate::text::{escaped, is_plain, shortened};
 const MESSAGE_MAX: usize = 700;
 /// Maximum length of a warning in characters, to which an API server truncates it.
 const WARNING_MAX: usize = 256;
-/// Length to which a problem is shortened before its fix is, in characters.
-const PROBLEM_MIN: usize = 48;
+/// Length to which a problem is shortened so that its fix stays whole, in characters.
+const PROBLEM_MIN: usize = 16;
+/// Length of a problem if its fix must be shortened anyway.
+const PROBLEM_SHARE: usize = 48;
 /// Precedes a violation that ratcheting tolerates.
 const KEPT: &str = "kept as it was: ";
 /// Follows the problem of a warning with the level `reject`.
@@ -98,7 +100,8 @@ fn fit(start: &str, problem: &str, fix: &str, max: usize) -> String {
     let length = |text: &str| text.chars().count();
     let start = shortened(start, max / 2);
     let room = max - length(&start);
-    let problem = shortened(problem, room.saturating_sub(length(fix)).max(PROBLEM_MIN));
+    let before_fix = room.saturating_sub(length(fix));
+    let problem = shortened(problem, if before_fix < PROBLEM_MIN { PROBLEM_SHARE } else { before_fix });
     let fix = shortened(fix, room.saturating_sub(length(&problem)));
     start + &problem + &fix
 }
@@ -136,7 +139,7 @@ mod tests {
 
     #[test]
     fn long_warning_keeps_its_whole_fix() {
-        let fix = "write something else, ".repeat(7);
+        let fix = "write something else, ".repeat(10);
         let text = warning("spec.a", plain("ä".repeat(1000))).fix(plain(&fix)).with_id("id").warning("");
         assert_eq!(text.chars().count(), 256);
         assert!(text.ends_with(&format!("ä; {fix} [id]")), "{text}");

@@ -55,6 +55,8 @@ pub(crate) struct Finding {
     pub(crate) needs_string: bool,
     /// Whether its fix is for a new Etcd, and would change a running cluster. An update then gets the advice to go back.
     pub(super) prefers_stored_value: bool,
+    /// The fix for a cluster that already runs with the mistake, if it needs more steps.
+    pub(super) fix_if_kept: Option<&'static str>,
     /// The other fields that it depends on, so that `lint` doesn't report it if one has a placeholder.
     ///
     /// `./` is the finding's field and `../` its parent. `[*]` is each item, and `.**` everything within.
@@ -96,6 +98,11 @@ impl Finding {
     /// Says that its fix is only for a new Etcd.
     pub(super) fn or_stored_value(self) -> Self {
         Self { prefers_stored_value: true, ..self }
+    }
+
+    /// Gives it another fix for a cluster that already runs with the mistake.
+    pub(super) fn if_kept(self, fix: &'static str) -> Self {
+        Self { fix_if_kept: Some(fix), ..self }
     }
 
     /// Names the other fields that it depends on. `PLACEHOLDER_CHANCE=1 cargo test --test lint any_field` finds missing ones.

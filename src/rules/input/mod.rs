@@ -30,6 +30,7 @@ pub(crate) const NAMESPACE: &str = "metadata.namespace";
 pub(super) const MEMBER_NAME_PREFIX: &str = "spec.memberNamePrefix";
 pub(super) const IMAGE: &str = "spec.etcd.image";
 pub(super) const ADDITIONAL_URLS: &str = "spec.etcd.additionalAdvertisedURLs";
+pub(super) const ADDITIONAL_PEER_URLS: &str = "spec.etcd.additionalAdvertisedURLs.peerURLs";
 pub(super) const STORE: &str = "spec.backup.store";
 pub(super) const STORE_PREFIX: &str = "spec.backup.store.prefix";
 pub(super) const STORE_PROVIDER: &str = "spec.backup.store.provider";

@@ -82,6 +82,9 @@ pub(super) fn leave_source(change: &Change<'_>, warnings: &mut WarningCollector)
 pub(super) fn backup_not_restored(view: &View<'_>, warnings: &mut WarningCollector) {
     if view.is_joining() && view.store().is_some() {
         let problem = "the backups in spec.backup.store are not restored into a cluster that joins another";
-        warnings.add(warning(STORE, problem).fix("keep the store for new backups, or add it after the join"));
+        warnings.add(
+            warning(STORE, problem)
+                .fix("add the store after the join, unless you expect only new backups in it"),
+        );
     }
 }

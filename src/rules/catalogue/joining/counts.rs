@@ -78,13 +78,13 @@ pub(super) fn even_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         return;
     }
     let problem = phrase!(
-        "{} source and {} own members make {} voters, which tolerate no more failures than {} do",
+        "{} source and {} own members make {} voters, which tolerate no more failures than {}",
         sources,
         own,
         voters,
         voters - 1
     );
-    let fix = "remove the source members soon after the join, or change spec.replicas by one";
+    let fix = "change spec.replicas by one, or remove the source members soon after the join";
     warnings.add(warning(REPLICAS, problem).fix(fix));
 }
 
@@ -95,7 +95,7 @@ pub(super) fn many_voters(view: &View<'_>, warnings: &mut WarningCollector) {
         return;
     }
     let problem = phrase!(
-        "{} source and {} own members make {} voters: more than {} slow each write",
+        "{} source and {} own members make {} voters: more than {} voters slow each write",
         sources,
         own,
         voters,

@@ -7,11 +7,12 @@ use crate::etcd::desired::Port;
 use crate::etcd::{BEFORE_JOINED, Bootstrap, EtcdConfig, Field, UrlsOfMembers};
 use crate::rules::common::lists::is_empty;
 use crate::rules::finding::{Finding, Report, forbidden};
+use crate::rules::input::combined::{Combined, left_behind};
 use crate::rules::input::ports::{ChangedPort, changed_ports};
 use crate::rules::input::replicas::{REPLICAS, replicas_changed};
 use crate::rules::input::security::{TLS_FIELDS, TlsUse};
 use crate::rules::input::source_edits::{advertised_edit, endpoints_edit, members_edit};
-use crate::rules::input::{ADDITIONAL_URLS, ADVERTISED, BOOTSTRAP, Change};
+use crate::rules::input::{ADDITIONAL_PEER_URLS, ADVERTISED, BOOTSTRAP, Change};
 use crate::text::phrase::{Phrase, phrase, value};
 
 /// Rejects changes of the source members and client endpoints before the join is complete.
@@ -41,10 +42,17 @@ fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
     let fix = if change.was_wrong(&field) {
         "delete the Etcd and create it again, since the stored value breaks a rule itself"
+    } else if are_votes_needed(change) {
+        "restore the stored value, and let the join complete: the existing cluster already needs this Etcd's votes"
     } else {
         "restore the stored value, or delete the Etcd and create it again with the new one"
     };
     forbidden(field).because(phrase!("can't be changed {}: {}", BEFORE_JOINED, edit)).fix(fix)
+}
+
+/// Whether deleting the Etcd would cost the existing cluster its quorum.
+fn are_votes_needed(change: &Change<'_>) -> bool {
+    left_behind(change.old, change.settings).is_some_and(Combined::loses_quorum)
 }
 
 /// Rejects removing the existing cluster before the join is complete.
@@ -56,11 +64,12 @@ pub(super) fn bootstrap_no_removal(change: &Change<'_>, report: &mut Report) {
         "can't be removed or emptied {}: members may already be learners of the existing cluster",
         BEFORE_JOINED
     );
-    report.add(
-        forbidden(BOOTSTRAP)
-            .because(problem)
-            .fix("put the field back, or delete the Etcd to cancel the join"),
-    );
+    let fix = if are_votes_needed(change) {
+        "put the field back, and let the join complete: the existing cluster already needs this Etcd's votes"
+    } else {
+        "put the field back, or delete the Etcd to cancel the join"
+    };
+    report.add(forbidden(BOOTSTRAP).because(problem).fix(fix));
 }
 
 fn is_source_removed(change: &Change<'_>) -> bool {
@@ -113,7 +122,7 @@ pub(super) fn bootstrap_settings_frozen(change: &Change<'_>, report: &mut Report
         report.add(frozen_setting(ADVERTISED, phrase!("can't change ({})", edit)));
     }
     if additional_peer_urls(old) != additional_peer_urls(new) {
-        report.add(frozen_setting(format_args!("{ADDITIONAL_URLS}.peerURLs"), "can't change".into()));
+        report.add(frozen_setting(ADDITIONAL_PEER_URLS, "can't change".into()));
     }
 }
 

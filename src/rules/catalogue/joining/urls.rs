@@ -71,7 +71,7 @@ fn check_own_name(view: &View<'_>, url: &UrlAt<'_>) -> Option<Finding> {
         return None;
     }
     let draft = invalid(url.place, url.text).because("is an address of this Etcd itself");
-    Some(draft.fix("write an address of the existing cluster"))
+    Some(draft.fix("write an address of the existing cluster, or give this Etcd another name if that cluster has the same"))
 }
 
 pub(super) fn url_peer_and_client(view: &View<'_>, warnings: &mut WarningCollector) {

@@ -1,6 +1,6 @@
 //! The image of etcd.
 
-use crate::etcd::{Minor, Operator, Release};
+use crate::etcd::{Minor, Operator, Release, StoreType};
 use crate::rules::finding::{Report, WarningCollector, forbidden, invalid, unsupported, warning};
 use crate::rules::input::{Change, IMAGE, Settings, View};
 use crate::text::phrase::{Mistake, Phrase, phrase, plain, quote};
@@ -25,7 +25,7 @@ pub(super) fn image_minor_jump(change: &Change<'_>, report: &mut Report) {
 
 fn explain_jump(old: Minor, new: Minor, change: &Change<'_>) -> Mistake {
     if old.can_go_back_to(new) && change.settings.operator() == Operator::Warden {
-        let has_store = change.new.store_type().is_some_and(|kind| kind.is_supported());
+        let has_store = change.new.store_type().is_some_and(StoreType::is_supported);
         let and_store = if has_store { "" } else { " and spec.backup.store" };
         let fix = phrase!("set {}{}, or write an image of etcd {}", ALLOW_DOWNGRADE, and_store, plain(old));
         Mistake::new("etcd needs a downgrade first", fix)
@@ -80,8 +80,8 @@ pub(super) fn image_version_unknown(change: &Change<'_>, warnings: &mut WarningC
     if old == new || is_unreadable {
         return;
     }
-    let has_version = |image: &Option<&str>| image.and_then(Minor::of_image).is_some();
-    let Some(unknown) = [old, new].into_iter().find(|image| !has_version(image)) else { return };
+    let has_version = |image: Option<&str>| image.and_then(Minor::of_image).is_some();
+    let Some(unknown) = [old, new].into_iter().find(|image| !has_version(*image)) else { return };
     let shown = unknown.map_or_else(|| "the default image".into(), quote);
     let draft = warning(IMAGE, phrase!("no etcd version in the tag of {}", shown));
     warnings.announce_with_advice(draft.fix("make sure that the minor rises by one at most"));

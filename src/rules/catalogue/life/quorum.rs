@@ -77,11 +77,10 @@ fn describe_loss(combined: Combined) -> Phrase {
         Others::Joiners => "joined",
     };
     phrase!(
-        "the cluster of this Etcd has {} {} and {} own members, and the {} {} members alone are fewer than its quorum of {}",
+        "the cluster of this Etcd has {} {} and {} own members, and the {} members alone are fewer than its quorum of {}",
         combined.sources,
         others,
         combined.targets,
-        combined.sources,
         others,
         combined.quorum()
     )

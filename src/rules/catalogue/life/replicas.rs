@@ -75,7 +75,7 @@ pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     let fix = if known_size(view).members >= replicas {
         phrase!("write {}", value(replicas + 1))
     } else {
-        phrase!("write {} or {}", value(replicas - 1), value(replicas + 1))
+        phrase!("write {}, or {} for a new cluster", value(replicas + 1), value(replicas - 1))
     };
     warnings.add(field_warning(REPLICAS, problem).showing(replicas).fix(fix).reads(&[BOOTSTRAP]));
 }

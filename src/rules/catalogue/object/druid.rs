@@ -31,7 +31,7 @@ pub(super) fn druid_image(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(image) = view.image() else { return };
     let name = short_name(image);
     if name == "etcd" || (Minor::of_image(image).is_some() && !name.contains("wrapper")) {
-        let fix = phrase!("write one of etcd-wrapper, or {}", removal("none"));
+        let fix = phrase!("write an image of etcd-wrapper, or {}", removal("remove the field"));
         warnings.add(warning(IMAGE, "under etcd-druid, an image of plain etcd doesn't start").fix(fix));
     }
 }

@@ -32,7 +32,7 @@ fn check_variable(variable: &Node<'_, '_>, report: &mut Report) {
     let literal = variable.given("value");
     let source = variable.given("valueFrom");
     if name.fails(is_name) {
-        let draft = name.invalid().because("is no name of a variable");
+        let draft = name.invalid().because("isn't the name of a variable");
         report.add(draft.fix("write A-Z a-z 0-9 _ - ., without a digit at the beginning"));
     }
     if name.text() == "GOMEMLIMIT" {

@@ -62,9 +62,10 @@ fn check_name(field: &str, written: &str, appended: usize) -> Option<Finding> {
     }
     let problem = "Services are named after it, so it must be a DNS-1035 label";
     let rule = "a-z, 0-9 and -, beginning with a letter and ending with a letter or a digit";
-    let fix = match similar_label(written) {
-        Some(label) => phrase!("write {}, or another name of {}", value(quote(&label)), rule),
-        None => phrase!("write {}", rule),
+    let fix = if let Some(label) = similar_label(written) {
+        phrase!("write {}, or another name of {}", value(quote(&label)), rule)
+    } else {
+        phrase!("write {}", rule)
     };
     Some(invalid(field, written).because(problem).fix(fix))
 }

@@ -8,6 +8,9 @@ use crate::rules::input::security::{AUTH_SECRET, AUTHENTICATION, ISSUED, PLAIN_C
 use crate::rules::input::{CLIENT_TLS, STORE, STORE_PROVIDER, Settings, View};
 use crate::text::phrase::{choice, phrase, removal, value};
 
+const MOVE_CLIENTS_TO_TLS: &str =
+    "write \"tls: {}\" and \"plainClients: true\", move the clients to https, and then remove plainClients";
+
 /// Returns the spec, unless a block with its TLS or authentication has the wrong type.
 fn readable_spec<'a>(view: &View<'a>) -> Option<&'a Spec<'a>> {
     view.spec().filter(|spec| !spec.etcd.is_wrong() && !spec.security.is_wrong())
@@ -34,7 +37,7 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
     match tls.source {
         Some(TlsSource::Own) if operator == Operator::Druid => None,
         _ if operator == Operator::Druid => {
-            Some(required(own).because(problem).fix("name their certificates"))
+            Some(required(own).because(problem).fix(phrase!("name its Secrets in {}", secret_fields(port))))
         }
         None if view.security().is_some_and(|security| security.tls.is_wrong()) => None,
         None if view.is_joining() => {
@@ -44,19 +47,28 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
             );
             Some(required(ISSUED).because(problem).fix(fix))
         }
-        None => Some(required(ISSUED).because(problem).fix(phrase!(
-            "write \"tls: {}\", or set {}",
-            value("{}"),
-            own
-        ))),
+        None => {
+            let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own);
+            Some(required(ISSUED).because(problem).fix(fix).if_kept(MOVE_CLIENTS_TO_TLS))
+        }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
             Some(forbidden(tls.field()).because(problem).fix(phrase!("remove the field, and set {}", ISSUED)))
         }
-        Some(_) if port == Port::Clients && view.has_both_schemes() => {
-            Some(forbidden(PLAIN_CLIENTS).because(problem).fix(removal("remove the field")))
-        }
+        Some(_) if port == Port::Clients && view.has_both_schemes() => Some(
+            forbidden(PLAIN_CLIENTS)
+                .because(problem)
+                .fix(removal("remove the field"))
+                .if_kept("remove the field when all clients use https"),
+        ),
         Some(_) => None,
+    }
+}
+
+fn secret_fields(port: Port) -> &'static str {
+    match port {
+        Port::Peers => "tlsCASecretRef and serverTLSSecretRef",
+        Port::Clients => "tlsCASecretRef, serverTLSSecretRef and clientTLSSecretRef",
     }
 }
 
@@ -69,7 +81,8 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
         if view.config().is_none_or(|config| config.client_url_tls.is_absent()) {
             let problem =
                 "authentication is required here, and etcd-druid authenticates clients only by certificates";
-            report.add(required(CLIENT_TLS).because(problem).fix("name them, here and in spec.backup.tls"));
+            let fix = phrase!("set {} in this field and in spec.backup.tls", secret_fields(Port::Clients));
+            report.add(required(CLIENT_TLS).because(problem).fix(fix));
         }
         return;
     }
@@ -83,7 +96,10 @@ pub(super) fn require_authentication(view: &View<'_>, settings: &Settings, repor
     } else {
         phrase!("write \"authentication: {}\"", value("{}"))
     };
-    report.add(required(AUTHENTICATION).because("authentication is required here").fix(fix));
+    let finding = required(AUTHENTICATION).because("authentication is required here").fix(fix);
+    report.add(
+        finding.if_kept("set it with a user for each client: clients that don't log in are then locked out"),
+    );
 }
 
 /// Checks that there is a store that backups can be written to.

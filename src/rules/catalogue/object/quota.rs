@@ -2,7 +2,7 @@
 
 use crate::etcd::checks::Quantity;
 use crate::etcd::settings::WALS;
-use crate::rules::finding::{WarningCollector, field_warning};
+use crate::rules::finding::{WarningCollector, field_warning, warning};
 use crate::rules::input::View;
 use crate::rules::input::etcd_settings::setting;
 use crate::rules::input::sizes::{CAPACITY, MAX_QUOTA, QUOTA, capacity, quota};
@@ -13,6 +13,8 @@ const ADVISED_MAX: Quantity = Quantity::gibibytes(8);
 /// How many WAL files etcd keeps by default, and the size of each.
 const WAL_FILES: u16 = 5;
 const WAL_FILE_MEBIBYTES: u64 = 64;
+const MAKE_ROOM: &str =
+    "raise the capacity to twice the quota, or lower the quota if the database is smaller";
 
 pub(super) fn large_quota(view: &View<'_>, warnings: &mut WarningCollector) {
     let quota = quota(view);
@@ -41,22 +43,24 @@ pub(super) fn quota_above_storage(view: &View<'_>, warnings: &mut WarningCollect
 
     let finding = if quota_amount >= capacity_amount {
         let problem = phrase!(
-            "({}) isn't below {} ({}): the disk is full first",
+            "{} ({}) isn't below {} ({}): the disk is full first",
+            QUOTA,
             bare(quota),
             CAPACITY,
             bare(capacity)
         );
-        field_warning(QUOTA, problem).fix("write at most half of it, or raise the capacity")
+        warning(QUOTA, problem).fix(MAKE_ROOM)
     } else if room_mebibytes < wal_mebibytes {
         let problem = phrase!(
-            "({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",
+            "{} ({}) leaves {}Mi of {} ({}), and the WAL takes {}Mi: the disk is full first",
+            QUOTA,
             bare(quota),
             room_mebibytes,
             CAPACITY,
             bare(capacity),
             wal_mebibytes
         );
-        field_warning(QUOTA, problem).fix("lower the quota, or raise the capacity")
+        warning(QUOTA, problem).fix(MAKE_ROOM)
     } else {
         return;
     };

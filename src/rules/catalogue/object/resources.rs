@@ -71,13 +71,10 @@ fn check_amount(resource: &Resource<'_>, resources: &Value) -> Option<Mistake> {
     let name = resource.name;
     let valid = Quantity::units(0)..Quantity::TOO_MANY;
     let Some(amount) = resource.amount.filter(|amount| valid.contains(amount)) else {
-        let fix = match name {
-            "cpu" => phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\"")),
-            _ => phrase!(
-                "write a number with a unit, such as {} or {}",
-                choice("\"2Gi\""),
-                choice("\"512Mi\"")
-            ),
+        let fix = if name == "cpu" {
+            phrase!("write a number of CPUs, such as {} or {}", choice("\"2\""), choice("\"100m\""))
+        } else {
+            phrase!("write a number with a unit, such as {} or {}", choice("\"2Gi\""), choice("\"512Mi\""))
         };
         return Some(Mistake::new("not a quantity of 0 or more", fix));
     };

@@ -93,7 +93,9 @@ fn check_pod_term(term: &Node<'_, '_>, report: &mut Report) {
     check_selector(&term.field("namespaceSelector"), report);
     for namespace in term.field("namespaces").items() {
         if namespace.fails(is_rfc1123_label) {
-            report.add(namespace.invalid().because("is no name of a namespace").fix("write a-z, 0-9 and -"));
+            report.add(
+                namespace.invalid().because("isn't the name of a namespace").fix("write a-z, 0-9 and -"),
+            );
         }
     }
 }

@@ -42,7 +42,7 @@ pub(super) fn security(view: &View<'_>, _: &Settings, report: &mut Report) {
     }
     if view.is_joining() && view.config().is_some_and(|config| config.auth_secret_ref.is_absent()) {
         let draft = required(AUTH_SECRET).because("the existing cluster doesn't know a generated password");
-        report.add(draft.fix("name the Secret with that of its root"));
+        report.add(draft.fix("name the Secret with the password of that cluster's root"));
     }
 }
 

@@ -31,7 +31,12 @@ pub(super) fn weak_security(view: &View<'_>, warnings: &mut WarningCollector) {
     }
     let Some(security) = view.security() else { return };
     if is_empty(security) {
-        let fix = "write tls: {} and authentication: {}, since a key without a value is dropped";
+        // A joining Etcd has the protection of the existing cluster.
+        let fix = if view.is_joining() {
+            removal("remove it")
+        } else {
+            "write tls: {} and authentication: {}, since a key without a value is dropped".into()
+        };
         add(field_warning(SECURITY, "switches nothing on").fix(fix));
     }
     if view.has_both_schemes() {
