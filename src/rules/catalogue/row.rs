@@ -40,7 +40,8 @@ pub enum Check {
     /// The change of the status: on UPDATE of `etcds/status`.
     Status(fn(&Change<'_>, &mut Report)),
     /// The object that is deleted: on DELETE.
-    Deleted(fn(&View<'_>, &Settings, &mut Report)),
+    /// The text is the name of the user.
+    Deleted(fn(&View<'_>, &Settings, &str, &mut Report)),
 }
 
 /// The chapters of the catalogue.

@@ -66,7 +66,7 @@ pub(crate) fn find(
         Request::UpdateStatus { old, new } => rules::check_status(&change(old, new), report),
         Request::UpdateScale { old, new } => rules::check_scale(&change(old, new), report),
         Request::Delete(old) => {
-            let mut found = rules::check_deletion(old, settings, report);
+            let mut found = rules::check_deletion(old, settings, user, report);
             // These warnings describe the effects of the deletion, so they are given only if it is allowed.
             if !found.rejects() {
                 found.all.extend(warnings::of_deletion(old, settings));

@@ -108,10 +108,15 @@ pub(super) fn check_scale(change: &Change<'_>, mut report: Report) -> Findings {
     report.found
 }
 
-pub(super) fn check_deletion(old: &View<'_>, settings: &Settings, mut report: Report) -> Findings {
+pub(super) fn check_deletion(
+    old: &View<'_>,
+    settings: &Settings,
+    user: &str,
+    mut report: Report,
+) -> Findings {
     run(&mut report, |check, report| {
         if let Check::Deleted(function) = check {
-            function(old, settings, report);
+            function(old, settings, user, report);
         }
     });
     report.found

@@ -11,7 +11,7 @@ use crate::text::phrase::{Phrase, bare, phrase, string};
 const PROTECTION_FIELD: &str = "metadata.annotations[etcd-warden.dev/deletion-protection]";
 
 /// Rejects the deletion of a protected Etcd.
-pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, report: &mut Report) {
+pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, report: &mut Report) {
     if view.is_terminating() || !is_protected(view, settings) {
         return;
     }

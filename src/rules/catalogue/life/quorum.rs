@@ -13,6 +13,10 @@ use crate::text::phrase::{Phrase, phrase, string};
 const ALLOW_QUORUM_LOSS_FIELD: &str = "metadata.annotations[etcd-warden.dev/allow-quorum-loss]";
 const SOURCES_REMOVED_FIELD: &str = "metadata.annotations[etcd-warden.dev/sources-removed]";
 
+/// The users that delete the objects of a deleted namespace: with and without `--use-service-account-credentials`.
+const NAMESPACE_CONTROLLERS: [&str; 2] =
+    ["system:serviceaccount:kube-system:namespace-controller", "system:kube-controller-manager"];
+
 /// Rejects the removal of the controller's finalizer by other users while the Etcd has members in the cluster.
 pub(super) fn leave_finalizer_held(change: &Change<'_>, report: &mut Report) {
     let has_members = change.old.status().is_some_and(|status| status.member_count() > 0);
@@ -56,7 +60,13 @@ pub(super) fn joined_hibernate(change: &Change<'_>, report: &mut Report) {
 }
 
 /// Rejects the deletion of a part of a combined cluster if the other members would lose their quorum.
-pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, report: &mut Report) {
+pub(super) fn joined_delete(view: &View<'_>, settings: &Settings, user: &str, report: &mut Report) {
+    // Kubernetes stops at the first rejection, and would never delete a joiner in the same namespace. The controller keeps the
+    // members running for as long as their votes are needed.
+    let is_held = settings.operator() == Operator::Warden && view.has_finalizer(LEAVE_FINALIZER);
+    if is_held && view.replicas() > Some(0) && NAMESPACE_CONTROLLERS.contains(&user) {
+        return;
+    }
     let Some(combined) = quorum_lost_by_deletion(view, settings) else { return };
     let problem = phrase!("can't be deleted: {}", describe_loss(combined));
     // No status shows that members were removed by hand, so the deletion needs the annotation even then.
