@@ -35,7 +35,7 @@ pub(crate) struct Credentials {
 impl Credentials {
     /// Whether nothing was removed.
     pub(crate) fn is_empty(&self) -> bool {
-        self.secrets.is_empty()
+        self.secrets.is_empty() && self.urls.is_empty()
     }
 
     /// Removes the credentials from an object.
@@ -78,10 +78,13 @@ impl Credentials {
         if secrets.is_empty() {
             return;
         }
-        for secret in secrets.iter().filter_map(|range| text.get(range.clone())) {
-            // The name of a user is often an ordinary word.
-            let password = secret.split_once(':').map_or(secret, |(_, password)| password);
-            self.secrets.push(("", password.to_owned()));
+        // Older logs have kept links without a scheme, whose queries consist of ordinary words.
+        if text.contains("://") || text.contains('@') {
+            for secret in secrets.iter().filter_map(|range| text.get(range.clone())) {
+                // The name of a user is often an ordinary word.
+                let password = secret.split_once(':').map_or(secret, |(_, password)| password);
+                self.secrets.push(("", password.to_owned()));
+            }
         }
         let clean = urls::replaced(text, &secrets, mark);
         for show in [quote, |text: &str| bare(text)] {

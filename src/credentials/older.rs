@@ -75,6 +75,14 @@ mod tests {
     }
 
     #[test]
+    fn link_without_a_scheme_leaves_messages_whole() {
+        let words = words_of(json!("grafana.example.com/d/etcd?orgId=1&to=now"));
+        let mut message = "write 1, or 0 to hibernate [rule]".to_owned();
+        words.remove_from_message("spec.replicas", &mut message);
+        assert_eq!(message, "write 1, or 0 to hibernate [rule]");
+    }
+
+    #[test]
     fn fix_keeps_its_scheme_next_to_a_list_of_urls() {
         let words = words_of(json!("https://a:2379,https://root:hunter22@b:2379"));
         let mut message = "hunter22: write \"https://\" [rule]".to_owned();

@@ -237,7 +237,8 @@ mod tests {
 
     #[test]
     fn missing_and_late_records_are_counted() {
-        for (read, part) in [(0, "there is none"), (1, "the one in the log"), (7, "none of the 7 in the log")]
+        for (read, part) in
+            [(0, "the log has no records"), (1, "the one in the log"), (7, "none of the 7 in the log")]
         {
             assert!(no_record_fits(read).contains(part), "{}", no_record_fits(read));
         }
