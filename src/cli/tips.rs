@@ -28,7 +28,7 @@ struct Slip {
 const WARN_ONLY: &[&str] = &["--warn-only", "--warn", "--dry-run", "--audit-only", "--enforcement"];
 
 /// The first row that applies gives the tip.
-const FLAGS: [Slip; 5] = [
+const FLAGS: [Slip; 7] = [
     Slip { tried: WARN_ONLY, flag: "enforcement", tip: "for warn-only mode, write '--enforcement warn'" },
     Slip {
         tried: WARN_ONLY,
@@ -51,6 +51,8 @@ const FLAGS: [Slip; 5] = [
         flag: "listen",
         tip: "write address and port together: '--listen 127.0.0.1:9443'",
     },
+    Slip { tried: &["--json"], flag: "format", tip: "write '--format json'" },
+    Slip { tried: &["--json"], flag: "output", tip: "write '--output json'" },
 ];
 
 /// Replaces clap's suggestions where a table knows better, and removes those that would start an operator.
@@ -95,6 +97,10 @@ fn suggest_flag(error: &mut Error, command: &Command) {
         // clap writes its suggestion into the usage, too.
         error.remove(ContextKind::Usage);
     }
+    // clap's tip to pass the flag as a value would make it the name of a file.
+    if command.get_name() != "etcdctl" && !command.has_subcommands() {
+        error.remove(ContextKind::Suggested);
+    }
     if let Some(slip) = slip {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![slip.tip.into()]));
     }
@@ -135,6 +141,7 @@ mod tests {
             ("audit replay", "--controller", user),
             ("lint .", "--controller-user me", "--with-controller"),
             ("lint .", "--warn-only", "--rule-levels '*=warn'"),
+            ("lint .", "--json", "--format json"),
             ("scan", "--controller", "--with-controller"),
             ("scan", "--enforcement warn", "--rule-levels '*=warn'"),
         ] {

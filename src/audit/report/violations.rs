@@ -30,7 +30,10 @@ pub(super) fn rule_ids(entry: &Entry) -> Vec<String> {
 /// Writes the two columns that only a closed record shows: the rules, and the first violation.
 pub(super) fn brief(html: &mut Html, entry: &Entry, explained: &[Explained<'_>]) {
     html.markup("<span class=\"rules\">");
-    for id in rule_ids(entry) {
+    let mut ids = rule_ids(entry);
+    // The rule of the violation next to them comes first.
+    ids.sort_by_key(|id| explained.first().is_none_or(|first| first.found.rule != *id));
+    for id in ids {
         html.markup("<code class=\"rule\">").text(&id).markup("</code> ");
     }
     html.markup("</span><span class=\"brief\">");

@@ -36,7 +36,7 @@ Examples:
 To allow a warning, write a comment next to the value or above it:
   replicas: 2  # etcd-warden: allow(even-replicas) a test cluster
 
-Exit status: 0 without mistakes, 1 with mistakes, 2 if an input can't be read or is empty.")]
+Exit status: 0 without mistakes, 1 with mistakes, 2 if an input can't be read or a pipe is empty.")]
 pub(super) struct Args {
     /// Files or folders with .yaml, .yml and .json files. - means standard input
     #[arg(value_name = "PATH", required_unless_present = "filename")]

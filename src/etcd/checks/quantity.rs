@@ -3,7 +3,7 @@
 use super::{Checked, invalid, take_the_default};
 use crate::etcd::json::field::Field;
 use crate::etcd::json::scalar::IntOrText;
-use crate::text::phrase::{Mistake, Phrase, phrase, string};
+use crate::text::phrase::{Mistake, Phrase, phrase, quote, string, value};
 use serde_json::Value;
 use std::cmp::Ordering;
 
@@ -155,6 +155,9 @@ pub fn quantities(quantity: &Field<IntOrText<'_>>) -> Checked {
 fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Checked {
     let Some(quantity) = quantity.get() else { return Ok(()) };
     match Quantity::read(&quantity.as_text()) {
+        None if let Some(meant) = with_binary_unit(&quantity.as_text()) => {
+            Err(invalid("quantities", "not a quantity", phrase!("write {}", value(quote(&meant)))))
+        }
         None => {
             Err(invalid("quantities", "not a quantity", phrase!("write a number {}", with_unit(example))))
         }
@@ -167,6 +170,19 @@ fn check_quantity(quantity: &Field<IntOrText<'_>>, example: &'static str) -> Che
         }
         Some(_) => Ok(()),
     }
+}
+
+/// Returns the size that a slip such as `20GB` or `20 gib` means. A fixed example could shrink a running cluster's quota.
+fn with_binary_unit(text: &str) -> Option<String> {
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic)?);
+    let unit = match unit.trim_end().to_ascii_lowercase().as_str() {
+        "mb" | "mi" | "mib" => "Mi",
+        "g" | "gb" | "gi" | "gib" => "Gi",
+        "t" | "tb" | "ti" | "tib" => "Ti",
+        _ => return None,
+    };
+    let meant = format!("{}{unit}", number.trim());
+    Quantity::read(&meant).is_some_and(Quantity::is_positive).then_some(meant)
 }
 
 fn with_unit(example: &'static str) -> Phrase {

@@ -2,11 +2,12 @@
 
 use std::fmt::Display;
 
+use crate::etcd::desired::Port;
 use crate::etcd::{Address, CLIENT_PORT, PEER_PORT, Place};
 use crate::rules::finding::{Report, duplicate, invalid};
 use crate::rules::input::hash::{HashMap, map_with_capacity};
 use crate::rules::input::security::{CLIENT_AUTO_TLS, ISSUED, PEER_AUTO_TLS, PLAIN_CLIENTS, TlsUse};
-use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt};
+use crate::rules::input::{CLIENT_TLS, PEER_TLS, UrlAt, View};
 use crate::text::phrase::{Phrase, phrase, plain, quote, value};
 
 /// What the URLs of a list lead to. The fix depends on it: those of a source can't be chosen, since the join compares them
@@ -26,14 +27,29 @@ impl Urls {
 }
 
 /// Reports every URL that can't be parsed.
-pub(in crate::rules) fn check_syntax(urls: &[UrlAt<'_, impl Display>], kind: Urls, report: &mut Report) {
+pub(in crate::rules) fn check_syntax(
+    view: &View<'_>,
+    urls: &[UrlAt<'_, impl Display>],
+    kind: Urls,
+    report: &mut Report,
+) {
+    let port = if kind.are_for_clients() { Port::Clients } else { Port::Peers };
     let usual_port = if kind.are_for_clients() { CLIENT_PORT } else { PEER_PORT };
     for url in urls {
         let Err(fault) = &url.read else { continue };
         let mut mistake = fault.explain(usual_port);
         // A URL that lacks only its port can be parsed.
-        if Address::read(url.text).is_ok_and(|address| address.unreachable().is_some()) {
-            mistake.fix = "write a host that every pod can reach, and its port".into();
+        match Address::read(url.text) {
+            Ok(address) if address.unreachable().is_some() => {
+                mistake.fix = "write a host that every pod can reach, and its port".into();
+            }
+            Ok(mut address) if view.tls(port).is_on == Some(!address.https) => {
+                address.https = !address.https;
+                let example = value(quote(&format!("{address}:{usual_port}")));
+                mistake.fix =
+                    phrase!("write the port, and the scheme that the TLS settings need, as in {}", example);
+            }
+            _ => {}
         }
         report.add(invalid(&url.place, url.text).explain(mistake));
     }
@@ -61,7 +77,12 @@ pub(in crate::rules) fn check_scheme(
         };
         let mut matching = address.clone();
         matching.https = has_tls;
-        let fix = fix_scheme(value(quote(&matching.to_string())), kind, has_tls, tls.field());
+        let advised = match address.unreachable() {
+            None => value(quote(&matching.to_string())),
+            Some(_) if has_tls => "https".into(),
+            Some(_) => "http".into(),
+        };
+        let fix = fix_scheme(advised, kind, has_tls, tls.field());
         let finding = invalid(&url.place, url.text).because(problem).fix(fix);
         report.add(finding.with(has_tls).about(tls.field()).reads(reads));
     }

@@ -58,7 +58,14 @@ impl Finding {
         if text.len() > max || !is_plain(&text) {
             let (start_and_problem, fix) = text.split_at(problem_bytes);
             let (start, problem) = start_and_problem.split_at(start_bytes);
-            text = fit(&escaped(start), &escaped(problem), &escaped(fix), max);
+            // In a warning, the field has to stand for the value, so that the problem stays readable.
+            let omits_value = max < WARNING_MAX
+                && !self.is_plain_warning()
+                && !self.problem.is_empty()
+                && text.chars().count() > max;
+            let problem = if omits_value { self.problem.as_str() } else { problem };
+            let shorten = if omits_value { first_words } else { shortened };
+            text = fit(&escaped(start), &escaped(problem), &escaped(fix), max, shorten);
         }
         text.extend([" [", self.id, "]"]);
         text
@@ -96,14 +103,23 @@ impl Finding {
 }
 
 /// Joins the parts of a message within `max` characters. Field and fix matter most, so the problem is shortened first.
-fn fit(start: &str, problem: &str, fix: &str, max: usize) -> String {
+fn fit(start: &str, problem: &str, fix: &str, max: usize, shorten: fn(&str, usize) -> String) -> String {
     let length = |text: &str| text.chars().count();
     let start = shortened(start, max / 2);
     let room = max - length(&start);
     let before_fix = room.saturating_sub(length(fix));
-    let problem = shortened(problem, if before_fix < PROBLEM_MIN { PROBLEM_SHARE } else { before_fix });
+    let problem = shorten(problem, if before_fix < PROBLEM_MIN { PROBLEM_SHARE } else { before_fix });
     let fix = shortened(fix, room.saturating_sub(length(&problem)));
     start + &problem + &fix
+}
+
+/// Returns the whole words that fit into `max` characters.
+fn first_words(text: &str, max: usize) -> String {
+    if text.chars().count() <= max {
+        return text.to_owned();
+    }
+    let start: String = text.chars().take(max).collect();
+    start.rsplit_once(' ').map_or_else(|| shortened(text, max), |(words, _)| format!("{words}…"))
 }
 
 /// Escapes a text, and shortens it to the length of a message.

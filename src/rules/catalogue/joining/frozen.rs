@@ -40,10 +40,10 @@ fn is_left_to<T>(change: &Change<'_>, rule: &str, list: &Field<Vec<T>>) -> bool 
 
 fn frozen_list(change: &Change<'_>, list: &str, edit: Phrase) -> Finding {
     let field = format!("{BOOTSTRAP}.{list}");
-    let fix = if change.was_wrong(&field) {
-        "delete the Etcd and create it again, since the stored value breaks a rule itself"
-    } else if are_votes_needed(change) {
+    let fix = if are_votes_needed(change) {
         "restore the stored value, and let the join complete: the existing cluster already needs this Etcd's votes"
+    } else if change.was_wrong(&field) {
+        "delete the Etcd and create it again, since the stored value breaks a rule itself"
     } else {
         "restore the stored value, or delete the Etcd and create it again with the new one"
     };

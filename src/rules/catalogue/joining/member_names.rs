@@ -6,6 +6,9 @@ use crate::rules::input::hash::HashMap;
 use crate::rules::input::{BOOTSTRAP, MEMBER_NAME_PREFIX, Settings, View};
 use crate::text::phrase::{bare, phrase};
 
+/// After the join, `bootstrap-member-renamed` rejects another name.
+const UNTIL_IT_LEAVES: &str = "leave it until that member leaves the cluster";
+
 fn field(member: usize) -> String {
     format!("{BOOTSTRAP}.members[{member}].name")
 }
@@ -24,8 +27,8 @@ pub(super) fn bootstrap_member_name(view: &View<'_>, _: &Settings, report: &mut 
     for (index, name) in names(view).filter(|(_, name)| !is_rfc1123_label(name)) {
         let problem = "a member's name here is an RFC 1123 label: 1 to 63 characters of a-z, 0-9 and -, beginning and \
                        ending with a letter or a digit";
-        let fix = "restart the source member with such a --name, and write that";
-        report.add(invalid(field(index), name).because(problem).fix(fix));
+        let fix = "write the name in etcdctl member list. If that is no label, first restart the member with another --name";
+        report.add(invalid(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
     }
 }
 
@@ -35,7 +38,7 @@ pub(super) fn bootstrap_member_name_default(view: &View<'_>, _: &Settings, repor
         let problem =
             "is etcd's name for a member that was started without one, so several members can have it";
         let fix = "restart the source member with its own --name, and write that";
-        report.add(invalid(field(index), name).because(problem).fix(fix));
+        report.add(invalid(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
     }
 }
 
@@ -48,7 +51,7 @@ pub(super) fn bootstrap_member_name_unique(view: &View<'_>, _: &Settings, report
             let problem = phrase!("members[{}] already has this name", first);
             let fix = "write the name that each member has (etcdctl member list), and restart one with another --name \
                        if two have the same";
-            report.add(duplicate(field(index), name).because(problem).fix(fix));
+            report.add(duplicate(field(index), name).because(problem).fix(fix).if_kept(UNTIL_IT_LEAVES));
         }
     }
 }

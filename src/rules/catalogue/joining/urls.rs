@@ -9,7 +9,7 @@ use crate::rules::input::{Settings, UrlAt, View, by_address};
 use crate::text::phrase::{phrase, plain, quote, value};
 
 pub(super) fn bootstrap_peer_url_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_syntax(&view.peer_urls, Urls::SourcePeers, report);
+    check_syntax(view, &view.peer_urls, Urls::SourcePeers, report);
 }
 
 /// Checks that peer URLs use `https` exactly when peers use TLS.
@@ -40,7 +40,7 @@ pub(super) fn bootstrap_peer_url_own(view: &View<'_>, _: &Settings, report: &mut
 }
 
 pub(super) fn bootstrap_client_endpoint_syntax(view: &View<'_>, _: &Settings, report: &mut Report) {
-    check_syntax(&view.client_endpoints, Urls::SourceClients, report);
+    check_syntax(view, &view.client_endpoints, Urls::SourceClients, report);
 }
 
 /// Checks that client endpoints use `https` exactly when clients use TLS.

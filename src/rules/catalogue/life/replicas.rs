@@ -67,7 +67,7 @@ pub(super) fn replicas_no_shrink(change: &Change<'_>, report: &mut Report) {
 
 pub(super) fn even_replicas(view: &View<'_>, warnings: &mut WarningCollector) {
     let Some(replicas) = view.replicas() else { return };
-    if replicas <= 0 || replicas % 2 != 0 || view.bootstrap().is_some() {
+    if !(1..=REPLICAS_MAX).contains(&replicas) || replicas % 2 != 0 || view.bootstrap().is_some() {
         return;
     }
     let problem = phrase!("{} members tolerate no more failures than {}", replicas, replicas - 1);

@@ -39,7 +39,7 @@ pub(super) fn advertise_peer_urls(view: &View<'_>, _: &Settings, report: &mut Re
         report.add(check_length(urls_field, &entry.urls, URLS_MAX));
     }
     let urls = &view.advertised_urls;
-    check_syntax(urls, Urls::OwnPeers, report);
+    check_syntax(view, urls, Urls::OwnPeers, report);
     check_scheme(urls, Urls::OwnPeers, view.tls(Port::Peers), report);
     check_host(urls, Urls::OwnPeers, report);
     check_unique(urls, Urls::OwnPeers, |one, other| one.owner() == other.owner(), report);
@@ -50,12 +50,12 @@ pub(super) fn advertised_urls(view: &View<'_>, _: &Settings, report: &mut Report
     let Some(all) = view.config().and_then(|config| config.additional_advertised_urls.get()) else { return };
     // Clients may reach several members through one load balancer, so their URLs needn't differ.
     let clients = check_members(view, "clientURLs", &all.client_urls, report);
-    check_syntax(&clients, Urls::OwnClients, report);
+    check_syntax(view, &clients, Urls::OwnClients, report);
     check_scheme(&clients, Urls::OwnClients, view.own_tls(Port::Clients), report);
     check_host(&clients, Urls::OwnClients, report);
 
     let peers = check_members(view, "peerURLs", &all.peer_urls, report);
-    check_syntax(&peers, Urls::OwnPeers, report);
+    check_syntax(view, &peers, Urls::OwnPeers, report);
     check_scheme(&peers, Urls::OwnPeers, view.own_tls(Port::Peers), report);
     check_host(&peers, Urls::OwnPeers, report);
     check_unique(&peers, Urls::OwnPeers, |one, other| one.member == other.member, report);

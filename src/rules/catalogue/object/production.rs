@@ -49,7 +49,9 @@ fn check_tls(view: &View<'_>, port: Port, operator: Operator) -> Option<Finding>
         }
         None => {
             let fix = phrase!("write \"tls: {}\", or set {}", value("{}"), own);
-            Some(required(ISSUED).because(problem).fix(fix).if_kept(MOVE_CLIENTS_TO_TLS))
+            let finding = required(ISSUED).because(problem).fix(fix);
+            let has_plain_clients = view.tls(Port::Clients).is_on == Some(false);
+            Some(if has_plain_clients { finding.if_kept(MOVE_CLIENTS_TO_TLS) } else { finding })
         }
         Some(TlsSource::Automatic) => {
             let problem = phrase!("TLS that authenticates {} is required here", port.name());
