@@ -1,5 +1,6 @@
 # Deleting a PVC or a Secret can't be undone. The first policy rejects it if a protected Etcd needs the object, and the second
-# warns of it if the Etcd isn't protected. They are a List in order to share their variables.
+# warns of it if the Etcd isn't protected. The same holds for scaling down its StatefulSet. They are a List in order to
+# share their variables.
 #
 # PVCs and Secrets that people create have no label of ours, so the policies see all of them, and find theirs by name. That is
 # why failures are ignored: without the CRD of Etcds, for example, no other deletion may fail. No server of ours is asked.
@@ -29,7 +30,15 @@ items:
         operations: [DELETE]
         resources: [persistentvolumeclaims, secrets]
         scope: Namespaced
+      - apiGroups: [apps]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [statefulsets, statefulsets/scale]
+        scope: Namespaced
     matchConditions: &exceptions
+    - name: deletes-or-scales-down
+      expression: >-
+        request.operation == 'DELETE' || dyn(object).?spec.?replicas.orValue(0) < dyn(oldObject).?spec.?replicas.orValue(0)
     - name: not-deleted-yet
       expression: "!oldObject.metadata.?deletionTimestamp.hasValue()"
     # It deletes a PVC only on request, and after its member has left the cluster.
@@ -51,6 +60,11 @@ items:
       expression: "string(oldObject.metadata.name)"
     - name: isSecret
       expression: "request.resource.resource == 'secrets'"
+    # etcd-druid scales its StatefulSets itself.
+    - name: stopsMembers
+      expression: >-
+        request.operation == 'UPDATE' && variables.name == variables.etcd
+        && 'etcd-warden.dev/leave' in params.metadata.?finalizers.orValue([])
 
     - name: claimPrefix
       expression: "string(params.?spec.?volumeClaimTemplate.orValue(variables.etcd)) + '-' + variables.etcd + '-'"
@@ -109,6 +123,8 @@ items:
     - name: loss
       expression: >-
         params.metadata.?deletionTimestamp.hasValue() ? ''
+        : variables.stopsMembers
+        ? 'this stops members of the Etcd ' + variables.etcd + ' until the controller undoes it: scale the Etcd instead of its StatefulSet'
         : variables.isNeededSecret ? 'the Etcd ' + variables.etcd + ' needs the Secret ' + variables.name
         : !variables.isMembersClaim ? ''
         : variables.isReady ? 'the PVC ' + variables.name + ' has the data of a ready member of the Etcd ' + variables.etcd
@@ -152,7 +168,7 @@ items:
     validations:
     - expression: "variables.loss == '' || variables.isProtected"
       messageExpression: >-
-        variables.loss + (variables.isSecret ? '. If this is a mistake, see etcd-warden status '
+        variables.loss + (variables.isSecret || variables.stopsMembers ? '. If this is a mistake, see etcd-warden status '
         : '. Kubernetes deletes it once no pod uses it. If this is a mistake, keep its pod, save the data, and see etcd-warden status ')
         + variables.etcd + ' -n ' + request.namespace
 - apiVersion: admissionregistration.k8s.io/v1

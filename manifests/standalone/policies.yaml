@@ -242,3 +242,49 @@ metadata:
 spec:
   policyName: etcd-warden-dry-runs
   validationActions: [Deny]
+---
+# These fields of a StatefulSet delete pods or PVCs before the controller could put them back. The policy also sees what a
+# mutating webhook has added to the controller's own write.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: etcd-warden-stateful-sets
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    objectSelector:
+      matchLabels:
+        app.kubernetes.io/managed-by: etcd-warden
+    resourceRules:
+    - apiGroups: [apps]
+      apiVersions: [v1]
+      operations: [UPDATE]
+      resources: [statefulsets]
+      scope: Namespaced
+  matchConditions:
+  - name: spec-changes
+    expression: "object.?spec != oldObject.?spec"
+  - name: not-handed-back
+    expression: "object.?metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') != 'etcd-druid'"
+  validations:
+  - expression: >-
+      object.?spec.?persistentVolumeClaimRetentionPolicy.?whenScaled.orValue('') != 'Delete'
+      && object.?spec.?persistentVolumeClaimRetentionPolicy.?whenDeleted.orValue('') != 'Delete'
+    message: >-
+      this persistentVolumeClaimRetentionPolicy would delete the data of an Etcd: leave it at Retain, and exempt the
+      StatefulSet from any webhook that sets it
+    reason: Forbidden
+  - expression: >-
+      object.?spec.?ordinals.?start.orValue(0) == 0
+      && object.?spec.?updateStrategy.?type.orValue('') in ['OnDelete', oldObject.?spec.?updateStrategy.?type.orValue('')]
+    message: "other ordinals or another updateStrategy would stop members of an Etcd regardless of its quorum: leave them as they are"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: etcd-warden-stateful-sets
+spec:
+  policyName: etcd-warden-stateful-sets
+  validationActions: [Deny]

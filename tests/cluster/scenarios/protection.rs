@@ -36,7 +36,12 @@ fn install(bed: &Bed, components: &[&str]) {
 /// Waits for a verdict, since the API server reads policies and Etcds from caches.
 #[track_caller]
 fn expect(shop: &Namespace<'_>, arguments: &str, expected: Verdict) {
-    let command: Vec<&str> = ["delete", "--dry-run=server"].into_iter().chain(arguments.split(' ')).collect();
+    expect_of(shop, "delete", arguments, expected);
+}
+
+#[track_caller]
+fn expect_of(shop: &Namespace<'_>, verb: &str, arguments: &str, expected: Verdict) {
+    let command: Vec<&str> = [verb, "--dry-run=server"].into_iter().chain(arguments.split(' ')).collect();
     eventually(SOON, &format!("{arguments} is {expected:?}"), || {
         let output = shop.kubectl(&command);
         let verdict = match (output.status.success(), output.stderr.contains("Warning: ")) {
@@ -108,9 +113,49 @@ fn policies_guard_the_data_and_nothing_else() {
         protect(&shop, "true");
         claims_go_only_with_a_quorum_of_others(&shop);
         needed_secrets_stay(&shop);
+        stateful_set_keeps_its_pods_and_pvcs(&shop);
         components_decide_who_is_protected(&shop);
         a_deleted_namespace_keeps_them_until_the_etcd_is_gone(&shop);
     }
+}
+
+fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
+    for (name, manager) in [("main", "etcd-warden"), ("other", "Helm")] {
+        let labels = json!({"app.kubernetes.io/managed-by": manager});
+        let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "etcd", "image": IMAGE_3_6}]}});
+        let spec = json!({"replicas": 3, "selector": {"matchLabels": labels}, "updateStrategy": {"type": "OnDelete"}, "template": template});
+        let metadata = json!({"name": name, "labels": labels});
+        shop.apply(
+            &json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": metadata, "spec": spec})
+                .to_string(),
+        );
+    }
+    for spec in [
+        json!({"persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}}),
+        json!({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}),
+        json!({"ordinals": {"start": 1}}),
+        json!({"updateStrategy": {"type": "RollingUpdate"}}),
+    ] {
+        let patch = |name| {
+            shop.kubectl(&["patch", "statefulset", name, "--patch", &json!({"spec": spec}).to_string()])
+        };
+        assert!(patch("main").rejected().contains("of an Etcd"));
+        patch("other").ok();
+    }
+    let set_finalizers = |all: &[&str]| {
+        let patch = json!({"metadata": {"finalizers": all}}).to_string();
+        shop.kubectl(&["patch", "etcd", "main", "--type=merge", "--patch", &patch]).ok();
+    };
+    expect_of(shop, "scale", "statefulset/main --replicas=0", Allowed);
+    set_finalizers(&["etcd-warden.dev/leave"]);
+    for (protection, verdict) in [("false", Warned), ("true", Rejected)] {
+        protect(shop, protection);
+        expect_of(shop, "scale", "statefulset/main --replicas=0", verdict);
+        expect_of(shop, "patch", r#"statefulset/main --patch={"spec":{"replicas":2}}"#, verdict);
+    }
+    expect_of(shop, "scale", "statefulset/main --replicas=4", Allowed);
+    expect_of(shop, "scale", "statefulset/other --replicas=0", Allowed);
+    set_finalizers(&[]);
 }
 
 fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
