@@ -49,6 +49,9 @@ impl Agent {
             Err(blocked) => return Ok(blocked.into()),
         };
         self.context.volume.record().write(&record)?;
+        if let Some(Some(claim)) = self.claim.get() {
+            self.context.volume.note_claim(Some(claim))?;
+        }
         self.log_end = None;
         tracing::info!(release = %binary.release, starts = record.starts, ?begin, "starts etcd");
         let authorities = self.context.mounted.authorities(&facts.config);

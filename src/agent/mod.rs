@@ -5,6 +5,7 @@
 //! |---|---|
 //! | `run` | observes, decides, takes one step, and begins again |
 //! | `decide` | from what is observed to one step: a table, pure |
+//! | `restored` | compares a restored volume with those of the other members |
 //! | `launch`, `supervise` | starts etcd, and looks after it while it runs |
 //! | `handover`, `withdrawal` | gives leadership and clients to other members |
 //! | `security` | checks certificates, and whether the cluster demands a user |
@@ -25,6 +26,7 @@ mod logins;
 pub mod membership;
 pub mod process;
 pub mod report;
+mod restored;
 pub mod run;
 mod security;
 mod state;

@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-use crate::member::{Config, MemberId, Scheme, WaitReason};
+use crate::member::{Config, MemberId, Scheme, Starts, WaitReason};
 
-use crate::agent::decide::facts::{Data, Facts};
+use crate::agent::decide::facts::{ControllerView, Data, Facts};
 use crate::agent::decide::{Blocked, Step, decide, note_of_rollback};
 use crate::agent::etcd::observe::Seen;
 use crate::agent::etcd::source::explained;
 use crate::agent::membership::{join, leave, reach};
 use crate::agent::process::settings::StartMode;
-use crate::agent::report::api::OwnPod;
+use crate::agent::report::api::{ApiFault, OwnPod};
 use crate::agent::report::reporter::Reporter;
 pub use crate::agent::state::{Agent, Context};
 use crate::agent::state::{FirstStart, Next, Observation, SOONEST, pace};
@@ -103,10 +103,14 @@ impl Agent {
             self.context.volume.record().write(&record)?;
         }
         let (row, step) = decide(&observation.facts);
-        let decided = (row, step);
+        let decided = match self.check_restored(facts, &step).await {
+            Ok(None) => (row, step),
+            Ok(Some(instead)) => ("restored", instead),
+            Err(blocked) => return Ok(blocked.into()),
+        };
         // `log_wait` logs what the agent waits for.
         if self.last_decision.as_ref() != Some(&decided) && !matches!(decided.1, Step::Wait(_)) {
-            tracing::info!(row, step = ?decided.1, "decided");
+            tracing::info!(row = decided.0, step = ?decided.1, "decided");
         }
         let (_, step) = self.last_decision.insert(decided).clone();
         self.act(step, observation, shutdown).await
@@ -186,12 +190,9 @@ impl Agent {
             return Err(Blocked::new(WaitReason::Configuration, message));
         };
         let controller_view = match starts {
-            Ok(starts) => self
-                .context
-                .api
-                .controller_view(&config, &starts, ordinal)
-                .await
-                .map_err(|fault| fault.to_string()),
+            Ok(starts) => {
+                self.read_controller_view(&config, &starts, ordinal).await.map_err(|fault| fault.to_string())
+            }
             Err(fault) => Err(fault),
         };
         self.unanswered_since =
@@ -243,6 +244,19 @@ impl Agent {
             return Err(blocked_by_lock);
         }
         Ok(Observation { facts, seen: seen.ok() })
+    }
+
+    async fn read_controller_view(
+        &mut self,
+        config: &Config,
+        starts: &Starts,
+        ordinal: u32,
+    ) -> Result<ControllerView, ApiFault> {
+        let view = self.context.api.controller_view(config, starts, ordinal).await?;
+        if self.claim.get().is_none() {
+            self.claim = self.context.api.claim_uid().await?.into();
+        }
+        Ok(view)
     }
 
     fn prepare_report(&mut self, facts: &Facts) {

@@ -1,7 +1,7 @@
 //! What an agent knows between its steps, and what each step returns.
 
 use std::fs::File;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio::sync::oneshot;
@@ -68,6 +68,8 @@ pub struct Agent {
     pub(super) lock: Option<File>,
     /// End of the log when etcd last exited. The agent reads it only once, since a log may have hundreds of megabytes.
     pub(super) log_end: Option<wal::End>,
+    /// The UID of the PVC that the pod has mounted, if the API server can tell.
+    pub(super) claim: OnceLock<Option<String>>,
     pub(super) volume_task: VolumeTask,
     /// The scheme that the member is to be registered with.
     pub(super) peer_scheme: Scheme,
@@ -148,6 +150,7 @@ impl Agent {
             unanswered_since: None,
             lock: None,
             log_end: None,
+            claim: OnceLock::new(),
             volume_task: VolumeTask::default(),
             peer_scheme: Scheme::Http,
             settings: Settings::new(),

@@ -9,11 +9,13 @@ use serde_json::Value;
 
 use super::change;
 use super::change::adoption::adoptions;
+use super::change::record::record_status;
 use super::change::takeover;
 use super::change::takeover::State;
 use super::change::verification::is_verifying;
 use super::etcd::Etcd;
 use super::kind::Kind;
+use super::observe::deadline::Waits;
 use super::observe::trial::trial_pod;
 use super::observe::{Derived, Inputs, Observed};
 use super::plan::{Mechanism, Plan, Progress, Risk, Write};
@@ -45,6 +47,8 @@ pub(super) struct Outcome {
     pub(super) etcd: Etcd,
     /// It is written first, since it records stages and attempts to bootstrap.
     pub(super) status: OwnedStatus,
+    /// Copies the status into its record, before the other writes.
+    pub(super) record: Option<Write>,
     pub(super) writes: Vec<Write>,
     pub(super) events: Vec<EtcdEvent>,
     pub(super) progress: Vec<(Mechanism, Progress)>,
@@ -54,10 +58,15 @@ pub(super) struct Outcome {
     pub(super) untried: Vec<(Value, Value)>,
     /// When time alone may change the decision.
     pub(super) again: Duration,
+    pub(super) waits: Waits,
 }
 
 /// Decides what is to be done about an Etcd.
 pub(super) fn decide(inputs: Inputs) -> Outcome {
+    // What is collected depends on the status, so the next reconciliation goes on from here.
+    if let Some(status) = inputs.recall_status() {
+        return Outcome::of(inputs.etcd, Plan::default(), status, Risk::Irreversible, Duration::ZERO);
+    }
     let mut derived = Derived::new(inputs);
     takeover::shape(&mut derived);
     if let Some(outcome) = decide_takeover(&derived) {
@@ -69,9 +78,12 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     }
     let observed = change::shape(derived);
     let mut plan = change::plan(&observed);
+    plan.time_waits(&observed, observed.security.changeover.is_some());
     let status = status(&observed, &plan);
     // Before it has the finalizer, the Etcd could go without its members, whose objects have no owner.
     let first = if observed.etcd.has_finalizer() { adoptions(&observed) } else { vec![Write::AddFinalizer] };
+    // An adoption fails if the ConfigMap has changed.
+    let record = if first.is_empty() { record_status(&observed, &status) } else { None };
     if !first.is_empty() {
         plan = Plan::default();
         plan.write(first);
@@ -82,12 +94,20 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
         if observed.security.is_changed || stops_pods { Risk::Irreversible } else { Risk::Reversible };
     let risk = risk(&observed.etcd, &plan, &status).max(least);
     let untried = untried(&observed, observed.next_template.as_ref(), &plan, risk);
-    Outcome { events, untried, ..Outcome::of(observed.derived.into_etcd(), plan, status, risk, again) }
+    Outcome {
+        record,
+        events,
+        untried,
+        ..Outcome::of(observed.derived.into_etcd(), plan, status, risk, again)
+    }
 }
 
 /// Returns `None` for an Etcd that the controller runs as any other.
 fn decide_takeover(derived: &Derived) -> Option<Outcome> {
-    let (state, plan) = takeover::next(derived)?;
+    let (state, mut plan) = takeover::next(derived)?;
+    if matches!(state, State::InProgress | State::HandingBack) {
+        plan.time_waits(derived, false);
+    }
     let status = takeover_status(derived, &plan, state);
     let news = status
         .condition(takeover::TAKEN_OVER)
@@ -107,6 +127,7 @@ fn decide_takeover(derived: &Derived) -> Option<Outcome> {
     // The direction in a watch's copy of the Etcd may be the former one.
     let least = if plan.writes().is_empty() { Risk::Reversible } else { Risk::Irreversible };
     Some(Outcome {
+        record: record_status(derived, &status),
         events,
         untried,
         ..Outcome::of(derived.etcd.clone(), plan, status, risk.max(least), again)
@@ -117,7 +138,19 @@ impl Outcome {
     fn of(etcd: Etcd, plan: Plan, status: OwnedStatus, risk: Risk, again: Duration) -> Self {
         let progress = plan.open().map(|(mechanism, progress)| (mechanism, progress.clone())).collect();
         let (events, untried) = Default::default();
-        Self { etcd, status, writes: plan.into_writes(), events, progress, risk, untried, again }
+        let waits = plan.waits.clone();
+        Self {
+            etcd,
+            status,
+            record: None,
+            writes: plan.into_writes(),
+            events,
+            progress,
+            risk,
+            untried,
+            again,
+            waits,
+        }
     }
 }
 
@@ -191,6 +224,7 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
         .filter(|_| plan.holds_evictions)
         .filter_map(|pod| observed.time_to_reconnect(pod));
     let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
-    let expired = expiries.map(|left: Duration| left + AT_WORK);
+    let expired =
+        expiries.chain(plan.waits.time_to_deadline(observed.now)).map(|left: Duration| left + AT_WORK);
     of_mechanisms.chain(others).chain(secured).chain(reconnected).chain(expired).fold(IDLE, Duration::min)
 }

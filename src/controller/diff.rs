@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::render::{annotation, hash};
+use super::render::{RETENTION, annotation, hash};
 use crate::etcd::annotations::PREFIX;
 use crate::etcd::checks::Quantity;
 use crate::etcd::raw::at;
@@ -36,7 +36,12 @@ impl Difference {
     /// Whether the safety of a cluster rests on it. No webhook may change it.
     fn is_essential(&self) -> bool {
         match self.keys.iter().map(String::as_str).collect::<Vec<_>>()[..] {
-            ["data", ..] | ["spec", "replicas" | "updateStrategy" | "minAvailable" | "selector", ..] => true,
+            ["data", ..]
+            | [
+                "spec",
+                "replicas" | "updateStrategy" | "minAvailable" | "selector" | "ordinals" | RETENTION,
+                ..,
+            ] => true,
             ["metadata", "annotations", key] => key.starts_with(PREFIX),
             _ => false,
         }

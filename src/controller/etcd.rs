@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::etcd::desired::Desired;
 use crate::etcd::json::own::read_owned;
-use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus};
+use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, MemberNames, OwnedSpec, OwnedStatus, SOURCES_LEFT};
 
 /// An Etcd.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -96,6 +96,19 @@ impl Etcd {
     pub fn ordinal(&self, member: &str) -> Option<u32> {
         let names = MemberNames { prefix: self.spec.member_name_prefix.as_deref(), name: &self.name };
         names.ordinal(member).and_then(|ordinal| u32::try_from(ordinal).ok())
+    }
+
+    /// Counts the members of a combined cluster that came from the source cluster.
+    pub(super) fn sources(&self) -> usize {
+        let status = &self.status;
+        if status.is_true(SOURCES_LEFT) {
+            return 0;
+        }
+        match (&status.bootstrap_with_existing_cluster, self.spec.source()) {
+            (Some(snapshot), _) => snapshot.members.len(),
+            (None, Some(source)) => source.members.len(),
+            (None, None) => 0,
+        }
     }
 
     /// Whether it has the controller's finalizer.

@@ -9,6 +9,7 @@ use super::decide::Outcome;
 use super::diff::Adjustments;
 use super::etcd::Etcd;
 use super::observe::Inputs;
+use super::observe::deadline::Waits;
 use super::observe::quota::Trial;
 use super::observe::setback::Setback;
 use super::plan::{Risk, Write};
@@ -62,6 +63,7 @@ pub(super) struct Memory {
     secrets_fault: Option<String>,
     verification_fault: Option<String>,
     adjustments: Adjustments,
+    waits: Waits,
 }
 
 /// When an Etcd is reconciled again.
@@ -102,6 +104,7 @@ pub(super) async fn reconcile<E: Environment>(
     if !outcome.untried.is_empty() {
         return Ok(Again::After(Duration::ZERO));
     }
+    memory.waits.clone_from(&outcome.waits);
     let before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
 
@@ -134,8 +137,19 @@ async fn carry_out<E: Environment>(
     let unkept = if *status == etcd.status { None } else { environment.write_status(etcd, status).await? };
     (memory.failures, memory.secrets_fault, memory.verification_fault) = (Vec::from_iter(unkept), None, None);
     environment.publish(etcd, events).await;
+    let mut is_recorded = true;
+    if let Some(record) = &outcome.record
+        && let Err(error) = environment.write(etcd, record).await
+    {
+        is_recorded = false;
+        memory.note(record, error, now);
+    }
     let mut skips_secrets = false;
     for write in writes {
+        // After a loss of the status, an earlier stage would be carried out again.
+        if !is_recorded && write.risk() > Risk::Reversible && status.active_operations().next().is_some() {
+            continue;
+        }
         if skips_secrets && is_about_secrets(write) {
             continue;
         }
@@ -173,6 +187,7 @@ impl Memory {
         Inputs {
             failures: self.failures.clone(),
             setback: self.setback.clone(),
+            waits: self.waits.clone(),
             adjustments: self.adjustments.clone(),
             secrets_fault: inputs.secrets_fault.or_else(|| self.secrets_fault.clone()),
             verification_fault: inputs.verification_fault.or_else(|| self.verification_fault.clone()),

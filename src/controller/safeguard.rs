@@ -8,6 +8,8 @@ pub(super) enum Safeguard {
     CountVoters,
     /// All members of an Etcd stop only if the voters of others are a quorum.
     CountOtherVoters,
+    /// Such a voter counts only while a report shows it.
+    ProvePresence,
     /// A proposal waits only for the writes that it needs.
     NeededWritesOnly,
     /// A takeover follows corrections of the spec.
@@ -32,12 +34,18 @@ pub(super) enum Safeguard {
     RepairWithoutQuorum,
     /// A pod that keeps a deleted PVC ends only if its data is elsewhere.
     KeepDeletedClaims,
+    /// No voter leaves whose volume the cluster needs because other PVCs are deleted.
+    KeepLastingVoters,
+    /// No StatefulSet is scaled to 0 or deleted while it would delete its PVCs.
+    RetainClaims,
     /// Another Etcd counts only while a member list connects it with this one.
     ProveConnection,
     /// A report that isn't renewed doesn't count.
     ReportsExpire,
     /// The objects of an earlier Etcd of this name are adopted.
     Adopt,
+    /// An Etcd without a status gets the recorded one.
+    RecallStatus,
     /// A StatefulSet that is created again has the template of the deleted one.
     RecreateAsItWas,
 }

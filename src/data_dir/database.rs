@@ -94,6 +94,14 @@ pub(crate) fn alarms(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
     })
 }
 
+/// Returns the members in a database, each as JSON. A page has room for more than a cluster should have.
+pub(crate) fn members(path: &Path) -> Result<Vec<Vec<u8>>, DatabaseError> {
+    read(path, |database| {
+        let page = database.bucket(b"members")?.leaf(|_| 0)?;
+        Ok(entries(&page)?.iter().map(|entry| entry.value.to_vec()).collect())
+    })
+}
+
 /// A write or a deletion of a key.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Change<'a> {

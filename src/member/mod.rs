@@ -13,6 +13,7 @@
 //! | backup | controller | annotation [`BACKUP_REPORT`] on the member's pod | [`BackupReport`]: how far the backup is |
 //! | controller | agent | `users.json` in the members' ConfigMap | the users, their prefixes, and where their passwords are |
 //! | controller | agent | `drain-seconds` in the members' ConfigMap | how long a member serves after it has left the Service |
+//! | controller | agent | `claim-template` in the members' ConfigMap | how the PVCs are named |
 //! | agent | controller | annotation [`MEMBER_REPORT`] on the member's pod | [`Report`], [`SecurityReport`], [`Usage`] and a stamp with its time: what the member is, and what it waits for |
 //!
 //! Everything is JSON with the version of its format (see `format`). Readers ignore what they don't know, since the
@@ -76,3 +77,5 @@ pub const BACKUP_REPORT: &str = "etcd-warden.dev/backup-report";
 pub(crate) const DRAIN_KEY: &str = "drain-seconds";
 /// The default of that. kube-proxy takes about a second to follow.
 pub(crate) const DRAIN_SECONDS: u64 = 5;
+/// Key in the members' ConfigMap: the name of the volume claim template, with which the names of their PVCs begin.
+pub(crate) const CLAIM_TEMPLATE_KEY: &str = "claim-template";

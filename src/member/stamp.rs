@@ -23,6 +23,24 @@ pub(crate) struct Stamp {
     /// The namespace from which its volume was copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) copied_from: Option<String>,
+    /// Its volume, if that was restored and etcd hasn't started on it yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) restored: Option<RestoredVolume>,
+    /// The UIDs of the restored PVCs whose data was older than this member's when it started.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) older_claims: Vec<String>,
+}
+
+/// A restored volume, with the last entry of its WAL. By raft's rule, the greater one is the newer one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct RestoredVolume {
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+    /// The UID of its PVC.
+    pub(crate) claim: String,
+    /// Whether its data lists its member as a learner.
+    pub(crate) learner: bool,
 }
 
 impl Stamp {

@@ -6,12 +6,14 @@
 //! | `facts` | everything that a decision depends on |
 //! | `entry` | to which member an entry of the member list belongs |
 //! | `acceptance` | whether etcd would accept a membership change now |
+//! | `restored` | what takes the place of a start on a restored volume |
 
 pub mod acceptance;
 pub mod entry;
 pub mod facts;
 pub(in crate::agent) mod peer;
 pub(in crate::agent) mod record;
+pub(crate) mod restored;
 
 use std::time::Duration;
 
@@ -245,8 +247,13 @@ fn rolled_back(facts: &Facts) -> Option<Step> {
     let Some((_, live)) = own_cluster(facts) else {
         return Some(wait(WaitReason::RolledBack, format!("{age}; {}", rollback_remedy(facts))));
     };
+    replace_data(facts, live, member, &age)
+}
+
+/// Sets a listed member's data aside, as soon as the cluster would accept its replacement.
+fn replace_data(facts: &Facts, live: &Live, member: MemberId, why: &str) -> Option<Step> {
     let blocker = blocker_of_replacement(facts, live, find(live, member)?);
-    Some(blocker.map_or(Step::SetAside, |blocker| wait(blocker.why, format!("{age}; {}", blocker.message))))
+    Some(blocker.map_or(Step::SetAside, |blocker| wait(blocker.why, format!("{why}; {}", blocker.message))))
 }
 
 /// Returns what proves that a volume holds less than its member had: fewer starts of etcd, or a shorter log. Returns
@@ -277,15 +284,18 @@ fn rollback_remedy(facts: &Facts) -> String {
         Some(Volume::Empty) => true,
         Some(Volume::Unreadable(_)) | None => false,
     };
+    let member::Owner { name, namespace, .. } = &facts.config.owner;
     if view.siblings.iter().all(is_too) {
-        let member::Owner { name, namespace, .. } = &facts.config.owner;
         return format!(
             "so are all volumes of this Etcd, as after a restore. To go on with what they hold, delete the Etcd and create \
              it again from its manifest: kubectl delete etcd {name} -n {namespace} keeps the PVCs. What was written later \
              is lost then. If other Etcds share the cluster, do that only if all their volumes were restored too"
         );
     }
-    "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote".to_owned()
+    format!(
+        "it waits until the others have a quorum, and then joins again: with what it has forgotten, it must not vote. If \
+         half of the volumes are older or lost: etcd-warden recover {name} -n {namespace}"
+    )
 }
 
 fn another_members_data(facts: &Facts) -> Option<Step> {

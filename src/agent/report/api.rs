@@ -1,18 +1,19 @@
 //! Reads what the controller has written for this agent, and writes the agent's report. It accesses objects by name
 //! only.
 
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolumeClaim, Pod, Secret};
 use kube::api::{Api, ObjectMeta, Patch, PatchParams};
 use serde_json::json;
 use zeroize::Zeroizing;
 
 use crate::kubernetes::{CallError, Target};
+use crate::member::stamp::Stamp;
 use crate::member::succession::read_former;
 use crate::member::users::Users;
 use crate::member::{
-    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, ClusterId, ClusterRecord, Config, DRAIN_KEY,
-    EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST, RemovalRequest, Report,
-    SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason, format,
+    ActionRequest, BOOTSTRAP_PERMIT, BootstrapPermit, CLAIM_TEMPLATE_KEY, ClusterId, ClusterRecord, Config,
+    DRAIN_KEY, EVICTION_REQUEST, EvictionRequest, MEMBER_REPORT, PasswordRef, REMOVAL_REQUEST,
+    RemovalRequest, Report, SeenStarts, Starts, TASK_REQUEST, TooLong, WaitReason, format,
 };
 
 use crate::agent::decide::Blocked;
@@ -36,6 +37,7 @@ pub struct Identity {
 pub struct ApiServer {
     pods: Api<Pod>,
     maps: Api<ConfigMap>,
+    claims: Api<PersistentVolumeClaim>,
     secrets: Api<Secret>,
     identity: Identity,
 }
@@ -89,6 +91,7 @@ impl ApiServer {
         Self {
             pods: Api::namespaced(client.clone(), namespace),
             maps: Api::namespaced(client.clone(), namespace),
+            claims: Api::namespaced(client.clone(), namespace),
             secrets: Api::namespaced(client, namespace),
             identity,
         }
@@ -140,6 +143,19 @@ impl ApiServer {
     /// Reads the drain time, if the controller has set one and the API server answers.
     pub(crate) async fn drain_seconds(&self) -> Option<u64> {
         self.config_map().await.ok()?.1.data?.get(DRAIN_KEY)?.parse().ok()
+    }
+
+    /// Reads the UID of this pod's PVC. Returns `None` if that is gone, or the controller hasn't given access to it.
+    pub(crate) async fn claim_uid(&self) -> Result<Option<String>, ApiFault> {
+        let data = self.config_map().await?.1.data.unwrap_or_default();
+        let Some(template) = data.get(CLAIM_TEMPLATE_KEY) else { return Ok(None) };
+        let name = format!("{template}-{}", self.identity.pod);
+        match self.target("get", "persistentvolumeclaims", &name).call(self.claims.get_metadata(&name)).await
+        {
+            Ok(claim) => Ok(claim.metadata.uid),
+            Err(error) if error.is_not_found() || error.is_forbidden() => Ok(None),
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// Reads the members' ConfigMap, and returns it with its name.
@@ -202,10 +218,8 @@ impl ApiServer {
         let formed = self.formed().await?.map(|formed| formed.cluster);
         let own = self.own_pod().await?;
         let used_permit = own.report.as_ref().and_then(|report| report.used_permit.clone());
-        let mut siblings = Vec::new();
-        for other in (0..config.replicas).filter(|other| *other != ordinal) {
-            siblings.push(self.sibling(&config.pod(other), &config.owner.uid).await?);
-        }
+        let siblings =
+            self.siblings(config, ordinal).await?.into_iter().map(|(sibling, _)| sibling).collect();
         // The controller may not have seen this pod's own report yet.
         let starts_seen = own.starts().into_iter().chain(starts.of(&config.pod(ordinal))).collect();
         Ok(ControllerView {
@@ -218,19 +232,34 @@ impl ApiServer {
         })
     }
 
-    async fn sibling(&self, pod: &str, etcd: &str) -> Result<Sibling, ApiFault> {
+    /// Reads what the other pods report about their volumes.
+    pub(crate) async fn siblings(
+        &self,
+        config: &Config,
+        ordinal: u32,
+    ) -> Result<Vec<(Sibling, Stamp)>, ApiFault> {
+        let mut siblings = Vec::new();
+        for other in (0..config.replicas).filter(|other| *other != ordinal) {
+            siblings.push(self.sibling(&config.pod(other), &config.owner.uid).await?);
+        }
+        Ok(siblings)
+    }
+
+    async fn sibling(&self, pod: &str, etcd: &str) -> Result<(Sibling, Stamp), ApiFault> {
         let metadata = self.target("get", "pods", pod).call(self.pods.get_metadata(pod)).await;
         let metadata = match metadata {
             Ok(found) => found.metadata,
             Err(error) if error.is_not_found() => {
-                return Ok(Sibling { pod: pod.to_owned(), volume: None, why: None });
+                return Ok((Sibling { pod: pod.to_owned(), volume: None, why: None }, Stamp::default()));
             }
             Err(error) => return Err(error.into()),
         };
         let report: Option<Report> = annotation(&metadata, MEMBER_REPORT).unwrap_or_default();
         let report = report.filter(|report| report.etcd == etcd);
         let why = report.as_ref().and_then(|report| report.waiting.as_ref()).map(|waiting| waiting.why);
-        Ok(Sibling { pod: pod.to_owned(), volume: report.map(|report| report.volume), why })
+        let text = report.as_ref().and_then(|_| metadata.annotations.as_ref()?.get(MEMBER_REPORT));
+        let stamp = text.map(|text| Stamp::read(text)).unwrap_or_default();
+        Ok((Sibling { pod: pod.to_owned(), volume: report.map(|report| report.volume), why }, stamp))
     }
 
     /// Writes the report. With `unchanged`, the write fails if the pod has changed since it was read.

@@ -3,11 +3,13 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `record` | the history of the volume |
+//! | `claim` | which PVC it had when etcd last started |
 //! | `succession` | the data of a prepared cluster, and of former ones |
 //! | `v2_store` | whether the next minor of etcd can read the log |
 //! | `access` | whether the volume can be written |
 
 pub mod access;
+mod claim;
 pub mod record;
 pub mod succession;
 pub mod v2_store;

@@ -50,13 +50,8 @@ impl RecordFile {
     /// Writes the record. After a power failure, either the old one or the new one is there, and complete.
     pub fn write(&self, record: &Record) -> io::Result<()> {
         self.check_format()?;
-        let new = self.path.with_extension("json.new");
-        let mut file = File::create(&new)?;
-        file.write_all(encode(record).as_bytes())?;
-        file.sync_all()?;
         self.clear_directory()?;
-        fs::rename(&new, &self.path)?;
-        sync_parent(&self.path)
+        replace_file(&self.path, &encode(record))
     }
 
     /// Renames a directory that has the record's name, since a file can't replace it.
@@ -77,6 +72,16 @@ impl RecordFile {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Writes a JSON file, so that a power failure leaves either the old one or the new one.
+pub(super) fn replace_file(path: &Path, text: &str) -> io::Result<()> {
+    let new = path.with_extension("json.new");
+    let mut file = File::create(&new)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()?;
+    fs::rename(&new, path)?;
+    sync_parent(path)
 }
 
 /// Makes a rename or a removal survive a power failure.

@@ -80,6 +80,7 @@ impl Volume {
                 rename(self.record().path(), former.record().path())
             }
             Move::Adopt(cluster) => {
+                self.note_claim(None)?;
                 let prepared = self.prepared(cluster);
                 rename(prepared.record().path(), self.record().path())?;
                 self.adopt(&prepared.data())

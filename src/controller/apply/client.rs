@@ -159,6 +159,9 @@ fn name(object: &Value) -> &str {
 }
 
 pub(super) fn version(object: &VersionedRef) -> Value {
+    if object.resource_version.is_empty() {
+        return json!({"uid": object.uid});
+    }
     json!({"uid": object.uid, "resourceVersion": object.resource_version})
 }
 

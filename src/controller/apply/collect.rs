@@ -1,9 +1,9 @@
 //! Collects the inputs about an Etcd: from the watches, or by a fresh read.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
@@ -24,6 +24,7 @@ use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Destination, Frozen, Installation, claim_name, names, selector, verification_name,
 };
+use crate::etcd::raw::at;
 use crate::etcd::{ALLOW_DELETION, DEFINITION};
 use crate::kubernetes::{CallError, Target};
 use crate::member::{ClusterId, Config};
@@ -103,28 +104,34 @@ impl Collector<'_> {
         Ok(())
     }
 
-    /// The watch doesn't have a claim that a person has created, without the controller's label.
     async fn claims(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let etcd = &inputs.etcd;
-        let ordinals = inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd));
-        // What is being deleted doesn't grow.
-        let pods: Vec<String> =
-            ordinals.filter(|_| !etcd.is_terminating).map(|ordinal| etcd.pod_name(ordinal)).collect();
-        for pod in pods {
-            let name = claim_name(etcd, &pod);
-            let found: Option<PersistentVolumeClaim> =
-                match self.watches.claims.get(&etcd.namespace, &name).filter(|_| !self.is_fresh) {
-                    None => {
-                        self.api.get(Resource::Claim, &name).await?.and_then(|found| found.try_parse().ok())
-                    }
-                    known => known,
-                };
-            inputs.claims.extend(found.as_ref().and_then(Claim::read).map(|claim| (pod, claim)));
+        let mut ordinals: BTreeSet<u32> =
+            inputs.pods.iter().map(|pod| pod.ordinal).chain(spare_member(etcd)).collect();
+        if etcd.is_terminating {
+            ordinals.extend(etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name)));
+        }
+        for ordinal in ordinals {
+            let pod = etcd.pod_name(ordinal);
+            inputs.claims.extend(self.claim(etcd, &pod).await?.map(|claim| (pod, claim)));
         }
         for pod in &mut inputs.pods {
-            pod.claim = inputs.claims.get(&pod.name).cloned();
+            pod.set_claim(inputs.claims.get(&pod.name).cloned());
         }
         Ok(())
+    }
+
+    /// The watch doesn't have a claim that a person has created, without the controller's label.
+    async fn claim(&self, etcd: &Etcd, pod: &str) -> Result<Option<Claim>, CallError> {
+        let name = claim_name(etcd, pod);
+        if !self.is_fresh
+            && let Some(known) = self.watches.claims.get(&etcd.namespace, &name)
+        {
+            return Ok(Claim::read(&known));
+        }
+        let api = Namespaced { client: self.api.client, namespace: &etcd.namespace };
+        let found = api.get(Resource::Claim, &name).await?;
+        Ok(found.and_then(|found| Claim::read(&found.try_parse().ok()?)))
     }
 
     /// Reads what runs the other members of the cluster: `StatefulSets` of the source, and other Etcds.
@@ -139,16 +146,34 @@ impl Collector<'_> {
                 object: json!(set),
             }));
         }
-        let own: BTreeSet<ClusterId> = inputs.reports().flat_map(clusters).collect();
+        let own: BTreeSet<ClusterId> =
+            inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster()).collect();
         let names = self.watches.related_names(&inputs.etcd, &own);
         let mut candidates = Vec::new();
         for name in &names {
             let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
-            candidates.extend(self.watches.related_etcd(name, current));
+            let claims = self.claims_of_other(name, &current.pods).await?;
+            candidates.extend(self.watches.related_etcd(name, current, &claims));
         }
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
+    }
+
+    /// Reads the claims of another Etcd's pods, by pod.
+    async fn claims_of_other(
+        &self,
+        (namespace, name): &Name,
+        pods: &[Value],
+    ) -> Result<BTreeMap<String, Claim>, CallError> {
+        let mut claims = BTreeMap::new();
+        let Some(Ok(etcd)) = self.watches.etcds.get(namespace, name).as_ref().map(Etcd::read) else {
+            return Ok(claims);
+        };
+        for pod in pods.iter().filter_map(|pod| at(pod, "metadata.name").as_str()) {
+            claims.extend(self.claim(&etcd, pod).await?.map(|claim| (pod.to_owned(), claim)));
+        }
+        Ok(claims)
     }
 
     /// Says why no pod is created yet for a join. An Etcd that has a volume doesn't wait: the source may need its members for a quorum.

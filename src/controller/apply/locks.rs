@@ -8,7 +8,6 @@ use super::cache::Key;
 use super::index::{own_sources, source};
 use crate::controller::observe::source_set::place;
 use crate::controller::observe::{Inputs, clusters};
-use crate::member::ClusterRecord;
 
 /// All that a cluster is known by. Two Etcds may share a cluster if their scopes overlap.
 pub(super) type Scope = HashSet<Key>;
@@ -19,11 +18,8 @@ pub(super) fn scope(inputs: &Inputs) -> Scope {
     let related = inputs.related_etcds.iter().filter_map(|related| related.etcd.split_once('/'));
     scope.extend(related.map(|(namespace, name)| Key::Etcd((namespace.to_owned(), name.to_owned()))));
 
-    scope.extend(inputs.reports().flat_map(clusters).map(|id| Key::Cluster(id.to_string())));
-    let recorded = inputs
-        .cluster_record()
-        .and_then(|record| record.object.get("data")?.get(ClusterRecord::KEY)?.as_str());
-    scope.extend(recorded.map(|id| Key::Cluster(id.to_owned())));
+    let ids = inputs.reports().flat_map(clusters).chain(inputs.recorded_cluster());
+    scope.extend(ids.map(|id| Key::Cluster(id.to_string())));
 
     scope.extend(own_sources(&inputs.etcd));
     // A source that is an Etcd has the name of its StatefulSet, however its hosts are spelled.

@@ -1,6 +1,6 @@
 //! Finds other Etcds with members in the same cluster, or that join the same one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kube::core::DynamicObject;
 use serde_json::Value;
@@ -11,7 +11,7 @@ use super::watches::{Watches, belongs_to};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::absence::{Absence, Cause};
-use crate::controller::observe::{LiveObject, Pod, RelatedEtcd};
+use crate::controller::observe::{Claim, LiveObject, Pod, RelatedEtcd};
 use crate::member::{ClusterId, Config};
 
 /// The objects of another Etcd that change too often for a watch to be enough.
@@ -42,7 +42,12 @@ impl Watches {
         Current { budget, set, pods: self.pods.find(&Key::Etcd(etcd.clone())) }
     }
 
-    pub(super) fn related_etcd(&self, (namespace, name): &Name, current: Current) -> Option<RelatedEtcd> {
+    pub(super) fn related_etcd(
+        &self,
+        (namespace, name): &Name,
+        current: Current,
+        claims: &BTreeMap<String, Claim>,
+    ) -> Option<RelatedEtcd> {
         let Ok(etcd) = Etcd::read(&self.etcds.get(namespace, name)?) else {
             let etcd = format!("{namespace}/{name}");
             let why = format!("the Etcd {etcd}, of the same cluster, can't be read");
@@ -54,6 +59,7 @@ impl Watches {
             current.pods.into_iter().filter_map(|pod| Pod::read_labelled(pod, &etcd)).collect();
         for pod in &mut pods {
             pod.expire_report(jiff::Timestamp::now());
+            pod.set_claim(claims.get(&pod.name).cloned());
         }
         let config =
             self.object(Kind::ConfigMap, namespace, &Config::name(name)).and_then(|map| config_in(&map));
@@ -68,8 +74,6 @@ fn config_in(map: &DynamicObject) -> Option<Config> {
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeMap;
-
     use kube::runtime::watcher::Event;
     use serde_json::{Value, json};
 
@@ -160,7 +164,10 @@ mod tests {
             }
         }
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));
-        names.iter().map(|name| watches.related_etcd(name, watches.current(name)).unwrap()).collect()
+        names
+            .iter()
+            .map(|name| watches.related_etcd(name, watches.current(name), &BTreeMap::new()).unwrap())
+            .collect()
     }
 
     #[test]

@@ -12,6 +12,7 @@ use crate::controller::change::record::record_object;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::REVISION;
+use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::{VersionedRef, Write};
 use crate::controller::render::verification_name;
@@ -19,7 +20,9 @@ use crate::etcd::json::own::without_nulls;
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;
-use crate::member::{BOOTSTRAP_PERMIT, EVICTION_REQUEST, REMOVAL_REQUEST, SNAPSHOT_REQUEST, TASK_REQUEST};
+use crate::member::{
+    BOOTSTRAP_PERMIT, Config, EVICTION_REQUEST, REMOVAL_REQUEST, SNAPSHOT_REQUEST, TASK_REQUEST,
+};
 use crate::renamed::former_annotation;
 
 /// How often, and how far apart, the controller checks whether a StatefulSet has let go of its pods. If that takes longer, a
@@ -74,6 +77,11 @@ impl Namespaced<'_> {
                 .create(Resource::Object(Kind::ConfigMap), &record_object(etcd, *cluster), false)
                 .await
                 .map(drop),
+            Write::RecordStatus { uid, text } => {
+                let map = any_version(&Config::name(&etcd.name), uid);
+                let patch = json!({"metadata": {"annotations": {STATUS_RECORD: text}}});
+                self.merge(Resource::Object(Kind::ConfigMap), &map, patch).await
+            }
             Write::CreateOpsTask(name) => {
                 self.create(Resource::Task, &json!(full_snapshot(etcd, name)), false).await.map(drop)
             }

@@ -70,6 +70,8 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
         Progress::Done
     } else if let Some(why) = &observed.awaited_source {
         Progress::Stalled(why.clone())
+    } else if let Some(why) = incomplete_bootstrap(observed) {
+        Progress::Stalled(why)
     } else if observed.security.is_pending {
         Progress::Waits("no cluster is formed before its Secrets are issued".to_owned())
     } else {

@@ -9,7 +9,7 @@ use super::restart::{is_down, needs_repair, propose};
 use super::revocation::of_members;
 use super::template::KEPT;
 use crate::controller::kind::Kind;
-use crate::controller::observe::{LiveObject, Observed, Pod, replacement};
+use crate::controller::observe::{LiveObject, Observed, Pod, RelatedEtcd, replacement};
 use crate::controller::plan::{DeletionStage, Plan, Priority, Progress, Write};
 use crate::controller::render::Rendered;
 use crate::etcd::{ALLOW_DELETION, ALLOW_QUORUM_LOSS, DEFINITION};
@@ -30,6 +30,8 @@ enum DeletionPlan {
     RepairPods(Vec<Write>),
     /// A member is asked to leave.
     RequestRemoval(String),
+    /// The StatefulSet is corrected, since it would delete the PVCs.
+    RetainClaims(String, Vec<Write>),
     /// Objects are deleted.
     DeleteObjects(Vec<Write>),
     /// Objects are terminating: which.
@@ -48,7 +50,10 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     let before = plan.writes().len();
     let failed = if observed.failures.is_empty() { "" } else { ", which fails: see status.lastErrors" };
     let next = decide(observed, plan);
-    let waits = matches!(next, DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_));
+    let waits = matches!(
+        next,
+        DeletionPlan::Waits(_) | DeletionPlan::VotesNeeded(_) | DeletionPlan::RetainClaims(..)
+    );
     let (stage, message, writes) = match next {
         DeletionPlan::StopJoins(writes) => {
             let message =
@@ -66,6 +71,7 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
             let message = format!("pods are created that can take their members out{failed}");
             (DeletionStage::MembersLeave, message, writes)
         }
+        DeletionPlan::RetainClaims(why, writes) => (DeletionStage::ObjectsGo, why, writes),
         DeletionPlan::Terminating(what) => (DeletionStage::ObjectsGo, what, Vec::new()),
         DeletionPlan::DeleteObjects(writes) => {
             (DeletionStage::ObjectsGo, "no member has to leave a cluster any more".to_owned(), writes)
@@ -78,6 +84,11 @@ pub(super) fn next(observed: &Observed, plan: &mut Plan) -> Progress {
     plan.write(writes);
     if plan.writes().len() == before {
         of_members(observed, plan);
+    }
+    if stage == DeletionStage::ObjectsGo
+        && let Err(why) = observed.check_nodes()
+    {
+        return Progress::Stalled(why);
     }
     if waits { Progress::Stalled(message) } else { Progress::Working(message) }
 }
@@ -145,7 +156,18 @@ fn let_members_leave(observed: &Observed, plan: &mut Plan) -> Option<DeletionPla
 
 /// Keeps the members of a cluster that others have joined, while those need their votes.
 fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
-    let set = observed.stateful_set().filter(|set| observed.sources() == 0 && set.kept_pods() > 0)?;
+    let set = observed.stateful_set().filter(|set| observed.etcd.sources() == 0 && set.kept_pods() > 0)?;
+    // A joiner leaves only while all voters are healthy.
+    let leaves = |related: &&RelatedEtcd| {
+        let is_next = observed.namespace_ends && related.namespace == observed.etcd.namespace;
+        related.is_joiner && (related.is_terminating || is_next)
+    };
+    if !observed.etcd.allows_quorum_loss()
+        && let Some(joiner) = observed.related_etcds.iter().find(leaves)
+    {
+        let why = format!("the members of the Etcd {} leave the cluster first", joiner.etcd);
+        return Some(DeletionPlan::RequestRemoval(why));
+    }
     let wait = plan.check(observed, &propose_stop(observed, Write::delete(set))).err()?;
     Some(DeletionPlan::VotesNeeded(wait.message()?.to_owned()))
 }
@@ -179,7 +201,7 @@ fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPla
 fn stop_joins(observed: &Observed) -> Option<DeletionPlan> {
     let running: Vec<&Pod> =
         observed.pods.iter().filter(|pod| pod.is_running && !pod.is_terminating).collect();
-    if observed.sources() == 0 || running.is_empty() {
+    if observed.etcd.sources() == 0 || running.is_empty() {
         return None;
     }
     // An agent that doesn't report may lack an object that it needs for that.
@@ -218,9 +240,10 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
 
 /// Waits for the status to show every member that the cluster still lists: only those are asked to leave.
 fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
-    let mut listed = (0..observed.target.pods).filter(|_| observed.sources() > 0).filter_map(|ordinal| {
-        Some((observed.etcd.member(ordinal), observed.listed_id(ordinal)?.to_string()))
-    });
+    let mut listed =
+        (0..observed.target.pods).filter(|_| observed.etcd.sources() > 0).filter_map(|ordinal| {
+            Some((observed.etcd.member(ordinal), observed.listed_id(ordinal)?.to_string()))
+        });
     let is_recorded = |name: &str, id: &str| {
         let mut members = observed.etcd.status.members.iter();
         members.any(|member| member.name == name && member.id.as_deref() == Some(id))
@@ -266,7 +289,7 @@ fn staying_members(observed: &Observed) -> impl Iterator<Item = String> + '_ {
 
 /// Whether its members are, or may be, in a cluster that outlives this Etcd.
 fn is_combined(observed: &Observed) -> bool {
-    observed.sources() > 0 && !observed.etcd.status.members.is_empty()
+    observed.etcd.sources() > 0 && !observed.etcd.status.members.is_empty()
 }
 
 /// Lists the members that are in the cluster and have no pod that could take them out.
@@ -355,6 +378,12 @@ fn delete_objects(observed: &Observed) -> DeletionPlan {
             DeletionPlan::DeleteObjects(remaining)
         }
     };
+    if let Err(why) = observed.check_retention()
+        && sets.iter().any(|set| !set.is_terminating)
+    {
+        let writes = writes_for(observed, |object| object.kind == Kind::StatefulSet);
+        return DeletionPlan::RetainClaims(why, writes.unwrap_or_default());
+    }
     if !sets.is_empty() {
         return delete(sets, "its pods");
     }

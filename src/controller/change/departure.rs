@@ -146,9 +146,15 @@ pub(super) fn next_to_leave<'a>(staying: &[&'a Pod]) -> Result<(&'a Pod, Removal
         return Err(Hindered { why, pod: Some(leaving) });
     }
     let with_id = staying.iter().filter_map(|pod| Some((*pod, pod.report()?.held_id()?)));
-    // Members without a vote first; then by ordinal from the last, the leader at the end.
-    let rank =
-        |pod: &Pod| (pod.is_unlisted() || !has_vote(pod), pod.role() != Some(Role::Leader), pod.ordinal);
+    // Members without a vote first, and those on deleted PVCs; then by ordinal from the last, the leader at the end.
+    let rank = |pod: &Pod| {
+        (
+            pod.is_unlisted() || !has_vote(pod),
+            pod.has_deleted_claim(),
+            pod.role() != Some(Role::Leader),
+            pod.ordinal,
+        )
+    };
     let Some((pod, member)) = with_id.max_by_key(|(pod, _)| rank(pod)) else {
         let waiting = staying.iter().copied().find(|pod| pod.waits_for().is_some());
         let why = waiting.and_then(Pod::waits_for);

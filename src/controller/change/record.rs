@@ -8,7 +8,7 @@ use super::operation::has_discarded;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::succession::Succession;
-use crate::controller::observe::{Join, Observed, clusters};
+use crate::controller::observe::{Derived, Join, Observed, clusters};
 use crate::controller::plan::Write;
 use crate::controller::render::{BELONGS_TO, common_labels};
 use crate::etcd::{FormerCluster, OwnedStatus};
@@ -29,6 +29,12 @@ pub(super) fn record_write(observed: &Observed) -> Option<Write> {
     };
     // Only the status knows this cluster afterwards.
     is_former(&observed.etcd, observed.cluster()?).then(|| Write::delete(object))
+}
+
+/// Returns the write that brings the record of the status up to date.
+pub(in crate::controller) fn record_status(observed: &Derived, status: &OwnedStatus) -> Option<Write> {
+    let text = observed.next_status_record(status, observed.cluster())?;
+    Some(Write::RecordStatus { uid: observed.config_map()?.uid.clone(), text })
 }
 
 fn is_former(etcd: &Etcd, cluster: ClusterId) -> bool {
@@ -88,6 +94,13 @@ fn cluster_to_record(observed: &Observed) -> Option<ClusterId> {
         };
     }
     let ids: BTreeSet<ClusterId> = observed.reports().flat_map(clusters).collect();
+    // A deleted record returns without a quorum, since `restore` and `recover` need it.
+    if let Some(last) = observed.recall_cluster()
+        && !is_former(&observed.etcd, last)
+        && ids.iter().all(|id| *id == last)
+    {
+        return Some(last);
+    }
     // Only a cluster with quorum returns a linearizable list.
     let has_quorum = observed.pods.iter().any(|pod| {
         pod.is_voter()

@@ -1,13 +1,19 @@
 //! A change is complete once every member has a pod, and has started in it.
 
-use crate::controller::observe::{Derived, Observed, ReportState};
+use crate::controller::observe::{Derived, Observed, Pod, ReportState};
 use crate::controller::plan::Progress;
 use crate::controller::safeguard::Safeguard;
 use crate::member::WaitReason;
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let (present, wanted) = (observed.pods.len(), observed.target.pods);
-    let absent: Vec<Progress> = (0..wanted).filter_map(|ordinal| of_member(observed, ordinal)).collect();
+    // A member that knows why there is no quorum names the remedy. The others only wait for it.
+    let knows_cause = |ordinal: &u32| {
+        let reason = observed.pod(*ordinal).and_then(Pod::wait_reason);
+        matches!(reason, Some(WaitReason::RolledBack | WaitReason::DataLost | WaitReason::ForeignData))
+    };
+    let ordinals = (0..wanted).filter(knows_cause).chain(0..wanted);
+    let absent: Vec<Progress> = ordinals.filter_map(|ordinal| of_member(observed, ordinal)).collect();
     match absent.into_iter().min_by_key(|progress| !progress.is_stalled()) {
         Some(progress) => progress,
         None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {

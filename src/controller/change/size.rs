@@ -18,7 +18,9 @@ pub(super) fn shape(observed: &mut Derived) {
         observed.target.members = observed.target.pods;
     }
     observed.target.others = others(observed);
-    observed.target.has_voter = observed.etcd.status.members.iter().any(has_vote);
+    // A pod with the last copy of the data must not be evicted either, even if it reports no vote.
+    observed.target.has_voter =
+        observed.etcd.status.members.iter().any(has_vote) || observed.irreplaceable_pods().next().is_some();
     observed.target.departed = departed(&observed.etcd.name, &observed.target);
 }
 

@@ -126,7 +126,7 @@ impl<'a> Facts<'a> {
 
     /// Counts the members of a combined cluster that came from the source cluster.
     pub fn sources(&self) -> usize {
-        self.observed().sources()
+        self.observed().etcd.sources()
     }
 
     fn observed(&self) -> Derived {

@@ -142,6 +142,7 @@ impl Reconciliation {
             Write::StopSource(..)
             | Write::HandOver(_)
             | Write::Adopt(..)
+            | Write::RecordStatus { .. }
             | Write::ApplyCertificate(_)
             | Write::ApplyJob(..)
             | Write::DeleteJob(_) => return,

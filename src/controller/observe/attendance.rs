@@ -8,6 +8,7 @@ use super::pod::Pod;
 use super::resize::is_being_resized;
 use crate::controller::kind::Kind;
 use crate::controller::render::agent_of_pod;
+use crate::controller::safeguard::Safeguard;
 
 /// Lists the absent members of an Etcd's cluster, as far as its own objects show them.
 pub(in crate::controller) fn absences(observed: &Derived) -> Vec<Absence> {
@@ -44,7 +45,7 @@ pub(in crate::controller) fn absences_elsewhere(observed: &Derived) -> impl Iter
     observed.related_etcds.iter().flat_map(|related| related.absences.clone())
 }
 
-/// Counts the voters of others that are present, and all voters. Each pod of this Etcd counts as one, since a member that joins
+/// Counts the voters of others that are known to be present, and all voters. Each pod of this Etcd counts as one, since a member that joins
 /// may get its vote at any moment. Returns `None` unless the cluster has both kinds.
 pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<(usize, usize)> {
     let mut others = other_voters(observed);
@@ -55,8 +56,14 @@ pub(in crate::controller) fn count_other_voters(observed: &Derived) -> Option<(u
     // One that has just been removed is still in some lists.
     let is_listed =
         |name: &str| seen_in_cluster(observed).all(|list| list.iter().any(|member| member.name == name));
-    let is_present =
-        |name: &&String| is_listed(name) && absences.iter().all(|absence| absence.member != **name);
+    let is_proved = |name: &String| {
+        seen_in_cluster(observed).next().is_some()
+            || observed.related_etcds.iter().any(|related| related.serving.contains(name))
+            || !Safeguard::ProvePresence.is_on()
+    };
+    let is_present = |name: &&String| {
+        is_proved(name) && is_listed(name) && absences.iter().all(|absence| absence.member != **name)
+    };
     let is_out =
         |ordinal: &u32| observed.pod(*ordinal).is_some_and(|pod| pod.is_out() || observed.is_outside(pod));
     // A deletion creates no further pod, whatever the spec says.

@@ -20,8 +20,11 @@ pub(crate) struct Claim {
     /// Its UID, by which a volume is known again.
     pub(crate) uid: String,
     pub(crate) resource_version: String,
-    /// Whether it is being deleted. Kubernetes keeps it, and so its volume, only until its pod ends.
+    pub(crate) created: Option<Timestamp>,
+    /// Whether it is being deleted, or its `PersistentVolume` was. No later pod gets the volume.
     pub(crate) is_deleted: bool,
+    /// Whether Kubernetes deletes it with a StatefulSet or a pod, as a retention policy has it.
+    pub(crate) has_owner: bool,
     pub(crate) class: Option<String>,
     /// The size that it requests, as the API server writes it.
     pub(crate) requested: String,
@@ -49,11 +52,18 @@ impl Claim {
         let holding = || conditions.iter().filter(|condition| condition.status == "True");
         let fault = holding().find(|condition| FAULTS.contains(&condition.type_.as_str()));
         let awaits_node = holding().find(|condition| condition.type_ == AWAITS_NODE);
+        let is_lost = status.is_some_and(|status| status.phase.as_deref() == Some("Lost"));
         Some(Self {
             name: metadata.name.clone()?,
             uid: metadata.uid.clone()?,
             resource_version: metadata.resource_version.clone().unwrap_or_default(),
-            is_deleted: metadata.deletion_timestamp.is_some(),
+            created: metadata.creation_timestamp.as_ref().map(|created| created.0),
+            is_deleted: metadata.deletion_timestamp.is_some() || is_lost,
+            has_owner: metadata
+                .owner_references
+                .iter()
+                .flatten()
+                .any(|owner| ["StatefulSet", "Pod"].contains(&owner.kind.as_str())),
             class: claim.spec.as_ref().and_then(|spec| spec.storage_class_name.clone()),
             requested: requests.and_then(|sizes| Some(sizes.get("storage")?.0.clone())).unwrap_or_default(),
             capacity: capacity.and_then(|sizes| Some(sizes.get("storage")?.0.clone())),

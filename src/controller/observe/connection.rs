@@ -17,6 +17,8 @@ pub(in crate::controller) struct MemberIds {
     joined: BTreeSet<MemberId>,
     /// Whether an agent has a member list.
     has_list: bool,
+    /// Whether a member answers linearizable reads, so that its list is the present one.
+    is_current: bool,
 }
 
 impl MemberIds {
@@ -34,6 +36,7 @@ impl MemberIds {
             listed: inside().flat_map(list).filter(is_other).collect(),
             joined: inside().filter(|pod| is_member_or_next(pod)).flat_map(list).filter(is_other).collect(),
             has_list: inside().any(|pod| !list(pod).is_empty()),
+            is_current: pods.iter().any(Pod::proves_quorum),
             own,
         }
     }
@@ -51,9 +54,15 @@ impl MemberIds {
         !self.listed.is_empty()
     }
 
-    /// Whether this Etcd's lists have a member of the other one, or the other one has reached a member of this one to join it.
+    /// Whether no member of this Etcd answers, and the other one's present list has none of them.
+    pub(super) fn is_removed_from(&self, other: &Self) -> bool {
+        !self.is_current && other.is_current && other.listed.is_disjoint(&self.own)
+    }
+
+    /// Whether this Etcd's lists have a member that the other one reports as its own. A tenant controls the reports of its pods,
+    /// so the other's lists count only while this Etcd can't show that they are wrong.
     pub(super) fn is_connected_to(&self, other: &Self) -> bool {
-        !self.listed.is_disjoint(&other.own) || !self.own.is_disjoint(&other.joined)
+        !self.listed.is_disjoint(&other.own) || !self.is_current && !self.own.is_disjoint(&other.joined)
     }
 }
 

@@ -194,7 +194,7 @@ fn frozen(inputs: &Inputs, are_registered: bool) -> Result<Option<Frozen>, Strin
 
 /// Merges the starts that the configuration holds with those that are reported now.
 fn starts(inputs: &Inputs) -> Starts {
-    let config = inputs.own_object(Kind::ConfigMap, &Config::name(&inputs.etcd.name));
+    let config = inputs.config_map();
     let text = config.and_then(|config| config.object.get("data")?.get(Starts::KEY)?.as_str());
     let mut starts = text.and_then(|text| Starts::read(text).ok()).unwrap_or_default();
     let reported = inputs.pods.iter().filter_map(|pod| Some((&pod.name, pod.report()?.seen()?)));

@@ -1,13 +1,14 @@
 //! The input of a decision: an Etcd, the objects that exist for it, and its members' pods.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::claim::Claim;
-use super::node::Placement;
+use super::deadline::Waits;
+use super::node::{Placement, how_to_fence};
 use super::object::LiveObject;
 use super::pod::Pod;
 use super::quota::Trial;
@@ -23,9 +24,9 @@ use crate::controller::problem::{Problem, ProblemCode};
 use crate::controller::render::{ETCD_IMAGE, Installation, annotation, current_revision, image};
 use crate::controller::safeguard::Safeguard;
 use crate::controller::secret::Secret;
+use crate::etcd::BOOTSTRAPPED;
 use crate::etcd::raw::at;
-use crate::etcd::{BOOTSTRAPPED, SOURCES_LEFT};
-use crate::member::{ClusterRecord, Config, MemberId, Report, SeenStarts};
+use crate::member::{ClusterId, ClusterRecord, Config, MemberId, Report, SeenStarts};
 
 /// Begins the hint, in conditions, to the command that shows more. Its output omits it.
 pub const SEE_STATUS: &str = "if it lasts, see etcd-warden status";
@@ -40,7 +41,7 @@ pub(in crate::controller) struct Inputs {
     /// Every object that has a name of one of the Etcd's objects.
     pub(in crate::controller) objects: Vec<LiveObject>,
     pub(in crate::controller) pods: Vec<Pod>,
-    /// The claims of the pods, and that of a spare member whose pod is gone, by pod.
+    /// The claims of the pods, by pod. Those of a spare member, and in a deletion of all members, are here without their pods too.
     pub(in crate::controller) claims: BTreeMap<String, Claim>,
     /// The last reports of pods that are gone, by pod.
     pub(in crate::controller) last_reports: Vec<(String, SeenStarts)>,
@@ -82,6 +83,7 @@ pub(in crate::controller) struct Inputs {
     /// What failed when the last decision was applied.
     pub(in crate::controller) failures: Vec<Problem>,
     pub(in crate::controller) setback: Option<Setback>,
+    pub(in crate::controller) waits: Waits,
     pub(in crate::controller) adjustments: Adjustments,
     pub(in crate::controller) now: Timestamp,
 }
@@ -132,7 +134,7 @@ impl Inputs {
         if let Some(set) = self.stateful_set() {
             return image(&set.object);
         }
-        let config = self.own_object(Kind::ConfigMap, &Config::name(&self.etcd.name))?;
+        let config = self.config_map()?;
         annotation(&config.object, ETCD_IMAGE).filter(|_| Safeguard::RecreateAsItWas.is_on())
     }
 
@@ -147,6 +149,12 @@ impl Inputs {
     /// Returns the node of a pod, if that doesn't answer.
     pub(in crate::controller) fn lost_node<'p>(&self, pod: &'p Pod) -> Option<&'p str> {
         pod.node.as_deref().filter(|_| pod.placement.is_lost(self.now))
+    }
+
+    /// Checks that all pods can end. One on a lost node never does, and its etcd could still run.
+    pub(in crate::controller) fn check_nodes(&self) -> Result<(), String> {
+        let nodes: BTreeSet<&str> = self.pods.iter().filter_map(|pod| self.lost_node(pod)).collect();
+        if nodes.is_empty() { Ok(()) } else { Err(how_to_fence(nodes)) }
     }
 
     /// Whether a pod is on a lost node, or finds no node for the volume that it has.
@@ -225,6 +233,16 @@ impl Inputs {
         self.object(Kind::ConfigMap, &ClusterRecord::name(&self.etcd.name))
     }
 
+    /// Returns the cluster in that record.
+    pub(in crate::controller) fn recorded_cluster(&self) -> Option<ClusterId> {
+        at(&self.cluster_record()?.object, "data").get(ClusterRecord::KEY)?.as_str()?.parse().ok()
+    }
+
+    /// Finds the Etcd's own ConfigMap for its members.
+    pub(in crate::controller) fn config_map(&self) -> Option<&LiveObject> {
+        self.own_object(Kind::ConfigMap, &Config::name(&self.etcd.name))
+    }
+
     /// Finds the Etcd's own StatefulSet.
     pub(in crate::controller) fn stateful_set(&self) -> Option<&LiveObject> {
         self.own_object(Kind::StatefulSet, &self.etcd.name)
@@ -273,18 +291,5 @@ impl Inputs {
     pub(in crate::controller) fn is_joined(&self) -> bool {
         let status = &self.etcd.status;
         status.bootstrap_with_existing_cluster.is_some() || status.is_true(BOOTSTRAPPED)
-    }
-
-    /// Counts the members of a combined cluster that came from the source cluster.
-    pub(in crate::controller) fn sources(&self) -> usize {
-        let status = &self.etcd.status;
-        if status.is_true(SOURCES_LEFT) {
-            return 0;
-        }
-        match (&status.bootstrap_with_existing_cluster, self.etcd.spec.source()) {
-            (Some(snapshot), _) => snapshot.members.len(),
-            (None, Some(source)) => source.members.len(),
-            (None, None) => 0,
-        }
     }
 }

@@ -55,7 +55,7 @@ pub(in crate::controller) fn others(observed: &Derived) -> Others {
     let known = observed.etcd.status.other_voters.len();
     let all = listed(observed)
         .map(|listed| listed.iter().filter(|member| !member.learner && !is_own(observed, member)).count());
-    Others { all: all.unwrap_or(known).max(observed.sources()), dead: dead(observed).len() }
+    Others { all: all.unwrap_or(known).max(observed.etcd.sources()), dead: dead(observed).len() }
 }
 
 /// Finds voters that don't belong to this Etcd and don't answer: their ids and names.

@@ -12,8 +12,9 @@
 //! | `object`, `namesake` | an object of any kind, and whether it was left by an earlier Etcd of this name |
 //! | `condition` | the conditions of any object |
 //! | `volumes` | which PVCs have another class or size than the spec wants |
-//! | `deleted_claims` | which PVCs are deleted under running members, and whether their data is elsewhere |
-//! | `setback` | which disruption keeps failing |
+//! | `copies` | where the lasting copies of the data are, and whether a step leaves enough of them |
+//! | `setback`, `deadline` | which disruption keeps failing, and how long each kind of wait has lasted |
+//! | `status_record` | the part of the status that is also stored in a ConfigMap |
 //! | `trial`, `quota` | whether a pod could be created, and fits into the namespace |
 //! | `replacement`, `succession` | what the stages of an operation mean for pods and volumes |
 
@@ -22,7 +23,8 @@ pub(super) mod attendance;
 mod claim;
 pub(super) mod condition;
 mod connection;
-mod deleted_claims;
+pub(super) mod copies;
+pub(super) mod deadline;
 mod derived;
 mod inputs;
 mod join;
@@ -41,6 +43,7 @@ pub(super) mod secrets;
 pub(super) mod security;
 pub(super) mod setback;
 pub(super) mod source_set;
+pub(super) mod status_record;
 pub(super) mod succession;
 pub(super) mod trial;
 mod volumes;

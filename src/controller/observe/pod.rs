@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::node::{Placement, condition};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::claim::Claim;
+use crate::controller::safeguard::Safeguard;
 use crate::etcd::desired::CONTAINER;
 use crate::member::format::decode;
 use crate::member::stamp::{Stamp, VALID};
@@ -48,6 +49,8 @@ pub(crate) struct Pod {
     pub(crate) revision: String,
     /// The claim of its volume, once that is observed.
     pub(in crate::controller) claim: Option<Claim>,
+    /// A time by which it had mounted its volume. `None` until it has.
+    pub(in crate::controller) mounted_by: Option<Timestamp>,
     /// The whole pod as the API server has it, if it isn't of the StatefulSet's present revision.
     pub(crate) outdated: Option<Value>,
     /// The bootstrap permit that it holds.
@@ -163,6 +166,7 @@ impl Pod {
             trouble: trouble(pod),
             revision: pod.labels().get(REVISION).cloned().unwrap_or_default(),
             claim: None,
+            mounted_by: mounted_by(pod),
             outdated: None,
             permit: annotation(BOOTSTRAP_PERMIT)
                 .map(|text| decode(text).map_or(HeldPermit::Invalid, HeldPermit::Valid)),
@@ -235,6 +239,28 @@ impl Pod {
             }
         });
         own.role.map(|role| if role == Role::Leader && is_deposed { Role::Voter } else { role })
+    }
+
+    /// Gives it the PVC that its spec names, unless that was created after the pod had mounted an earlier one.
+    pub(in crate::controller) fn set_claim(&mut self, claim: Option<Claim>) {
+        self.claim = claim.filter(|claim| self.mounted_by.is_none() || claim.created <= self.mounted_by);
+    }
+
+    /// Whether the PVC that it has mounted is being deleted, or is gone.
+    pub(in crate::controller) fn has_deleted_claim(&self) -> bool {
+        let is_deleted = match &self.claim {
+            Some(claim) => claim.is_deleted,
+            None => self.mounted_by.is_some(),
+        };
+        is_deleted && Safeguard::KeepDeletedClaims.is_on()
+    }
+
+    /// Whether a member's data exists only as long as this pod does.
+    pub(super) fn keeps_deleted_claim(&self) -> bool {
+        let stays = !self.is_terminating && self.placement != Placement::Unschedulable;
+        let is_empty =
+            self.report().is_some_and(|report| report.volume == Volume::Empty && report.role.is_none());
+        self.has_deleted_claim() && stays && !is_empty && !self.is_out()
     }
 
     /// Returns the UID of its volume's claim, by which the volume is known again.
@@ -448,6 +474,13 @@ fn report_state(
         )),
         Ok(_) => ReportState::Current(Box::new(report)),
     }
+}
+
+/// The API server dates the scheduling, and the node the initialization. The later time is right even if one clock lags.
+fn mounted_by(pod: &KubernetesPod) -> Option<Timestamp> {
+    let time = |kind| Some(condition(pod, kind, "True")?.last_transition_time.as_ref()?.0);
+    let initialized = time("Initialized")?;
+    time("PodScheduled").max(Some(initialized))
 }
 
 fn container(pod: &KubernetesPod) -> Option<&ContainerStatus> {

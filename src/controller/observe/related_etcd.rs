@@ -33,6 +33,14 @@ pub(in crate::controller) struct RelatedEtcd {
     pub(in crate::controller) names: Vec<String>,
     /// Those of them for which it runs no pod any more.
     pub(in crate::controller) stopped: Vec<String>,
+    /// Its members whose PVCs are deleted.
+    pub(in crate::controller) endangered: Vec<String>,
+    /// Its members that answer linearizable reads.
+    pub(in crate::controller) serving: Vec<String>,
+    pub(in crate::controller) namespace: String,
+    pub(in crate::controller) is_terminating: bool,
+    /// Whether it has members that leave the cluster when it is deleted.
+    pub(in crate::controller) is_joiner: bool,
 }
 
 impl RelatedEtcd {
@@ -45,21 +53,28 @@ impl RelatedEtcd {
         set: Option<&LiveObject>,
     ) -> Self {
         let can_hold = !etcd.is_terminating && pods.iter().any(|pod| pod.is_ready);
-        let awaiting = pods.iter().filter(|pod| pod.awaits_alarm());
         let names = || etcd.status.members.iter().map(|member| member.name.clone());
         let is_stopped = |name: &String| {
             let is_unwanted =
                 |ordinal| ordinal >= etcd.spec.replicas && pods.iter().all(|pod| pod.ordinal != ordinal);
             etcd.ordinal(name).is_some_and(is_unwanted)
         };
+        let members_if = |holds: fn(&Pod) -> bool| {
+            pods.iter().filter(|pod| holds(pod)).map(|pod| etcd.member(pod.ordinal)).collect()
+        };
         Self {
+            endangered: members_if(|pod| pod.has_deleted_claim() && !pod.is_out()),
+            serving: members_if(Pod::proves_quorum),
+            namespace: etcd.namespace.clone(),
+            is_terminating: etcd.is_terminating,
+            is_joiner: etcd.sources() > 0 && !etcd.status.members.is_empty() && !etcd.status.is_true("Left"),
             ids: Some(MemberIds::of(etcd, pods)),
             names: names().collect(),
             stopped: names().filter(is_stopped).collect(),
             etcd: format!("{}/{}", etcd.namespace, etcd.name),
             members: config.map(|config| members(config, pods)).unwrap_or_default(),
             absences: of_other_etcd(etcd, pods, budget, set.map(LiveObject::kept_pods)),
-            await_alarm: awaiting.map(|pod| etcd.member(pod.ordinal)).collect(),
+            await_alarm: members_if(Pod::awaits_alarm),
             is_out: (!pods.is_empty() || etcd.spec.replicas == 0) && pods.iter().all(Pod::is_out),
             hold: budget.map(Hold::of).filter(|hold| can_hold || *hold == Hold::Own && !etcd.is_terminating),
         }
@@ -88,8 +103,10 @@ pub(in crate::controller) fn connected(
         other
             .absences
             .retain(|absence| !(other.stopped.contains(&absence.member) && is_removed(&absence.member)));
-        // The other Etcd may not know of one without members, which has no vote to take away.
-        other.hold = other.hold.filter(|_| own.has_members());
+        // The other Etcd may not know of one without members in the cluster, which has no vote to take away.
+        if !own.has_members() || other.ids.as_ref().is_some_and(|ids| own.is_removed_from(ids)) {
+            other.hold = None;
+        }
     }
     candidates
 }

@@ -125,7 +125,7 @@ impl<'a> Secrets<'a> {
             };
             server.check_server(&hosts, now).map_err(|flaw| explained(&names.server, flaw))?;
         }
-        let has_peers = config.replicas > 1 || self.inputs.sources() > 0;
+        let has_peers = config.replicas > 1 || self.inputs.etcd.sources() > 0;
         if port == Port::Peers
             && has_peers
             && !names.skips_san_verification

@@ -189,7 +189,9 @@ impl<'g> Gate<'g> {
 
     /// Checks that the cluster can bear a proposal now, and that nothing which it needs keeps failing.
     pub(super) fn check(&self, proposal: &Proposal) -> Result<(), Progress> {
-        self.check_volumes(proposal).map_err(Progress::Stalled)?;
+        if let Some(loss) = proposal.write.loss() {
+            self.observed.check_copies(loss).map_err(Progress::Stalled)?;
+        }
         let now = self.observed.now;
         let pause = setback(self.observed, proposal).filter(|setback| setback.is_pausing(now));
         if let Some(why) = pause.and_then(|setback| setback.explain(now)) {
@@ -209,12 +211,6 @@ impl<'g> Gate<'g> {
             }
             _ => Ok(()),
         }
-    }
-
-    /// Checks that no data goes with the pods that a proposal ends.
-    fn check_volumes(&self, proposal: &Proposal) -> Result<(), String> {
-        let loses_data = self.observed.irreplaceable_pods().any(|pod| proposal.write.ends(pod));
-        self.observed.explain_deleted_claims().filter(|_| loses_data).map_or(Ok(()), Err)
     }
 
     /// The error names an absent member.

@@ -4,16 +4,19 @@
 //! |---|---|
 //! | `write` | every write, with its risk and what it needs |
 //! | `progress` | the mechanisms, and how far each is |
+//! | `waits` | the deadline of each mechanism, and what counts as progress |
 //! | `proposal`, `draft`, `gate` | which disruption is next: mechanisms propose, and the gate grants one |
 
 mod draft;
 mod gate;
 mod progress;
 mod proposal;
+mod waits;
 mod write;
 
 use std::collections::BTreeMap;
 
+use super::observe::deadline::Waits;
 use super::observe::{Derived, Inputs};
 use super::problem::Problem;
 use crate::etcd::OwnedStatus;
@@ -45,6 +48,9 @@ pub(super) struct Plan {
     pub(super) may_delete_pod: bool,
     /// The ids of the operations that wait for a person.
     pub(super) stalled_operations: Vec<String>,
+    pub(super) waits: Waits,
+    /// Explains a wait that has passed its deadline.
+    pub(super) overdue: Option<String>,
     pub(super) limits: Vec<Limit>,
     pub(super) deletion: Option<DeletionStage>,
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use crate::controller::diff::with_hash;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
+use crate::controller::observe::copies::Loss;
 use crate::controller::observe::{Claim, Inputs, LiveObject, Pod};
 use crate::controller::problem::ProblemCode;
 use crate::controller::render::Rendered;
@@ -43,6 +44,11 @@ pub(in crate::controller) enum Write {
     },
     /// Records which cluster was formed or joined.
     RecordCluster(ClusterId),
+    /// Stores what the status alone would know, in the members' ConfigMap with this UID.
+    RecordStatus {
+        uid: String,
+        text: String,
+    },
     /// Deletes a pod, which its StatefulSet creates again from the present template.
     ReplacePod {
         pod: VersionedRef,
@@ -174,6 +180,7 @@ impl Write {
             Self::Delete { kind: kind @ Kind::StatefulSet, .. } => (Disruptive, ProblemCode::Delete(*kind)),
             Self::Delete { kind, .. } => (Irreversible, ProblemCode::Delete(*kind)),
             Self::Adopt(kind, _) => (Irreversible, ProblemCode::Sync(*kind)),
+            Self::RecordStatus { .. } => (Reversible, ProblemCode::RecordCluster),
             Self::RecordCluster(_) => (Irreversible, ProblemCode::RecordCluster),
             Self::ReplacePod { .. } => (Disruptive, ProblemCode::ReplacePod),
             Self::ResizePod { .. } => (Disruptive, ProblemCode::ResizePod),
@@ -212,11 +219,40 @@ impl Write {
         self.at_gate().is_some()
     }
 
-    /// Whether it ends a pod whose member stays in the cluster, and counts on its volume.
-    pub(super) fn ends(&self, pod: &Pod) -> bool {
+    /// Returns what it takes away from the cluster.
+    pub(super) fn loss(&self) -> Option<Loss<'_>> {
         match self {
-            Self::ReplacePod { pod: replaced, .. } => replaced.name == pod.name,
-            write => matches!(write, Self::Hibernate { .. }),
+            Self::ReplacePod { pod, .. } => Some(Loss::Pod(&pod.name)),
+            Self::Hibernate { .. } => Some(Loss::AllPods),
+            Self::RequestRemoval(_, RemovalRequest { member })
+            | Self::RequestEviction(_, EvictionRequest { member, .. }) => Some(Loss::Member(*member)),
+            Self::StopSource(name, _) => Some(Loss::Source(name)),
+            // An apply or a deletion ends a pod only after its member has left, or its mechanism has checked the copies.
+            Self::Apply { .. }
+            | Self::DeleteClaim { .. }
+            | Self::AddFinalizer
+            | Self::RemoveFinalizer
+            | Self::ClearQuorumLossPermission
+            | Self::Delete { .. }
+            | Self::RecordCluster(_)
+            | Self::RecordStatus { .. }
+            | Self::ResizePod { .. }
+            | Self::MarkRevision(..)
+            | Self::GrowVolume { .. }
+            | Self::OrphanPods { .. }
+            | Self::GrantBootstrap(..)
+            | Self::RevokeBootstrap(_)
+            | Self::RequestTask(..)
+            | Self::RevokeRequests(_)
+            | Self::RevokeTask(_)
+            | Self::RequestSnapshot(..)
+            | Self::CreateOpsTask(_)
+            | Self::HandOver(_)
+            | Self::Adopt(..)
+            | Self::PutSecret(_)
+            | Self::ApplyCertificate(_)
+            | Self::ApplyJob(..)
+            | Self::DeleteJob(_) => None,
         }
     }
 
@@ -250,6 +286,7 @@ impl Write {
             | Self::Apply { .. }
             | Self::Delete { .. }
             | Self::RecordCluster(_)
+            | Self::RecordStatus { .. }
             | Self::GrowVolume { .. }
             | Self::DeleteClaim { .. }
             | Self::OrphanPods { .. }

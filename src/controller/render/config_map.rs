@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
+use super::names::template;
 use super::target::Target;
 use crate::controller::etcd::Etcd;
 use crate::controller::render::protection::{Level, Protection, Side};
@@ -13,7 +14,9 @@ use crate::etcd::desired::Desired;
 use crate::etcd::{IntOrText, OwnedAdvertisedUrls, OwnedBootstrap};
 use crate::member::format::encode_pretty;
 use crate::member::users::Users;
-use crate::member::{Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts};
+use crate::member::{
+    CLAIM_TEMPLATE_KEY, Config, DRAIN_KEY, Endpoints, EtcdSettings, Owner, Scheme, Source, Starts,
+};
 
 /// Key of an entry that only people read: the intended cluster, with this Etcd's members before those of the source.
 const INITIAL_CLUSTER: &str = "initial-cluster";
@@ -26,6 +29,7 @@ pub(super) fn part(render: Render<'_>) -> Part {
     let data =
         json!({Config::KEY: config.text(), INITIAL_CLUSTER: initial_cluster(&config), Starts::KEY: starts});
     let data = with(data, Users::KEY, render.target.users.as_ref().map(|users| encode_pretty(users).into()));
+    let data = with(data, CLAIM_TEMPLATE_KEY, Some(template(render.etcd).into()));
     let drain = render.installation.platform.drain_seconds;
     let data = with(data, DRAIN_KEY, drain.map(|seconds| seconds.to_string().into()));
     let content = json!({"data": with(data, Protection::KEY, protection.text().map(Into::into))});

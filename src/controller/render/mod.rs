@@ -56,7 +56,7 @@ pub(crate) use platform::Platform;
 pub(super) use pod::is_spread;
 pub(in crate::controller) use protection::wanted_root_password;
 pub(crate) use protection::{client_secrets, root_password};
-pub(super) use stateful_set::{CONFIG_HASH, POD_HASH};
+pub(super) use stateful_set::{CONFIG_HASH, POD_HASH, RETENTION};
 pub(crate) use target::Target;
 pub use target::{Frozen, Others};
 pub(super) use tuning::settings_of_pod;

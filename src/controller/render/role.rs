@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::controller::render::{Kind, Part, Render, role_name};
+use crate::controller::render::{Kind, Part, Render, claim_name, role_name};
 use crate::member::{ClusterRecord, Config};
 
 pub(super) fn part(render: Render<'_>) -> Part {
@@ -16,6 +16,11 @@ pub(super) fn part(render: Render<'_>) -> Part {
     if !pods.is_empty() {
         rules.push(json!({
             "apiGroups": [""], "resources": ["pods"], "verbs": ["get", "patch"], "resourceNames": pods,
+        }));
+        // By the UID of its PVC, an agent finds out that its volume was restored.
+        let claims: Vec<String> = pods.iter().map(|pod| claim_name(render.etcd, pod)).collect();
+        rules.push(json!({
+            "apiGroups": [""], "resources": ["persistentvolumeclaims"], "verbs": ["get"], "resourceNames": claims,
         }));
     }
     if let Some(credentials) = &render.target.protection.authentication {

@@ -17,6 +17,9 @@ pub(in crate::controller) const CONFIG_HASH: &str = "checksum/etcd-configmap";
 /// Annotation of the pods with a hash of everything in them that can't be changed while they run.
 pub(in crate::controller) const POD_HASH: &str = "checksum/pod";
 
+/// The field that says whether Kubernetes deletes the PVCs of the pods that a StatefulSet no longer has.
+pub(in crate::controller) const RETENTION: &str = "persistentVolumeClaimRetentionPolicy";
+
 pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
     let etcd = render.etcd;
     let content = json!({"spec": {
@@ -26,6 +29,8 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
         "podManagementPolicy": "Parallel",
         // The controller replaces the pods itself, one at a time, when the state of the cluster allows it.
         "updateStrategy": {"type": "OnDelete"},
+        RETENTION: {"whenScaled": "Retain", "whenDeleted": "Retain"},
+        "ordinals": {"start": 0},
         "selector": {"matchLabels": common_labels(&etcd.name)},
         "template": pod_template(render)?,
         "volumeClaimTemplates": [claim_template(render)],
@@ -37,7 +42,7 @@ pub(super) fn part(render: Render<'_>) -> Result<Part, RenderError> {
 }
 
 fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
-    let (labels, mut annotations, spec) =
+    let (mut labels, mut annotations, spec) =
         (render.etcd.desired().pod_labels(), pod_annotations(render), pod::spec(render)?);
     let mut lasting = spec.clone();
     let containers = lasting.get_mut("containers").and_then(Value::as_array_mut);
@@ -46,6 +51,8 @@ fn pod_template(render: Render<'_>) -> Result<Value, RenderError> {
     }
     let hash = hash(&json!([labels, annotations, lasting]));
     annotations.insert(POD_HASH.to_owned(), hash.into());
+    // A restored pod would bring old reports and requests along, so admission rejects it.
+    labels.entry("velero.io/exclude-from-backup".to_owned()).or_insert_with(|| "true".to_owned());
     Ok(json!({"metadata": {"labels": labels, "annotations": annotations}, "spec": spec}))
 }
 

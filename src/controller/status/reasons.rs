@@ -56,7 +56,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
         WaitReason::DataLost => (DISK,
             "The volume is empty although it had data, or its data is damaged. While the other members have a quorum, a member with an empty volume joins again by itself."),
         WaitReason::RolledBack => ("troubleshooting.md#volumes-were-rolled-back",
-            "The volume was restored to an older state, so its member must not vote. While the other members have a quorum, it joins again by itself."),
+            "The volume was restored, and other members may have newer data, so its member must not vote yet. Once the other members have a quorum, it returns by itself."),
         WaitReason::Removed => (DISK,
             "The member was removed from the cluster, by hand or on request. If that was a mistake, delete the PVC and the pod, and it joins again."),
         WaitReason::EtcdCrashLooping => (MEMBER,

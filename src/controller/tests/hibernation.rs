@@ -1,6 +1,7 @@
 //! Tests that all members of an Etcd stop only if no other member needs their votes.
 
 use super::*;
+use crate::controller::observe::connected;
 use crate::etcd::{ALLOW_QUORUM_LOSS, SCALE_OPERATION_COMPLETE};
 
 /// Returns three members in a cluster with so many voters of others.
@@ -95,5 +96,40 @@ fn deletion_keeps_the_members_that_joiners_need() {
             "{writes:?}"
         );
         assert_eq!(world.condition("Left").1 == "VotesNeeded", !is_deleted);
+    }
+}
+
+#[test]
+fn hibernation_counts_no_voter_that_no_report_shows() {
+    for (serving, is_granted) in [(0, false), (3, false), (4, true)] {
+        let mut world = shared_with(4);
+        world.pods.clear();
+        let serving = (0..serving).map(|ordinal| format!("other-{ordinal}")).collect();
+        world.related_etcds = vec![RelatedEtcd { serving, ..RelatedEtcd::default() }];
+        assert_eq!(hibernates(&mut world), is_granted);
+    }
+}
+
+#[test]
+fn another_etcds_own_report_does_not_connect_it() {
+    let mut other = at_rest(&json!({"replicas": 1}));
+    other.etcd.status.members.clear();
+    of(&mut other.pods[0]).id = Some(MemberId(3));
+    let candidate = RelatedEtcd::new(&other.etcd, None, &other.pods, None, None);
+    for others in [0, 1] {
+        let world = shared_with(others);
+        assert_eq!(connected(&world.etcd, &world.pods, vec![candidate.clone()]).len(), others);
+    }
+}
+
+#[test]
+fn source_outlasts_a_joiner_in_its_deleted_namespace() {
+    for (namespace, is_deleted) in [("shop", false), ("elsewhere", true)] {
+        let mut world = shared_with(4);
+        world.etcd.is_terminating = true;
+        world.namespace_ends = true;
+        world.related_etcds =
+            vec![RelatedEtcd { namespace: namespace.to_owned(), is_joiner: true, ..RelatedEtcd::default() }];
+        assert_eq!(matches!(world.decide().writes[..], [Write::Delete { .. }]), is_deleted);
     }
 }

@@ -19,7 +19,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::replacement::{REPLACE_VOLUMES, is_under_way, needs_spare};
 use crate::controller::observe::{CORRUPT, NOSPACE, Observed, Pod};
-use crate::controller::plan::Write;
+use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
 use crate::etcd::operation::Stage;
@@ -241,6 +241,14 @@ fn move_member(observed: &Observed, operation: &Operation, stage: Stage) -> Opti
         let write = Some(Write::DeleteClaim { claim: claim.into(), pod: Some(pod.into()), by_force: false });
         let message = format!("{member} is out of the cluster, and its PVC is deleted");
         return Some(Next::Enter(joins(message), write));
+    }
+    // Its PVC is gone already, or another one has the name. The next pod gets a lasting volume.
+    if let Some(pod) = pod.filter(|pod| {
+        pod.claim.is_none() && pod.has_deleted_claim() && !pod.is_terminating && !is_another(pod)
+    }) {
+        let restart = Write::restart(pod, "its PVC is gone");
+        let message = format!("{member} is out of the cluster, and its pod is replaced");
+        return Some(Next::Propose(joins(message), Proposal::new(restart, Cost::Nothing, Priority::Repair)));
     }
     let is_back = pod.is_some_and(|pod| is_another(pod) && pod.proves_quorum());
     (!is_back).then(|| {

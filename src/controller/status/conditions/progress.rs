@@ -59,10 +59,14 @@ pub(super) fn stalled(observed: &Derived, plan: &Plan) -> Finding {
     });
     let has_remedy = plan.is_open(Mechanism::Operation) || updates(plan).next().is_some();
     match stalls.next().and_then(|(_, progress)| progress.message()) {
-        Some(why) => finding(if has_lasted { Reason::NoProgress } else { Reason::Hindered }, why),
+        Some(why) => finding(
+            if has_lasted || plan.overdue.is_some() { Reason::NoProgress } else { Reason::Hindered },
+            why,
+        ),
         None if !has_remedy && [NOSPACE, CORRUPT].iter().any(|alarm| observed.has_alarm(alarm)) => {
             finding(Reason::NotWritable, "etcd rejects writes: see the condition Writable")
         }
+        None if let Some(why) = &plan.overdue => finding(Reason::DeadlineExceeded, why),
         None => finding(Reason::NotStalled, "nothing hinders the controller"),
     }
 }

@@ -87,6 +87,8 @@ reasons! {
         "Something has hindered the controller for less than two minutes.";
     NoProgress: "True", "Stalled", CHANGE,
         "Something has hindered the controller for two minutes. Correct the cause in the message; the controller keeps trying.";
+    DeadlineExceeded: "True", "Stalled", CHANGE,
+        "A wait that normally ends by itself has passed its deadline. The message says what the Etcd waits for, and `etcd-warden status NAME` shows more.";
     NotWritable: "True", "Stalled", FULL,
         "etcd rejects writes, and the controller can't repair that. The condition `Writable` names the alarm.";
     AllFieldsSupported: "True", "Supported", "",

@@ -150,6 +150,7 @@ impl Cluster {
             | Write::StopSource(..)
             | Write::HandOver(_)
             | Write::Adopt(..)
+            | Write::RecordStatus { .. }
             | Write::ClearQuorumLossPermission
             | Write::RecordCluster(_) => {
                 panic!("no warning announces {step:?}")

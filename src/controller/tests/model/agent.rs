@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Sibling, Unseen};
+use crate::agent::decide::restored::Restored;
 use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_rollback};
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{blocker_of_leave, evicted};
@@ -13,6 +14,7 @@ use crate::agent::report::reporter::describe_volume;
 use crate::agent::supervise::PROMOTION;
 use crate::agent::volume::record::{MembershipState, Record, RecordState};
 use crate::agent::withdrawal::can_withdraw;
+use crate::member::stamp::RestoredVolume;
 use crate::member::{
     Action, ActionRequest, BootstrapPermit, ClusterId, Config, Eviction, EvictionRequest, Listed, MemberId,
     RemovalRequest, Report, Role, SeenStarts, Starts, Task, TaskResult, WaitReason, Waiting,
@@ -133,6 +135,7 @@ impl Agent {
             let world = self.world.borrow();
             decide_by(ROWS.iter().filter(|(row, _)| !world.lacks(row)), &facts)
         };
+        let step = self.check_restored(&facts, step);
         if !matches!(step, Step::Wait(_)) {
             self.event(&format!("{row}: {step:?}"));
         }
@@ -174,6 +177,38 @@ impl Agent {
             Step::Add => return self.add(&facts).await,
         }
         None
+    }
+
+    fn check_restored(&self, facts: &Facts, step: Step) -> Step {
+        let is_restored =
+            self.volume(|volume| volume.claim.as_ref().is_some_and(|last| *last != self.volume));
+        let log = self.log();
+        let world = &mut *self.world.borrow_mut();
+        let is_checked = is_restored && step == Step::Start && !world.lacks("restored");
+        let site = &mut world.sites[self.site];
+        let Some(pod) = site.pods.get_mut(&self.ordinal) else { return step };
+        pod.stamp.restored = None;
+        let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else { return step };
+        let with_stamp = |sibling: &Sibling| {
+            let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
+            (sibling.clone(), pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
+        };
+        let members = world.clusters[&log.cluster].members(log.length);
+        let restored = Restored {
+            volume: RestoredVolume {
+                term: 1,
+                index: log.length as u64,
+                claim: self.volume.clone(),
+                learner: members.iter().any(|member| member.id == log.member && member.learner),
+            },
+            is_shared: !world.source.is_empty(),
+            voters: members
+                .iter()
+                .filter(|member| !member.learner && site.etcd.ordinal(&member.name).is_some())
+                .count(),
+            siblings: view.siblings.iter().map(with_stamp).collect(),
+        };
+        restored.decide(facts, &mut site.pods.get_mut(&self.ordinal).unwrap().stamp)
     }
 
     /// Carries out a task that only needs the volume. Returns whether etcd must not run.
@@ -444,7 +479,7 @@ impl Agent {
         let origin = facts.record.copied_from(&facts.config.owner.namespace);
         report.id = report.id.filter(|_| origin.is_none());
         if let Some(pod) = self.world.borrow_mut().sites[self.site].pods.get_mut(&self.ordinal) {
-            pod.copied_from = origin.map(str::to_owned);
+            pod.stamp.copied_from = origin.map(str::to_owned);
         }
         report.role = None;
         report.alarms.clear();
@@ -583,6 +618,7 @@ impl Agent {
 
     async fn etcd(&mut self, facts: &Facts, mut record: Record, begin: StartMode) -> Option<Blocked> {
         record.starts += 1;
+        self.volume(|volume| volume.claim = Some(self.volume.clone()));
         self.write(&record);
         pause().await;
         let urls = facts.config.peer_urls(self.ordinal);

@@ -59,6 +59,8 @@ pub(super) enum Change {
     Verify,
     /// The cluster goes back to etcd-druid, and is taken over again.
     HandBack,
+    /// The status is wiped.
+    LoseStatus,
     Lasting(Obstacle),
     Nothing,
 }
@@ -213,6 +215,10 @@ impl Change {
             world.upkeep.alarms.extend(second.map(|member| Alarm { kind: kind.to_owned(), member }));
         };
         match self {
+            Self::LoseStatus => {
+                site.etcd.status = crate::etcd::OwnedStatus::default();
+                site.etcd.resource_version = number.to_string();
+            }
             MOVE => {
                 // A hibernated Etcd has claims, and no replicas.
                 let moved = (0..=replicas).chain(site.claims.keys().copied());

@@ -213,6 +213,9 @@ impl Environment for Controller {
             self.world.borrow_mut().admit(write)?;
             self.world.borrow_mut().complete(self.site, write);
         }
-        Ok(None)
+        let site = &self.world.borrow().sites[self.site];
+        let is_mutated =
+            site.has_cost_policy && matches!(write, Write::Apply { kind: Kind::StatefulSet, .. });
+        Ok(if is_mutated { site.stateful_set().cloned() } else { None })
     }
 }

@@ -14,7 +14,7 @@ use super::run::{Fault, Run};
 use super::searches::{
     BOOTSTRAP, JOIN_AND_LEAVE, JOIN_ONE, JOIN_THREE, NAMESAKES, TWO_ETCDS, one, search, seeds,
 };
-use super::surroundings::{Past, Surrounded, hibernate_former_source};
+use super::surroundings::{Past, Surrounded, hibernate_former_source, hibernate_without_reports};
 use super::world::{Scenario, Wish};
 use crate::admission::Enforcement;
 use crate::controller::Kind;
@@ -118,7 +118,14 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
             Safeguard::RepairWithoutQuorum => {
                 find(BOOTSTRAP, [Lasting(Obstacle::BrokenPeers), Nothing], "never comes about");
             }
+            Safeguard::ProvePresence => {
+                assert!(hibernate_without_reports(guard.into()).unwrap_err().contains("two of four voters"));
+                hibernate_without_reports("").unwrap_or_else(|too| panic!("with the guard, too: {too}"));
+            }
+            Safeguard::RecallStatus => find(BOOTSTRAP, [RESTORE, Change::LoseStatus], "doesn't succeed"),
             Safeguard::KeepDeletedClaims
+            | Safeguard::KeepLastingVoters
+            | Safeguard::RetainClaims
             | Safeguard::ProveConnection
             | Safeguard::ReportsExpire
             | Safeguard::TrustedCa
@@ -134,7 +141,7 @@ fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
 }
 
 /// The guards against what others do around an Etcd, each with a run and its violation without it.
-const AROUND: [(&str, Past, Incident, Change, &str); 10] = {
+const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
     use Incident::{Object, RestoreNamespace};
     use Past::{Formed, Moved};
     let (claims, set) = (Object(Resource::Claim, Act::Delete), Resource::Object(Kind::StatefulSet));
@@ -142,6 +149,21 @@ const AROUND: [(&str, Past, Incident, Change, &str); 10] = {
         ("KeepDeletedClaims", Formed(1), claims, Change::Nothing, "says condition DataVolumesReady True"),
         ("KeepDeletedClaims statuses", Formed(1), claims, Change::Update, "the data of a quorum is gone"),
         ("KeepDeletedClaims statuses", Formed(3), claims, Change::Hibernate, "the data of a quorum is gone"),
+        (
+            "KeepDeletedClaims statuses",
+            Formed(1),
+            Incident::ClaimsGone,
+            Change::Update,
+            "the data of a quorum is gone",
+        ),
+        (
+            "KeepLastingVoters",
+            Formed(3),
+            Incident::OneClaim,
+            Change::ScaleIn,
+            "lasting volumes were given up",
+        ),
+        ("RetainClaims", Formed(1), Incident::CostPolicy, Change::Hibernate, "the data of a quorum is gone"),
         ("another_namespaces_data", Formed(3), Incident::CopyNamespace, Change::Nothing, "both run member"),
         ("TrustedCa", Formed(3), Incident::OtherCa, super::changes::SYNC, "doesn't trust the certificate"),
         ("ProveConnection", Moved, Incident::Stranger, RESTORE, "another namespace hinders a task"),
@@ -232,7 +254,7 @@ const GUARDS: [(&str, Scenario, &str, &str, u64); 12] = [
     ("own_entry_voter", JOIN_THREE, "Lose", "never comes about", 6),
     ("collision", NAMESAKES, "", "never comes about", 0),
     // The record of the bootstrapped cluster, and the members in the status.
-    ("cluster_record", BOOTSTRAP, "Lose", "there are 2 clusters", 40),
+    ("cluster_record RecallStatus", BOOTSTRAP, "Lose", "there are 2 clusters", 40),
     // Readiness and member lists need a quorum.
     ("linearizable_read", BOOTSTRAP, "Lose", "says condition Ready True", 85),
     // A learner is promoted only if the cluster can do without it.

@@ -32,6 +32,10 @@ pub(super) enum Incident {
     Object(Resource, Act),
     /// Only the first member's PVC is deleted.
     OneClaim,
+    /// All PVCs are deleted, and their finalizers are removed.
+    ClaimsGone,
+    /// A mutating webhook gives the StatefulSet a retention policy that deletes PVCs.
+    CostPolicy,
     /// All objects are restored without pods and status: over the volumes, or over empty ones.
     RestoreNamespace {
         has_data: bool,
@@ -54,6 +58,8 @@ impl Incident {
         let restores = [true, false].map(|has_data| Self::RestoreNamespace { has_data });
         let others = [
             Self::OneClaim,
+            Self::ClaimsGone,
+            Self::CostPolicy,
             Self::CopyNamespace,
             Self::DeleteNamespace,
             Self::OtherCa,
@@ -86,6 +92,15 @@ impl Incident {
             // Kubernetes' own finalizer holds a PVC, so none can take its place yet.
             Self::Object(Resource::Claim, _) => site.claims.clear(),
             Self::OneClaim => drop(site.claims.remove(&0)),
+            Self::ClaimsGone => {
+                site.has_no_claim_finalizers = true;
+                site.claims.clear();
+            }
+            Self::CostPolicy => {
+                site.has_cost_policy = true;
+                let set = site.object(Kind::StatefulSet, &site.etcd.name).unwrap().clone();
+                site.apply(set.kind, &set.name, Some(&set.uid), set.object);
+            }
             // Their containers end either way, and the StatefulSet replaces them.
             Self::Object(Resource::Pod, _) => site.delete_pods(),
             // The controller reads these by name or by label, and a finalizer changes nothing about them.

@@ -12,8 +12,9 @@ use serde_json::{Value, json};
 use super::incidents::FINALIZER;
 use super::pod::Pod;
 use crate::controller::observe::node::Placement;
+use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::observe::{self, Claim};
-use crate::controller::render::storage;
+use crate::controller::render::{RETENTION, annotation, storage};
 use crate::controller::{Etcd, HeldPermit, Kind, LiveObject, ReportState, Secret};
 use crate::member::stamp::Stamp;
 use crate::member::{BackupReport, ClusterId, ClusterRecord, SeenStarts, Starts, Usage};
@@ -30,6 +31,10 @@ pub(super) struct Kubernetes {
     /// Whether it is another tenant's, which never gets a member in the cluster.
     pub(super) is_stranger: bool,
     pub(super) namespace_ends: bool,
+    /// Whether a deleted PVC is gone at once, although a pod uses it.
+    pub(super) has_no_claim_finalizers: bool,
+    /// Whether a mutating webhook lets the StatefulSet delete the PVCs of the pods that it drops.
+    pub(super) has_cost_policy: bool,
     /// Since when its agents don't reach the API server.
     pub(super) mute_since: Option<Timestamp>,
     pub(super) objects: Rc<Vec<LiveObject>>,
@@ -129,6 +134,13 @@ impl Kubernetes {
         if kind == Kind::StatefulSet {
             object["metadata"]["generation"] = 1.into();
             object["status"] = json!({"observedGeneration": 1, "updateRevision": revision(&object)});
+            if self.has_cost_policy {
+                object["spec"][RETENTION]["whenScaled"] = "Delete".into();
+            }
+        }
+        // An apply leaves what a patch has written.
+        if let Some(record) = found.and_then(|at| annotation(&self.objects[at].object, STATUS_RECORD)) {
+            object["metadata"]["annotations"][STATUS_RECORD] = record.into();
         }
         self.next();
         if let (Kind::PodDisruptionBudget, Some(at)) = (kind, found) {
@@ -178,6 +190,9 @@ impl Kubernetes {
         let is_terminating = set.is_terminating;
         let replicas = self.wanted_pods()?;
         if let Some(ordinal) = self.pods.keys().copied().find(|ordinal| *ordinal >= replicas) {
+            if set.object["spec"][RETENTION]["whenScaled"] == "Delete" {
+                self.claims.remove(&ordinal);
+            }
             self.delete_pod(ordinal);
             return Some(format!("pod {} is deleted", self.pod(ordinal)));
         }
@@ -273,12 +288,13 @@ impl Kubernetes {
     pub(super) fn read_claims(&self) -> BTreeMap<String, Claim> {
         let all = self.claims.iter().chain(self.pods.iter().map(|(ordinal, pod)| (ordinal, &pod.claim)));
 
-        all.map(|(ordinal, volume)| (self.pod(*ordinal), self.read_claim(volume))).collect()
+        all.filter_map(|(ordinal, volume)| Some((self.pod(*ordinal), self.read_claim(volume)?))).collect()
     }
 
-    fn read_claim(&self, volume: &String) -> Claim {
+    fn read_claim(&self, volume: &String) -> Option<Claim> {
         let is_deleted = self.claims.values().all(|claimed| claimed != volume);
-        Claim { is_deleted, ..self.volumes[volume].clone() }
+        let is_gone = is_deleted && self.has_no_claim_finalizers;
+        (!is_gone).then(|| Claim { is_deleted, ..self.volumes[volume].clone() })
     }
 
     /// Returns the pods as the controller reads them.
@@ -295,7 +311,8 @@ impl Kubernetes {
             is_running: pod.trouble().is_none(),
             trouble: pod.trouble().map(str::to_owned),
             revision: pod.revision.clone(),
-            claim: Some(self.read_claim(&pod.claim)),
+            claim: self.read_claim(&pod.claim),
+            mounted_by: Some(pod.created),
             outdated: (Some(pod.revision.as_str()) != present).then(|| pod.whole(self.pod(*ordinal))),
             permit: pod.permit.clone().map(HeldPermit::Valid),
             removal_requested: pod.removal_request.as_ref().map(|leave| leave.member),
@@ -312,11 +329,7 @@ impl Kubernetes {
             usage: if pod.ready { self.usage } else { Usage::default() },
             security: pod.security.clone(),
             // Only the age of a report that isn't renewed matters.
-            stamp: Stamp {
-                written: self.mute_since.map(|since| since.to_string()),
-                term: None,
-                copied_from: pod.copied_from.clone(),
-            },
+            stamp: Stamp { written: self.mute_since.map(|since| since.to_string()), ..pod.stamp.clone() },
             node: Some(format!("node-of-{}", pod.claim)),
             placement: pod.placement,
             ready_since: pod.ready.then_some(pod.ready_since),

@@ -34,6 +34,7 @@ mod pod;
 mod run;
 mod searches;
 mod security;
+mod snapshots;
 mod source;
 mod succession;
 mod surroundings;

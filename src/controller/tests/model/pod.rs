@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::controller::observe::node::Placement;
+use crate::member::stamp::Stamp;
 use crate::member::{
     ActionRequest, BackupReport, BootstrapPermit, EvictionRequest, RemovalRequest, Report, SecurityReport,
 };
@@ -38,8 +39,7 @@ pub(super) struct Pod {
     pub(super) report: Option<(u64, Report)>,
     pub(super) backup: Option<BackupReport>,
     pub(super) security: SecurityReport,
-    /// The namespace from which its agent finds the volume to be copied.
-    pub(super) copied_from: Option<String>,
+    pub(super) stamp: Stamp,
     /// The CAs for peers that its etcd has read when it started.
     pub(super) trusted: Rc<str>,
     pub(super) placement: Placement,

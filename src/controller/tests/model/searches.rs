@@ -396,6 +396,19 @@ fn downgrade_takes_another_snapshot_after_a_recovery() {
     run_all(&[Pair { scenario: BOOTSTRAP, changes: [DOWNGRADE, RECOVER], seed: 358 }]);
 }
 
+#[test]
+fn every_change_ends_well_if_the_status_is_wiped() {
+    let pairs = (0..by_depth(1, 2, 20)).flat_map(|round| {
+        let seeds = (100 * round..).step_by(2);
+        CHANGES.iter().zip(seeds).map(|(change, seed)| Pair {
+            scenario: BOOTSTRAP,
+            changes: [*change, Change::LoseStatus],
+            seed,
+        })
+    });
+    run_all(&pairs.step_by(by_depth(7, 1, 1)).collect::<Vec<_>>());
+}
+
 /// No pair loses two disks and leaves a quorum.
 #[test]
 fn two_lost_disks_of_five_are_replaced() {

@@ -50,6 +50,7 @@ impl World {
             Move::Adopt(_) => {
                 let (log, record) = own.aside.prepared.take().unwrap();
                 (own.log, own.record) = (Some(log), RecordState::Record(Box::new(record)));
+                own.claim = None;
                 self.upkeep.alarms.clear();
             }
         }

@@ -10,6 +10,7 @@ use super::choices::Choices;
 use super::harm::Editing;
 use super::incidents::{Act, FINALIZER, Incident};
 use super::kubernetes::task;
+use super::obstacles::Obstacle;
 use super::pairs::{is_at_rest, settle, until, until_quiet};
 use super::run::Run;
 use super::searches::{one, search, seeds};
@@ -17,6 +18,7 @@ use super::world::{Scenario, World};
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
 use crate::controller::tests::by_depth;
+use crate::member::quorum;
 
 /// How the Etcd got its cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +35,7 @@ pub(super) struct Surrounded {
     pub(super) change: Change,
 }
 
-fn begin(scenario: &Scenario, without: &'static str) -> Run {
+pub(super) fn begin(scenario: &Scenario, without: &'static str) -> Run {
     let mut choices = Choices::seeded(0);
     choices.calm = true;
     Run::new(scenario, choices, without)
@@ -46,7 +48,7 @@ fn retire_source(world: &mut World, at: usize) {
     assert!(world.update(at, retire));
 }
 
-fn conclude(run: &Run, title: &str) -> Result<BTreeSet<String>, String> {
+pub(super) fn conclude(run: &Run, title: &str) -> Result<BTreeSet<String>, String> {
     let world = run.world.borrow();
     if world.violations.is_empty() {
         return Ok(world.seen.clone());
@@ -65,6 +67,9 @@ impl Surrounded {
         if !run.world.borrow().sites[0].etcd.is_terminating {
             self.make_change(&mut run.world.borrow_mut());
             run.end_of_pods();
+        }
+        if (self.incident, self.change) == (Incident::OneClaim, Change::ScaleIn) {
+            check_lasting_voters(&mut run);
         }
         self.follow_advice(&mut run);
         {
@@ -161,10 +166,23 @@ impl Surrounded {
     }
 }
 
+/// Lets the controller get as far as it can. The PVCs that aren't deleted must still be those of a quorum.
+fn check_lasting_voters(run: &mut Run) {
+    until_quiet(run, 45);
+    let world = &mut *run.world.borrow_mut();
+    let site = &world.sites[0];
+    let members = world.members(site.formed().unwrap());
+    let lasting =
+        members.iter().filter(|member| site.claims.contains_key(&site.etcd.ordinal(&member.name).unwrap()));
+    if lasting.count() < quorum(members.len()) {
+        world.violation("the voters with lasting volumes were given up".to_owned());
+    }
+}
+
 fn is_done(world: &mut World) -> bool {
     let site = &world.sites[0];
     let has_claims = site.pods.values().all(|pod| site.claims.values().any(|claim| *claim == pod.claim));
-    site.is_gone || has_claims && site.mute_since.is_none() && is_at_rest(world)
+    site.is_gone || has_claims && !site.has_cost_policy && site.mute_since.is_none() && is_at_rest(world)
 }
 
 /// Does what the condition `Stalled` asks for. Returns `false` if it asks for nothing.
@@ -183,6 +201,8 @@ fn follow(world: &mut World) -> bool {
         site.mute_since = None;
     } else if message.contains("kubectl delete pods -n shop") {
         site.delete_pods();
+    } else if message.contains("exempt it") {
+        site.has_cost_policy = false;
     } else if message.contains(FINALIZER) {
         site.release_objects();
     } else if message.contains("restore a backup") {
@@ -213,6 +233,27 @@ pub(super) fn hibernate_former_source(without: &'static str) -> Result<BTreeSet<
         run.world.borrow_mut().violation("a former source blocks a restart".to_owned());
     }
     conclude(&run, "a hibernated source")
+}
+
+/// A member is to hibernate while one of three other voters is down, and then loses its pod.
+pub(super) fn hibernate_without_reports(without: &'static str) -> Result<BTreeSet<String>, String> {
+    let mut run = begin(&one(3, 1, None), without);
+    assert!(settle(&mut run), "no cluster is joined");
+    Obstacle::DeadSource.begin(&mut run.world.borrow_mut());
+    until_quiet(&mut run, 18);
+    assert!(run.world.borrow_mut().scale(0, 0));
+    until_quiet(&mut run, 18);
+    {
+        let world = &mut *run.world.borrow_mut();
+        world.sites[0].mute_since = Some(world.time());
+        world.sites[0].delete_pods();
+    }
+    run.end_of_pods();
+    until_quiet(&mut run, 45);
+    if run.world.borrow().sites[0].wanted_pods() == Some(0) {
+        run.world.borrow_mut().violation("two of four voters are left".to_owned());
+    }
+    conclude(&run, "a hibernation without reports")
 }
 
 fn try_all(runs: &[Surrounded]) {

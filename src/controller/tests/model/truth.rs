@@ -220,7 +220,7 @@ impl Truth<'_> {
             ("Stalled", "True") => {
                 !self.health("Ready") || !world.obstacles.is_empty() || self.has_sources() || self.are_votes_needed()
                     || site.mute_since.is_some() || site.objects.iter().any(|object| object.is_terminating)
-                    || site.lacks_trusted_ca(world.time())
+                    || site.lacks_trusted_ca(world.time()) || site.has_cost_policy
                     // A random value may name a Secret that doesn't exist, or request too much.
                     || world.editing.is_some() && site.etcd.generation > 1
             }

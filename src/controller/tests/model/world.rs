@@ -32,11 +32,13 @@ pub(super) struct Volume {
     pub(super) log: Option<Log>,
     pub(super) record: RecordState,
     pub(super) aside: Aside,
+    /// The PVC that it had when etcd last started.
+    pub(super) claim: Option<String>,
 }
 
 impl Volume {
     pub(super) fn empty() -> Self {
-        Self { log: None, record: RecordState::None, aside: Aside::default() }
+        Self { log: None, record: RecordState::None, aside: Aside::default(), claim: None }
     }
 
     fn starts(&self) -> u64 {

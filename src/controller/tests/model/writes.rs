@@ -10,6 +10,7 @@ use super::obstacles::DENIED;
 use super::pod::Pod;
 use super::world::World;
 use crate::controller::change::record::record_object;
+use crate::controller::observe::status_record::STATUS_RECORD;
 use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::Write;
 use crate::controller::reconcile::WriteError;
@@ -70,6 +71,10 @@ impl World {
             Write::RecordCluster(cluster) => site
                 .apply(Kind::ConfigMap, &ClusterRecord::name(&etcd.name), None, record_object(etcd, *cluster))
                 .then_some(())?,
+            Write::RecordStatus { uid, text } => {
+                let map = Rc::make_mut(&mut site.objects).iter_mut().find(|live| live.uid == *uid)?;
+                map.object["metadata"]["annotations"][STATUS_RECORD] = text.clone().into();
+            }
             Write::ReplacePod { pod, .. } => {
                 let ordinal = self.find(at, pod)?;
                 self.take_away(at, ordinal, "restarts");

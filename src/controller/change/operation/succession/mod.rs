@@ -20,6 +20,7 @@ use super::kind::{Fault, Kind, Next, check_alone, ordinal};
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::Derived;
 use crate::controller::observe::Observed;
+use crate::controller::observe::copies::Loss;
 use crate::etcd::Operation;
 use crate::etcd::operation::Stage;
 use crate::member::{ClusterId, RestoreRequest};
@@ -111,7 +112,7 @@ impl<S: Successor> Kind for S {
 /// Returns the number of pods that are to stop, and can't because a PVC has been deleted since that was decided.
 pub(super) fn unstoppable_pods(observed: &Derived) -> Option<u32> {
     observed.succession().filter(|succession| succession.is_stopped())?;
-    observed.on_deleted_claims().next()?;
+    observed.check_copies(Loss::Cluster).err()?;
     Some(observed.stateful_set()?.kept_pods()).filter(|pods| *pods > 0)
 }
 

@@ -1,8 +1,6 @@
 //! The stages while the present cluster still runs: a member is chosen, and prepares the new one.
 #![allow(clippy::result_large_err, reason = "an `Err` is the decision that comes first")]
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
 
 use super::{ANSWER, NO_DATA, Origin, SPLIT, Successor, size};
@@ -10,7 +8,7 @@ use crate::controller::change::operation::Fault;
 use crate::controller::change::operation::kind::{
     Entry, MEMBER_FAILED, NOT_READY, Next, follow, why_no_voter,
 };
-use crate::controller::observe::node::how_to_fence;
+use crate::controller::observe::copies::Loss;
 use crate::controller::observe::{Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
@@ -38,7 +36,7 @@ pub(super) fn prepare(
     let origin =
         present(observed).and_then(|present| kind.origin(observed, present)).map_err(Next::Failed)?;
     check_claims(observed).map_err(Next::Failed)?;
-    check_pods(observed).map_err(|why| Next::Waits(format!("waits: {why}")))?;
+    observed.check_nodes().map_err(|why| Next::Waits(format!("waits: {why}")))?;
     let replicas = size(&observed.etcd, observed.target.pods);
     if operation.stage.is_none() {
         let inspects = kind.member().is_none() && matches!(origin, Origin::Volumes { .. });
@@ -85,14 +83,8 @@ pub(super) fn prepare(
 
 /// Checks that the volumes outlast their pods. They have both the prepared data and the present data.
 pub(super) fn check_claims(observed: &Observed) -> Result<(), Fault> {
-    let Some(why) = observed.explain_deleted_claims() else { return Ok(()) };
+    let Err(why) = observed.check_copies(Loss::Cluster) else { return Ok(()) };
     Err(Fault::new(NOT_READY, format!("the cluster wasn't replaced, since {why}")))
-}
-
-/// Checks that all pods can end. One on a lost node never does, and could still run the former cluster.
-pub(super) fn check_pods(observed: &Observed) -> Result<(), String> {
-    let nodes: BTreeSet<&str> = observed.pods.iter().filter_map(|pod| observed.lost_node(pod)).collect();
-    if nodes.is_empty() { Ok(()) } else { Err(how_to_fence(nodes)) }
 }
 
 /// Returns the present cluster, if it has no other members than this Etcd's.

@@ -2,9 +2,10 @@
 
 use jiff::SignedDuration;
 
-use super::prepare::{check_claims, check_pods};
+use super::prepare::check_claims;
 use super::unstoppable_pods;
 use crate::controller::change::operation::kind::{Entry, Next, why_no_voter};
+use crate::controller::observe::node::Placement;
 use crate::controller::observe::{LiveObject, Observed, Pod};
 use crate::controller::render::current_revision;
 use crate::etcd::Operation;
@@ -25,7 +26,7 @@ pub(super) fn switch(observed: &Observed, operation: &Operation) -> Next {
             if observed.is_new { (Stage::Start, "starts") } else { (Stage::Switch, "is being recorded") };
         return Next::Enter(Entry::new(stage, None, format!("cluster {cluster} {what}")), None);
     }
-    Next::Waits(check_pods(observed).err().unwrap_or_else(|| "all members stop".to_owned()))
+    Next::Waits(observed.check_nodes().err().unwrap_or_else(|| "all members stop".to_owned()))
 }
 
 pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
@@ -49,7 +50,7 @@ pub(super) fn start(observed: &Observed, operation: &Operation) -> Next {
         .collect();
     // A member without a node needs a person, who would otherwise wait for this operation.
     let has_no_node = |pod: &Pod| {
-        observed.is_stranded(pod)
+        (observed.is_stranded(pod) || pod.placement == Placement::Unschedulable)
             && pod.created.is_some_and(|created| observed.now.duration_since(created) > SCHEDULED_WITHIN)
     };
     let Some(first) = absent.first() else {

@@ -1,0 +1,148 @@
+//! Where the lasting copies of a cluster's data are. A pod keeps the volume of a deleted PVC until it ends, perhaps weeks later.
+
+use super::derived::Derived;
+use super::membership::{has_quorum, is_own, listed};
+use super::pod::Pod;
+use crate::controller::render::{RETENTION, claim_name};
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::raw::at;
+use crate::member::{Listed, MemberId, quorum};
+
+/// What a step takes away from a cluster.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::controller) enum Loss<'a> {
+    /// The pod with this name. Its member stays in the cluster, and counts on its volume.
+    Pod(&'a str),
+    /// All pods of the Etcd, in the same way.
+    AllPods,
+    /// All pods of the Etcd, which must find each of their volumes again.
+    Cluster,
+    Member(MemberId),
+    /// The source member with this name.
+    Source(&'a str),
+}
+
+impl Derived {
+    /// Checks that the data outlasts a step. The error names the endangered volumes, and what saves them.
+    pub(in crate::controller) fn check_copies(&self, loss: Loss<'_>) -> Result<(), String> {
+        if matches!(loss, Loss::AllPods | Loss::Cluster) {
+            self.check_retention()?;
+        }
+        let is_safe = match loss {
+            Loss::Pod(name) => self.irreplaceable_pods().all(|pod| pod.name != name),
+            Loss::AllPods => self.irreplaceable_pods().next().is_none(),
+            Loss::Cluster => self.on_deleted_claims().next().is_none(),
+            Loss::Member(id) => self.can_spare_copy(|member| member.id == id),
+            Loss::Source(name) => self.can_spare_copy(|member| member.name == name),
+        };
+        if is_safe {
+            return Ok(());
+        }
+        // Without a deleted PVC, a voter that is down still has its data. The gate decides by votes then.
+        self.explain_deleted_claims().or_else(|| self.explain_claims_of_others()).map_or(Ok(()), Err)
+    }
+
+    /// Checks that Kubernetes keeps the PVCs when the StatefulSet is scaled down or deleted.
+    pub(in crate::controller) fn check_retention(&self) -> Result<(), String> {
+        let Some(set) = self.stateful_set() else { return Ok(()) };
+        let policy = at(at(&set.object, "spec"), RETENTION);
+        let deletes = at(policy, "whenScaled") == "Delete" || at(policy, "whenDeleted") == "Delete";
+        if !deletes || !Safeguard::RetainClaims.is_on() {
+            return self.check_owners();
+        }
+        Err(format!(
+            "the StatefulSet {} would delete the PVCs by its {RETENTION}: exempt it from whatever sets that field",
+            set.name
+        ))
+    }
+
+    /// Kubernetes takes back what an earlier policy has written only for the PVCs that have a pod.
+    fn check_owners(&self) -> Result<(), String> {
+        let Some(claim) = self.claims.values().find(|claim| claim.has_owner) else { return Ok(()) };
+        Err(format!(
+            "the PVC {0} would be deleted with its owner: kubectl patch pvc {0} -n {1} -p '{2}'",
+            claim.name, self.etcd.namespace, r#"{"metadata":{"ownerReferences":null}}"#
+        ))
+    }
+
+    /// Lists the pods that alone keep a deleted PVC with a member's data.
+    pub(in crate::controller) fn on_deleted_claims(&self) -> impl Iterator<Item = &Pod> {
+        self.pods.iter().filter(|pod| self.has_members && pod.keeps_deleted_claim() && !self.is_outside(pod))
+    }
+
+    /// Lists those of them that must not end, because the voters on other volumes are no quorum.
+    pub(in crate::controller) fn irreplaceable_pods(&self) -> impl Iterator<Item = &Pod> {
+        self.on_deleted_claims().filter(|_| !self.has_lasting_quorum(None))
+    }
+
+    /// Whether a member adds nothing to the lasting copies, or the other voters have enough of them.
+    fn can_spare_copy(&self, leaves: impl Fn(&Listed) -> bool) -> bool {
+        let Some(members) = listed(self) else { return false };
+        let Some(member) = members.iter().find(|member| leaves(member)) else { return true };
+        // A voter that is down may return with its data. But no rescue can begin until a lost one is replaced.
+        let is_replaced = self.pod_of(&member.name).is_some_and(|pod| !self.is_to_leave(pod));
+        member.learner
+            || member.unhealthy && is_replaced
+            || self.is_endangered(&member.name)
+            || self.has_lasting_quorum(Some(member.id))
+            || !Safeguard::KeepLastingVoters.is_on()
+    }
+
+    /// Whether a quorum of the voters is known to run on lasting volumes, perhaps after one has left.
+    fn has_lasting_quorum(&self, leaving: Option<MemberId>) -> bool {
+        let members = listed(self).unwrap_or_default().iter();
+        let voters = members.filter(|member| !member.learner && Some(member.id) != leaving);
+        voters.clone().filter(|voter| self.has_lasting_copy(voter)).count() >= quorum(voters.count())
+    }
+
+    fn has_lasting_copy(&self, voter: &Listed) -> bool {
+        let runs = if is_own(self, voter) {
+            self.pod_of(&voter.name).is_some_and(|pod| pod.proves_quorum() && !pod.is_terminating)
+        } else {
+            !voter.unhealthy
+        };
+        runs && !self.is_endangered(&voter.name)
+    }
+
+    /// Whether a member of any Etcd loses its data with its pod.
+    fn is_endangered(&self, member: &str) -> bool {
+        let mut elsewhere = self.related_etcds.iter().flat_map(|related| &related.endangered);
+        self.pod_of(member).is_some_and(Pod::has_deleted_claim) || elsewhere.any(|name| name == member)
+    }
+
+    /// Names the deleted PVCs, and the step that saves their data. Returns `None` if there are none.
+    pub(in crate::controller) fn explain_deleted_claims(&self) -> Option<String> {
+        let claims: Vec<String> =
+            self.on_deleted_claims().map(|pod| claim_name(&self.etcd, &pod.name)).collect();
+        let fact = match &claims[..] {
+            [] => return None,
+            [claim] => format!("the PVC {claim} is deleted, and its data is lost when its pod ends"),
+            all => {
+                format!("the PVCs {} are deleted, and their data is lost when their pods end", all.join(", "))
+            }
+        };
+        let name = &self.etcd.name;
+        let step = if !has_quorum(self) {
+            format!(
+                "Without a quorum, no member can copy it. Save it now: etcd-warden backup save {name} {name}.db"
+            )
+        } else if self.etcd.spec.replicas == 0 {
+            let pods = self.target.pods;
+            format!(
+                "Set spec.replicas to {pods}, and move it to new volumes: etcd-warden rescue-volumes {name}"
+            )
+        } else {
+            format!("Move it to new volumes: etcd-warden rescue-volumes {name}")
+        };
+        Some(format!("{fact}. {step} -n {}", self.etcd.namespace))
+    }
+
+    fn explain_claims_of_others(&self) -> Option<String> {
+        let related = self.related_etcds.iter().find(|related| !related.endangered.is_empty())?;
+        Some(format!(
+            "the Etcd {}, of the same cluster, has deleted PVCs under {}: see its condition DataVolumesReady",
+            related.etcd,
+            related.endangered.join(", ")
+        ))
+    }
+}

@@ -1,0 +1,176 @@
+//! The part of the status that can't be observed again. Backup tools drop a status, and so can a person.
+//!
+//! It is an annotation of the members' ConfigMap. Unlike `<name>-cluster`, that exists before the cluster does, and while one
+//! cluster replaces another.
+
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::inputs::Inputs;
+use crate::controller::etcd::Etcd;
+use crate::controller::render::annotation;
+use crate::controller::safeguard::Safeguard;
+use crate::etcd::json::own::{read_owned, without_nulls};
+use crate::etcd::{
+    BOOTSTRAPPED, Operation, OwnedCondition, OwnedMemberStatus, OwnedStatus, SOURCES_LEFT, Upgrade,
+};
+use crate::member::ClusterId;
+use crate::member::format::{decode, encode};
+
+/// The annotation.
+pub(in crate::controller) const STATUS_RECORD: &str = "etcd-warden.dev/status-record";
+
+#[derive(Debug, Serialize, Deserialize)]
+struct StatusRecord {
+    /// The UID of the Etcd.
+    etcd: String,
+    namespace: String,
+    /// The cluster that was recorded last.
+    #[serde(default)]
+    cluster: Option<ClusterId>,
+    status: Value,
+}
+
+impl Inputs {
+    fn status_record(&self) -> Option<StatusRecord> {
+        if !Safeguard::RecallStatus.is_on() {
+            return None;
+        }
+        decode(annotation(&self.config_map()?.object, STATUS_RECORD)?).ok()
+    }
+
+    /// Returns the cluster that this very Etcd has recorded last.
+    pub(in crate::controller) fn recall_cluster(&self) -> Option<ClusterId> {
+        self.status_record().filter(|record| record.etcd == self.etcd.uid)?.cluster
+    }
+
+    /// Returns the annotation for a status, unless the ConfigMap has it.
+    pub(in crate::controller) fn next_status_record(
+        &self,
+        status: &OwnedStatus,
+        cluster: Option<ClusterId>,
+    ) -> Option<String> {
+        let present = annotation(&self.config_map()?.object, STATUS_RECORD);
+        let status = lasting(status);
+        if present.is_none() && status == OwnedStatus::default() {
+            return None;
+        }
+        let text = encode(&StatusRecord {
+            etcd: self.etcd.uid.clone(),
+            namespace: self.etcd.namespace.clone(),
+            cluster: cluster.or_else(|| self.recall_cluster()),
+            status: without_nulls(json!(status)),
+        });
+        (present != Some(&text)).then_some(text)
+    }
+
+    /// Returns the recorded status, if the Etcd has lost its own.
+    pub(in crate::controller) fn recall_status(&self) -> Option<OwnedStatus> {
+        let etcd = &self.etcd;
+        if etcd.status.phase.is_some() || lasting(&etcd.status) != OwnedStatus::default() {
+            return None;
+        }
+        let record = self.status_record()?;
+        let mut status = lasting(&read_owned(record.status).ok()?);
+        if record.etcd != etcd.uid {
+            status = inherit(status, etcd, record.namespace != etcd.namespace);
+        }
+        let now = format!("{:.0}", self.now);
+        for condition in &mut status.conditions {
+            condition.last_transition_time.clone_from(&now);
+            condition.last_update_time.clone_from(&now);
+        }
+        for member in &mut status.members {
+            // Until it has reported, the budget must protect it.
+            member.role = Some("Member".to_owned());
+            "Unknown".clone_into(&mut member.status);
+            member.last_transition_time.clone_from(&now);
+        }
+        (status != OwnedStatus::default()).then_some(status)
+    }
+}
+
+/// Returns what can't be observed again, without the messages that change meanwhile. A new field must be listed here.
+fn lasting(status: &OwnedStatus) -> OwnedStatus {
+    let member = |member: &OwnedMemberStatus| OwnedMemberStatus {
+        name: member.name.clone(),
+        id: member.id.clone(),
+        ..OwnedMemberStatus::default()
+    };
+    let operation = |operation: &Operation| Operation {
+        message: if operation.is_active() { String::new() } else { operation.message.clone() },
+        ..operation.clone()
+    };
+    OwnedStatus {
+        conditions: status.conditions.iter().filter_map(lasting_condition).collect(),
+        members: status.members.iter().map(member).collect(),
+        operations: status.operations.iter().map(operation).collect(),
+        upgrade: status.upgrade.clone().map(|upgrade| Upgrade { message: String::new(), ..upgrade }),
+        bootstrap_with_existing_cluster: status.bootstrap_with_existing_cluster.clone(),
+        other_voters: status.other_voters.clone(),
+        bootstrap_attempt: status.bootstrap_attempt,
+        bootstrap_volumes: status.bootstrap_volumes.clone(),
+        former_clusters: status.former_clusters.clone(),
+        authentication_revision: status.authentication_revision.clone(),
+        passwords_changed_at: status.passwords_changed_at.clone(),
+        autoscaling: status.autoscaling.clone(),
+
+        observed_generation: None,
+        ready: None,
+        replicas: None,
+        current_replicas: None,
+        ready_replicas: None,
+        selector: None,
+        label_selector: None,
+        peer_url_tls_enabled: None,
+        etcd: None,
+        last_operation: None,
+        last_errors: Vec::new(),
+        phase: None,
+        health: None,
+        join: None,
+        binding: None,
+        recommendations: Vec::new(),
+    }
+}
+
+/// Returns a condition that records an event, or that the controller has created something.
+fn lasting_condition(condition: &OwnedCondition) -> Option<OwnedCondition> {
+    let is_lasting = match condition.kind.as_str() {
+        BOOTSTRAPPED | SOURCES_LEFT | "Left" => condition.status == "True",
+        "TakenOver" | "VerificationScheduled" => true,
+        _ => false,
+    };
+    is_lasting.then(|| OwnedCondition {
+        kind: condition.kind.clone(),
+        status: condition.status.clone(),
+        reason: condition.reason.clone(),
+        ..OwnedCondition::default()
+    })
+}
+
+/// Returns what a restored or copied Etcd takes from the earlier one: the facts about the data, and nothing that was under way.
+fn inherit(earlier: OwnedStatus, etcd: &Etcd, is_copy: bool) -> OwnedStatus {
+    let has_moved = earlier.is_true(SOURCES_LEFT);
+    let mut status = OwnedStatus {
+        autoscaling: earlier.autoscaling,
+        former_clusters: earlier.former_clusters,
+        ..OwnedStatus::default()
+    };
+    if !is_copy {
+        status.members = earlier.members;
+        status.other_voters = earlier.other_voters;
+    }
+    let Some(mut join) = earlier.bootstrap_with_existing_cluster else { return status };
+    if !has_moved {
+        // A recorded member that the spec lacks would be removed, and admission hasn't announced that for this Etcd.
+        let named = etcd.spec.source().map(|source| source.members.as_slice()).unwrap_or_default();
+        join.members.retain(|member| !is_copy && named.iter().any(|other| other.name == member.name));
+    }
+    if !join.members.is_empty() {
+        status.bootstrap_with_existing_cluster = Some(join);
+        status.conditions = earlier.conditions;
+        status.conditions.retain(|condition| [BOOTSTRAPPED, SOURCES_LEFT].contains(&condition.kind.as_str()));
+    }
+    status
+}

@@ -1,0 +1,111 @@
+//! Times whatever keeps an Etcd from being ready and done. The mechanisms have no part in it, so none can forget it.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+use super::{Mechanism, Plan};
+use crate::controller::observe::deadline::{Wait, Waits};
+use crate::controller::observe::{Derived, Pod};
+use crate::etcd::operation::Stage;
+use crate::member::WaitReason;
+
+impl Mechanism {
+    const fn wait(self) -> Wait {
+        match self {
+            Self::Takeover
+            | Self::Secrets
+            | Self::Rescue
+            | Self::Objects
+            | Self::Template
+            | Self::Bootstrap
+            | Self::Rollout
+            | Self::SnapshotFirst
+            | Self::Hibernation
+            | Self::Image
+            | Self::Timing
+            | Self::Tls
+            | Self::SourceStop
+            | Self::Departure
+            | Self::Operation
+            | Self::Replacement
+            | Self::Authentication
+            | Self::Return
+            | Self::Autoscaling
+            | Self::Deletion => Wait::Step,
+            Self::Growth => Wait::Data,
+            Self::Upgrade | Self::Verification => Wait::Schedule,
+        }
+    }
+}
+
+impl Plan {
+    /// Notes since when the open waits have lasted, and explains the first one that is overdue. With `changes_client_ca`,
+    /// clients are being given time to change their certificates.
+    pub(in crate::controller) fn time_waits(&mut self, observed: &Derived, changes_client_ca: bool) {
+        let rotates_cas = self.status.active_operations().any(|operation| operation.is_at(&[Stage::Overlap]));
+        let wait_of = |mechanism: Mechanism| match mechanism {
+            Mechanism::Tls | Mechanism::Operation if changes_client_ca || rotates_cas => Wait::Schedule,
+            _ => mechanism.wait(),
+        };
+        // Everything else may have to wait for such a member.
+        let least = if observed.pods.iter().any(works_on_data) { Wait::Data } else { Wait::Step };
+        let of_mechanisms =
+            self.open().filter_map(|(mechanism, progress)| Some((wait_of(mechanism), progress.message()?)));
+        let all = of_mechanisms.chain(why_unready(observed).map(|why| (Wait::Step, why)));
+        let open: Vec<(Wait, &str)> = all.map(|(wait, why)| (wait.max(least), why)).collect();
+
+        let kinds: Vec<Wait> = open.iter().map(|(wait, _)| *wait).collect();
+        let mut waits = observed.waits.next(&kinds, milestone(observed), observed.now);
+        if was_overdue_before_restart(observed) {
+            waits.expire_shortest();
+        }
+        let overdue = open.iter().find(|(wait, _)| waits.is_overdue(*wait, observed.now));
+        self.overdue =
+            overdue.map(|(wait, why)| format!("no progress for over {:#}: {why}", wait.deadline()));
+        self.waits = waits;
+    }
+}
+
+fn works_on_data(pod: &Pod) -> bool {
+    let Some(report) = pod.report() else { return false };
+    match pod.wait_reason() {
+        Some(WaitReason::Restoring) => true,
+        Some(WaitReason::CatchingUp) => report.members.iter().any(|member| member.learner),
+        _ => pod.open_task().is_some() || pod.snapshot_requested.is_some(),
+    }
+}
+
+/// Says what is wrong with a cluster, whether or not a mechanism can do anything about it.
+fn why_unready(observed: &Derived) -> Option<&str> {
+    let status = &observed.etcd.status;
+    if observed.target.pods == 0 || status.ready != Some(false) {
+        return None;
+    }
+    let kinds =
+        ["Ready", "AllMembersReady", "Writable", "DataVolumesReady", "TLSReady", "AuthenticationReady"];
+    // The mechanism behind a change has its own deadline.
+    let mut conditions = kinds.into_iter().filter_map(|kind| status.condition(kind));
+    Some(&conditions.find(|condition| condition.status != "True" && condition.reason != "Changing")?.message)
+}
+
+/// The times are lost with the controller's process. That alone must not end a stall.
+fn was_overdue_before_restart(observed: &Derived) -> bool {
+    let etcd = &observed.etcd;
+    observed.waits == Waits::default()
+        && etcd.status.observed_generation == Some(etcd.generation)
+        && etcd.status.condition("Stalled").is_some_and(|stalled| stalled.reason == "DeadlineExceeded")
+}
+
+/// Returns a number that changes with each step of any change.
+fn milestone(observed: &Derived) -> u64 {
+    let etcd = &observed.etcd;
+    let mut hasher = DefaultHasher::new();
+    (&etcd.uid, etcd.generation, observed.revision(), &etcd.status.other_voters).hash(&mut hasher);
+    for pod in &observed.pods {
+        let capacity = pod.claim.as_ref().map(|claim| &claim.capacity);
+        (&pod.revision, pod.proves_quorum(), pod.has_left(), capacity).hash(&mut hasher);
+    }
+    for operation in etcd.status.active_operations() {
+        (&operation.task, &operation.stage, &operation.member, operation.results.len()).hash(&mut hasher);
+    }
+    hasher.finish()
+}

@@ -1,0 +1,58 @@
+//! Tests that every wait ends in `Stalled`.
+
+use super::*;
+use crate::controller::observe::deadline::Waits;
+use crate::controller::observe::node::Placement;
+
+/// Lets time pass, and returns the reason of `Stalled`.
+fn after(world: &mut World, minutes: i64) -> String {
+    for seconds in [0, 0, 60 * minutes] {
+        world.pass(seconds);
+        let outcome = world.reconcile();
+        world.etcd.status = outcome.status;
+        world.waits = outcome.waits;
+    }
+    world.etcd.status.condition("Stalled").unwrap().reason.clone()
+}
+
+#[test]
+fn member_that_stops_answering_stalls_its_etcd() {
+    let mut world = at_rest(&three());
+    assert_eq!(after(&mut world, 60), "NotStalled");
+    world.pods[1].is_ready = false;
+    assert_eq!(after(&mut world, 9), "NotStalled");
+    assert_eq!(after(&mut world, 1), "DeadlineExceeded");
+    assert_eq!(world.condition("Stalled").2, "no progress for over 10m: main-1 is not ready");
+    world.waits = Waits::default();
+    assert_eq!(after(&mut world, 0), "DeadlineExceeded", "after a restart of the controller");
+    world.pods[1].is_ready = true;
+    assert_eq!(after(&mut world, 0), "NotStalled");
+}
+
+#[test]
+fn only_a_new_milestone_renews_the_deadline() {
+    let mut world = at_rest(&three());
+    world.pods[1].is_ready = false;
+    for (is_ready, reason) in [(false, "NotStalled"), (true, "NotStalled"), (false, "DeadlineExceeded")] {
+        world.pods[2].is_ready = is_ready;
+        assert_eq!(after(&mut world, 6), reason);
+    }
+}
+
+#[test]
+fn restore_of_a_backup_may_take_hours() {
+    let (mut world, _) = World::with_the_word();
+    of(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);
+    assert_eq!(after(&mut world, 300), "NotStalled");
+    assert_eq!(after(&mut world, 60), "DeadlineExceeded");
+}
+
+#[test]
+fn deletion_names_the_lost_node_that_it_waits_for() {
+    let mut world = at_rest(&three());
+    world.etcd.is_terminating = true;
+    world.pods[2].node = Some("node-2".to_owned());
+    world.pods[2].placement = Placement::Lost;
+    assert_eq!(after(&mut world, 2), "NoProgress");
+    assert!(world.condition("Stalled").2.contains("kubectl taint node node-2"));
+}

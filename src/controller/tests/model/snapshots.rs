@@ -1,0 +1,94 @@
+//! A namespace is restored from volume snapshots of different moments, which arrive in any order.
+
+use super::incidents::Incident;
+use super::pairs::{settle, until_quiet};
+use super::searches::one;
+use super::surroundings::{begin, conclude};
+use super::world::{Volume, World};
+use crate::controller::observe::Claim;
+use crate::controller::tests::by_depth;
+
+impl World {
+    /// Takes a snapshot of a member's volume, after another write.
+    fn take_snapshot(&mut self, ordinal: u32) -> Volume {
+        self.write();
+        self.volumes[&self.sites[0].claims[&ordinal]].clone()
+    }
+
+    /// Gives a member a new PVC with the content of a snapshot. Returns its name.
+    fn restore_volume(&mut self, ordinal: u32, snapshot: Volume) -> String {
+        let site = &mut self.sites[0];
+        let name = format!("{}-restored", site.claims[&ordinal]);
+        let earlier = site.claims.insert(ordinal, name.clone()).unwrap();
+        site.volumes.insert(name.clone(), Claim { uid: name.clone(), ..site.volumes[&earlier].clone() });
+        site.delete_pod(ordinal);
+        self.volumes.insert(name.clone(), snapshot);
+        name
+    }
+}
+
+/// A higher ordinal has a later snapshot.
+fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> {
+    let size = u32::try_from(order.len()).unwrap();
+    let mut run = begin(&one(0, size, None), without);
+    assert!(settle(&mut run), "no cluster is formed");
+    let cluster = run.world.borrow().sites[0].formed().unwrap();
+    let members = run.world.borrow().members(cluster);
+    for ordinal in 0..size {
+        let world = &mut *run.world.borrow_mut();
+        let snapshot = world.take_snapshot(ordinal);
+        let claim = world.restore_volume(ordinal, snapshot);
+        world.sites[0].stranded.insert(claim);
+    }
+    Incident::RestoreNamespace { has_data: true }.happen(&mut run.world.borrow_mut());
+    for ordinal in order {
+        {
+            let site = &mut run.world.borrow_mut().sites[0];
+            site.stranded.remove(&site.claims[ordinal]);
+            site.delete_pod(*ordinal);
+        }
+        run.end_of_pods();
+        until_quiet(&mut run, 18);
+    }
+    if !settle(&mut run) || run.world.borrow().members(cluster) != members {
+        run.world.borrow_mut().violation("the members don't all return".to_owned());
+    }
+    conclude(&run, &format!("{order:?}")).map(drop)
+}
+
+#[test]
+fn snapshots_in_any_order_give_one_cluster() {
+    let orders: [&[u32]; 9] = [
+        &[0, 1, 2],
+        &[0],
+        &[0, 2, 1],
+        &[1, 0, 2],
+        &[1, 2, 0],
+        &[2, 0, 1],
+        &[2, 1, 0],
+        &[0, 1, 2, 3, 4],
+        &[4, 0, 2, 1, 3],
+    ];
+    for order in orders.into_iter().take(by_depth(2, usize::MAX, usize::MAX)) {
+        restore_in_order(order, "").unwrap_or_else(|found| panic!("{found}"));
+    }
+}
+
+#[test]
+fn without_the_comparison_older_snapshots_lead() {
+    let found = restore_in_order(&[0, 1, 2], "restored").unwrap_err();
+    assert!(found.contains("acknowledged writes are lost"), "{found}");
+}
+
+#[test]
+fn snapshot_in_a_running_cluster_joins_as_a_new_member() {
+    let mut run = begin(&one(0, 3, None), "");
+    assert!(settle(&mut run), "no cluster is formed");
+    let snapshot = run.world.borrow_mut().take_snapshot(1);
+    let earlier = snapshot.log.unwrap().member;
+    let claim = run.world.borrow_mut().restore_volume(1, snapshot);
+    run.end_of_pods();
+    assert!(settle(&mut run), "it doesn't return");
+    conclude(&run, "one snapshot").unwrap();
+    assert_ne!(run.world.borrow().volumes[&claim].log.unwrap().member, earlier);
+}
