@@ -102,6 +102,15 @@ impl<'a> Etcd<'a> {
         Self { flags: self.flags.clone(), ..Self::named(shop, &self.name) }
     }
 
+    /// Returns `bootstrapWithExistingCluster` for joining its only member, without TLS.
+    pub fn as_source(&self) -> Value {
+        let Self { name, shop, .. } = self;
+        json!({
+            "members": [{"name": self.pod_name(0), "peerUrls": [format!("http://{name}-0.{name}-peer.{}.svc:2380", shop.name)]}],
+            "clientEndpoints": [format!("http://{name}-client.{}.svc:2379", shop.name)],
+        })
+    }
+
     fn path(&self, resource: &str, name: &str) -> String {
         let group =
             if resource.starts_with("etcds") { format!("{ETCDS}/v1alpha1") } else { "/api/v1".to_owned() };

@@ -1,6 +1,8 @@
 //! A member's volume, as a directory on its node, for tests that restore or damage it. A running pod keeps the
 //! directory with which it was started, even if that is moved.
 
+use serde_json::json;
+
 use super::{Bed, Etcd};
 
 /// The directory of one volume.
@@ -59,6 +61,26 @@ impl<'a> Volume<'a> {
         let script = r#"find "$1" -mindepth 1 -delete
             for part in . new.etcd/member/wal; do cp -a --sparse=always "$2/$part/." "$1/$part"; done"#;
         self.run(script, &original.path);
+    }
+
+    /// Takes a snapshot, which outlives the volume.
+    #[track_caller]
+    pub fn snapshot(&self) -> Self {
+        let snapshot = Self { bed: self.bed, path: format!("{}.snapshot", self.path) };
+        snapshot.run(r#"mkdir -p "$1""#, "");
+        snapshot.clone_from_volume(self);
+        snapshot
+    }
+
+    /// Offers it as a `PersistentVolume` to a PVC that may not exist yet. Its name is `NAMESPACE-CLAIM`.
+    #[track_caller]
+    pub fn provide(&self, namespace: &str, claim: &str) {
+        let name = format!("{namespace}-{claim}");
+        let spec = json!({
+            "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "storageClassName": "standard",
+            "hostPath": {"path": self.path}, "claimRef": {"namespace": namespace, "name": claim},
+        });
+        self.bed.apply(&json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": spec}).to_string());
     }
 
     /// Changes owner and group of all files in the volume.

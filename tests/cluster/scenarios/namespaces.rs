@@ -63,11 +63,7 @@ fn a_deleted_namespace_keeps_whole_what_may_not_be_deleted() {
     joined.until_ready();
     shop.kubectl(&["annotate", "etcd", "kept", "etcd-warden.dev/deletion-protection=true"]).ok();
     let url = |host: &str| format!("http://{host}.{}.svc", shop.name);
-    let bootstrap = json!({
-        "members": [{"name": "joined-0", "peerUrls": [url("joined-0.joined-peer") + ":2380"]}],
-        "clientEndpoints": [url("joined-client") + ":2379"],
-    });
-    let other = Etcd::create(&outside, "other", &joining(1, IMAGE_3_6, &bootstrap));
+    let other = Etcd::create(&outside, "other", &joining(1, IMAGE_3_6, &joined.as_source()));
     other.until_joined();
     eventually(SOON, "the source knows who has joined it", || {
         let others = joined.object()["status"]["otherVoters"].clone();
@@ -135,4 +131,24 @@ fn a_target_leaves_its_source_when_its_namespace_is_deleted() {
     assert_eq!(source.members(), before, "the source has its own members, and no other");
     writer.until_more_than(10);
     writer.nothing_is_lost(|arguments| Ok(source.etcdctl(1, arguments)));
+}
+
+/// Kubernetes deletes the source first, by its name. One joiner needs the source's vote, and three don't.
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn namespace_with_source_and_joiner_is_deleted() {
+    for joiners in [1, 3] {
+        let shop = Installed::with_controller().namespace();
+        let source = Etcd::create(&shop, "etcd", &spec(1, IMAGE_3_6));
+        source.until_ready();
+        let joiner = Etcd::create(&shop, "etcd-new", &joining(joiners, IMAGE_3_6, &source.as_source()));
+        joiner.until_joined();
+        eventually(SOON, "the source knows who has joined it", || {
+            source.object()["status"]["otherVoters"][0].is_string()
+        });
+        delete(&shop);
+        joiner.until_gone();
+        source.until_gone();
+        until_gone(&shop);
+    }
 }

@@ -93,6 +93,8 @@ fn upgrade_from(commit: &str) {
         });
         etcd.until_ready();
         assert_eq!((etcd.members(0), etcd.get(0, "kept").as_str()), (members, "yes"));
+        let map = shop.kubectl(&["get", "configmap", &format!("{}-config", etcd.name), "--output=json"]).ok();
+        assert!(map.contains("etcd-warden.dev/status-record"), "{map}");
     }
     let (alone, main) = (&etcds[0].0, &etcds[1].0);
     alone.change(&json!({"replicas": 2}));

@@ -14,14 +14,19 @@ use crate::harness::{
 
 const SOON: Duration = Duration::from_mins(3);
 /// In the order in which Velero restores them.
-const KINDS: &str = "persistentvolumeclaims,serviceaccounts,secrets,configmaps,services,etcdopstasks,etcds,\
+const KINDS: &str = "persistentvolumeclaims,serviceaccounts,secrets,configmaps,pods,services,etcdopstasks,etcds,\
                      poddisruptionbudgets,roles,rolebindings,statefulsets";
 
-fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
-    let mut all: Value = serde_json::from_str(&shop.kubectl(&["get", KINDS, "--output=json"]).ok()).unwrap();
+pub(super) fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
+    let mut all: Value = serde_json::from_str(
+        &shop
+            .kubectl(&["get", KINDS, "--selector=velero.io/exclude-from-backup!=true", "--output=json"])
+            .ok(),
+    )
+    .unwrap();
     let mut all = all["items"].take().as_array().unwrap().clone();
     all.retain(|object| {
-        !["default", "kube-root-ca.crt"].contains(&object["metadata"]["name"].as_str().unwrap())
+        !["default", "kube-root-ca.crt", "writer"].contains(&object["metadata"]["name"].as_str().unwrap())
     });
     let unkept = json!({
         "metadata": {"uid": null, "resourceVersion": null, "creationTimestamp": null, "generation": null, "ownerReferences": null, "namespace": null},
@@ -42,7 +47,7 @@ fn back_up(shop: &Namespace<'_>) -> Vec<Value> {
 }
 
 /// Lets the PVCs of a backup get new volumes.
-fn without_volumes(backup: &[Value]) -> Vec<Value> {
+pub(super) fn without_volumes(backup: &[Value]) -> Vec<Value> {
     let mut all = backup.to_vec();
     for claim in all.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {
         json_patch::merge(claim, &json!({"metadata": {"annotations": null}, "spec": {"volumeName": null}}));
@@ -51,7 +56,7 @@ fn without_volumes(backup: &[Value]) -> Vec<Value> {
 }
 
 /// Creates the objects that don't exist. The controller may create some of them first.
-fn restore(shop: &Namespace<'_>, backup: &[Value]) {
+pub(super) fn restore(shop: &Namespace<'_>, backup: &[Value]) {
     for object in backup {
         let created = shop.kubectl_with(&["create", "--filename=-"], &object.to_string()).attempt();
         assert!(created.as_ref().err().is_none_or(|error| error.contains("already exists")), "{created:?}");
@@ -59,7 +64,7 @@ fn restore(shop: &Namespace<'_>, backup: &[Value]) {
 }
 
 /// Deletes the namespace and creates it again. Its volumes stay, and can be claimed again.
-fn lose_namespace(shop: &Namespace<'_>, backup: &[Value]) {
+pub(super) fn lose_namespace(shop: &Namespace<'_>, backup: &[Value]) {
     let volumes: Vec<&str> =
         backup.iter().filter_map(|object| object["spec"]["volumeName"].as_str()).collect();
     let patch = |patch: Value| {
@@ -250,4 +255,28 @@ fn recovered_copy_leaves_the_originals_backups_alone() {
     let timelines = shop.exec("s3", &["ls", "/data/backups/shop/main/warden"]).ok();
     assert_eq!(timelines.trim(), format!("{:x}", main.members(0).0));
     main.until("BackupReady", "True", "every second from ");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn restore_after_gitops_was_faster_follows_the_manual() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &secure(1, IMAGE_3_6));
+    main.until_ready();
+    etcdctl(&main, &["put", "color", "red"]).ok();
+    let read_secrets = || shop.kubectl(&["get", "secrets", "--output=jsonpath={.items[*].data}"]).ok();
+    let secrets = read_secrets();
+    let snapshot = Volume::of(&main, 0).snapshot();
+    let backup = without_volumes(&back_up(&shop));
+    lose_namespace(&shop, &backup);
+    Etcd::create(&shop, "main", &secure(1, IMAGE_3_6)).until_ready();
+    restore(&shop, &backup);
+    assert_eq!(main.get(0, "color"), "");
+
+    Shell::new(&shop, IMAGE_3_6).follow("If GitOps was faster", 0);
+    snapshot.provide(&shop.name, &main.claim(0));
+    restore(&shop, &backup);
+    main.until_ready();
+    assert_eq!(main.get(0, "color"), "red");
+    assert_eq!(read_secrets(), secrets);
 }

@@ -21,7 +21,7 @@ pub(super) fn command(etcd: &Etcd<'_>, name: &str, further: &[&str]) -> Output {
     Output::of(&mut etcd.program(&arguments), "")
 }
 
-fn until_hindered(etcd: &Etcd<'_>, words: &str) {
+pub(super) fn until_hindered(etcd: &Etcd<'_>, words: &str) {
     eventually(SOON, &format!("Stalled names {words}"), || {
         let (status, message) = etcd.condition("Stalled");
         if status != "False" && message.contains(words) { Ok(()) } else { Err(message) }
@@ -102,11 +102,7 @@ fn orphaned_pods_keep_running_and_keep_their_affinity() {
 
 /// Lets an Etcd of three take the place of one with a single member. Returns the new one's manifest before the move.
 fn move_away<'a>(shop: &'a Namespace<'a>, old: &Etcd<'a>) -> (Etcd<'a>, Value) {
-    let url = |host: &str, port: u16| format!("http://{host}.{}.svc:{port}", shop.name);
-    let source = json!({
-        "members": [{"name": "old-0", "peerUrls": [url("old-0.old-peer", 2380)]}], "clientEndpoints": [url("old-client", 2379)],
-    });
-    let manifest = joining(3, IMAGE_3_6, &source);
+    let manifest = joining(3, IMAGE_3_6, &old.as_source());
     let main = Etcd::create(shop, "main", &manifest);
     main.until_joined();
     main.change(&json!({"etcd": {"bootstrapWithExistingCluster": null}}));

@@ -1,0 +1,99 @@
+//! Restores from volume snapshots that were taken one after the other.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::restored::{back_up, lose_namespace, restore, without_volumes};
+use super::surroundings::{command, until_hindered};
+use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, spec};
+
+const SOON: Duration = Duration::from_mins(2);
+
+/// Restores the objects of three members, whose PVCs wait for the returned volumes. Each has its ordinal in the key `moment`.
+fn restore_objects<'a>(main: &Etcd<'a>) -> [Volume<'a>; 3] {
+    let shop = main.shop;
+    let mut backup = without_volumes(&back_up(shop));
+    let snapshots = [0, 1, 2].map(|ordinal| {
+        main.script(ordinal, &format!("for n in $(seq 20); do etcdctl put moment {ordinal} || exit; done"))
+            .ok();
+        Volume::of(main, ordinal).snapshot()
+    });
+    lose_namespace(shop, &backup);
+    for claim in backup.iter_mut().filter(|object| object["kind"] == "PersistentVolumeClaim") {
+        claim["spec"]["volumeName"] =
+            format!("{}-{}", shop.name, claim["metadata"]["name"].as_str().unwrap()).into();
+    }
+    restore(shop, &backup);
+    snapshots
+}
+
+fn provide(main: &Etcd<'_>, snapshots: &[Volume<'_>; 3], ordinal: u32) {
+    snapshots[ordinal as usize].provide(&main.shop.name, &main.claim(ordinal));
+    eventually(SOON, "its agent reports", || {
+        main.pod(ordinal)["metadata"]["annotations"]["etcd-warden.dev/member-report"].is_string()
+    });
+}
+
+fn assert_consistent(main: &Etcd<'_>, moment: &str) {
+    main.until_ready();
+    let hashes = [0, 1, 2].map(|ordinal| {
+        assert_eq!(main.get(ordinal, "moment"), moment);
+        let log = main.shop.kubectl(&["logs", &main.pod_name(ordinal), "--container=etcd"]).ok();
+        assert!(!log.contains("panic"), "{log}");
+        let answer = main.etcdctl(ordinal, &["endpoint", "hashkv", "--write-out=json"]).ok();
+        serde_json::from_str::<Value>(&answer).unwrap()[0]["HashKV"]["hash"].as_u64().unwrap()
+    });
+    assert_eq!(BTreeSet::from(hashes).len(), 1, "{hashes:?}");
+}
+
+fn restore_in_order(order: [u32; 3]) {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    main.until_ready();
+    let members = main.members(0);
+    let snapshots = restore_objects(&main);
+    provide(&main, &snapshots, order[0]);
+    provide(&main, &snapshots, order[1]);
+    main.etcdctl(order[1], &["put", "early", "yes"]).rejected();
+    provide(&main, &snapshots, order[2]);
+    assert_consistent(&main, "2");
+    assert_eq!(main.members(0), members);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn newest_snapshot_arrives_first() {
+    restore_in_order([2, 0, 1]);
+    restore_in_order([2, 1, 0]);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn newest_snapshot_arrives_second() {
+    restore_in_order([0, 2, 1]);
+    restore_in_order([1, 2, 0]);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn newest_snapshot_arrives_last() {
+    restore_in_order([0, 1, 2]);
+    restore_in_order([1, 0, 2]);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn snapshot_that_arrives_after_a_recovery_is_set_aside() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
+    main.until_ready();
+    let snapshots = restore_objects(&main);
+    provide(&main, &snapshots, 0);
+    provide(&main, &snapshots, 1);
+    until_hindered(&main, "etcd-warden recover main");
+    command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
+    provide(&main, &snapshots, 2);
+    assert_consistent(&main, "1");
+}
