@@ -265,8 +265,6 @@ spec:
   matchConditions:
   - name: spec-changes
     expression: "object.?spec != oldObject.?spec"
-  - name: not-handed-back
-    expression: "object.?metadata.?labels[?'app.kubernetes.io/managed-by'].orValue('') != 'etcd-druid'"
   validations:
   - expression: >-
       object.?spec.?persistentVolumeClaimRetentionPolicy.?whenScaled.orValue('') != 'Delete'
@@ -277,7 +275,7 @@ spec:
     reason: Forbidden
   - expression: >-
       object.?spec.?ordinals.?start.orValue(0) == 0
-      && object.?spec.?updateStrategy.?type.orValue('') in ['OnDelete', oldObject.?spec.?updateStrategy.?type.orValue('')]
+      && object.?spec.?updateStrategy.?type.orValue('') in ['OnDelete', string(oldObject.?spec.?updateStrategy.?type.orValue(''))]
     message: "other ordinals or another updateStrategy would stop members of an Etcd regardless of its quorum: leave them as they are"
     reason: Forbidden
 ---
