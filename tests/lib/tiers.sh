@@ -16,6 +16,7 @@ scenarios  | clusters | Linux root go         | cluster             | the other 
 druid      |          | Linux root go data    | druid cluster backup | etcd-druid's own CRD and examples
 rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
 apps       | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
+trials     | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
 kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
 rustdoc    | extras   |                       |                     | documentation of the source
 alerts     | extras   |                       |                     | Prometheus alerts
@@ -82,9 +83,10 @@ tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
   shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/lib/* tests/{alerts,browser}/run \
-    tests/json-schema tests/browser/{packages,picture} tests/cluster/earlier-images manifests/{release,image/build,chart/package}
+    tests/json-schema tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/build,chart/package}
   tests/json-schema
   go -C tests/cluster/client vet .
+  go -C tests/cluster/trials vet .
   actionlint .github/workflows/*.yml
   tests/browser/packages
   tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
@@ -138,6 +140,14 @@ tier_druid() { run_tests 2 prepare_beds helm; }
 # Every single write must be answered in time, so each scenario has the machine to itself.
 tier_rollouts() { run_tests 1 prepare_rollouts; }
 tier_apps() { run_tests 1 prepare_apps; }
+tier_trials() {
+  local first=${ETCD_WARDEN_SEED:-1} count=20
+  [ -z "${ETCD_WARDEN_LONG:-}" ] || count=150
+  go -C tests/cluster/trials test .
+  cargo build --locked
+  prepare_beds
+  tests/cluster/trials/run "$ETCD_WARDEN_IMAGE" manifests target/debug/etcd-warden --seeds "$first-$((first + count - 1))" --time 3h
+}
 tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
 tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
 tier_alerts() { tests/alerts/run; }

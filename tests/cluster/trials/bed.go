@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+var (
+	bedFolder  string
+	bedProcess string // a process in the bed's namespaces
+
+	isControllerAway atomic.Bool
+	controllerTime   atomic.Int64
+)
+
+func connectToBed() {
+	bedFolder = "/run/etcd-warden-bed/" + *bedNumber
+	bedProcess = strings.TrimSpace(string(must(os.ReadFile(bedFolder + "/namespaces"))))
+	connectToAPI(bedFolder + "/kubeconfig/admin")
+	for _, r := range []resource{etcds, pods, pvcs, pvs, services, secrets, namespaces} {
+		go watch(r)
+	}
+	go func() {
+		for range time.Tick(time.Second / 4) {
+			if !isControllerAway.Load() {
+				controllerTime.Add(int64(time.Second / 4))
+			}
+		}
+	}()
+}
+
+// clock returns for how long the controller has run. Deadlines use it, since any lane can take the controller away.
+func clock() time.Duration { return time.Duration(controllerTime.Load()) }
+
+// within reports whether a condition becomes true in time.
+func within(limit time.Duration, condition func() bool) bool {
+	for end := clock() + limit; !condition(); time.Sleep(time.Second) {
+		if clock() > end {
+			return false
+		}
+	}
+	return true
+}
+
+// inBed returns the path at which this process finds a file of the bed.
+func inBed(path string) string { return "/proc/" + bedProcess + "/root" + path }
+
+// execute runs etcd-warden or kubectl in the bed's network, without this machine's credentials and proxies.
+func execute(words ...string) error {
+	program := map[string]string{"etcd-warden": *command, "kubectl": bedFolder + "/kubectl"}[words[0]]
+	limited, cancel := context.WithTimeout(context.Background(), *patience)
+	defer cancel()
+	process := exec.CommandContext(limited, "nsenter", append([]string{"-t", bedProcess, "-n", "--", program}, words[1:]...)...)
+	process.Env = []string{"KUBECONFIG=" + bedFolder + "/kubeconfig/admin", "HOME=" + bedFolder, "PATH=" + bedFolder,
+		"AWS_ACCESS_KEY_ID=me", "AWS_SECRET_ACCESS_KEY=made-up-key", "AWS_EC2_METADATA_DISABLED=true"}
+	output, err := process.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, strings.Join(strings.Fields(string(output)), " "))
+	}
+	return nil
+}
+
+// processesOf returns the processes in a pod's containers. The part is "etcd", "agent" or "all".
+func processesOf(pod object, part string) (found []*os.Process) {
+	for _, container := range pod.list("status.containerStatuses") {
+		id := strings.TrimPrefix(container.text("containerID"), "containerd://")
+		group := "etcd-warden-bed-" + *bedNumber + "/kubepods/*/pod" + pod.uid() + "/" + id + "/cgroup.procs"
+		files := append(must(filepath.Glob("/sys/fs/cgroup/pids/"+group)), must(filepath.Glob("/sys/fs/cgroup/"+group))...)
+		for _, file := range files {
+			ids, _ := os.ReadFile(file)
+			for id := range strings.FieldsSeq(string(ids)) {
+				name, _ := os.ReadFile("/proc/" + id + "/comm")
+				isEtcd := string(name) == "etcd\n"
+				if part == "all" || isEtcd == (part == "etcd") {
+					found = append(found, must(os.FindProcess(must(strconv.Atoi(id)))))
+				}
+			}
+		}
+	}
+	return found
+}
+
+func signal(processes []*os.Process, signal os.Signal) {
+	for _, process := range processes {
+		process.Signal(signal)
+	}
+}
+
+// stopController takes the controller away from all lanes, and brings it back in the background.
+func stopController(duration time.Duration) {
+	for !isControllerAway.CompareAndSwap(false, true) {
+		time.Sleep(time.Second)
+	}
+	scale := func(replicas int) {
+		path := deployments.path("etcd-warden", "etcd-warden-controller", "scale")
+		check(send("PATCH", path, object{}.set("spec.replicas", replicas)))
+	}
+	holder := func() string {
+		lease, _ := get(leases.path("etcd-warden", "etcd-warden-loop"))
+		return lease.text("spec.holderIdentity")
+	}
+	former := holder()
+	time.AfterFunc(duration, func() {
+		scale(1)
+		for range 120 {
+			time.Sleep(time.Second)
+			if present := holder(); present != "" && present != former {
+				break
+			}
+		}
+		isControllerAway.Store(false)
+	})
+	scale(0)
+}

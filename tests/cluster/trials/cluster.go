@@ -1,0 +1,124 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	storeSecret = "backups"
+	setupTime   = 6 * time.Minute
+)
+
+// newEtcd returns an Etcd with small requests. A bed's volumes belong to root.
+func newEtcd(name string, replicas int) object {
+	return parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: %s}, spec: {
+		replicas: %d, runAsRoot: true, labels: {a: b},
+		etcd: {image: "docker.io/local/etcd:3.6", resources: &small {requests: {cpu: 20m, memory: 16Mi}}},
+		backup: {resources: *small}}}`, name, replicas)
+}
+
+func (t *trial) createNamespace() {
+	check(send("POST", namespaces.path(""), object{}.set("metadata.name", t.namespace)))
+}
+
+func (t *trial) createEtcd(etcd object) {
+	var err error
+	within(time.Minute, func() bool {
+		err = send("POST", etcds.path(t.namespace), etcd)
+		return err == nil
+	})
+	check(err)
+	t.await(etcd.name()+" is green", func() bool { return isGreen(etcds.named(t.namespace, etcd.name())) })
+}
+
+func (t *trial) await(what string, condition func() bool) {
+	if !within(setupTime, condition) {
+		panic(fmt.Sprintf("waited in vain until %s: %s", what, t.describe()))
+	}
+}
+
+// createCluster creates the Etcd `main`, which may join the Etcd `source`, and starts the writer.
+func (t *trial) createCluster(random *rand.Rand) {
+	type size struct{ main, source int }
+	members := pick(random, size{1, 0}, size{1, 0}, size{3, 0}, size{3, 0}, size{3, 0}, pick(random, size{1, 1}, size{1, 3}), size{2, 1})
+	isSecure := random.IntN(3) == 0
+	isBackedUp := random.IntN(3) == 0
+	isAutoscaled := random.IntN(5) == 0 && members.source == 0
+	t.note("cluster: members %+v, secure %t, backed up %t, autoscaled %t", members, isSecure, isBackedUp, isAutoscaled)
+
+	t.createNamespace()
+	main := newEtcd("main", members.main)
+	if isSecure {
+		main.set("spec.security", parse(`{tls: {}, authentication: {}}`))
+	}
+	if members.source > 0 {
+		t.createSource(main, members.source, isSecure)
+	}
+	if isBackedUp {
+		t.addStore(main)
+	}
+	if isAutoscaled {
+		main.set("spec.etcd.quota", "2Mi")
+		main.set("spec.autoscaling", parse(`{storage: {maxQuota: 64Mi}, compute: {maxAllowed: {cpu: 50m, memory: 256Mi}}}`))
+	}
+	go t.keepWriting()
+	t.createEtcd(main)
+	if isAutoscaled {
+		t.outgrowQuota()
+	}
+	t.await("writes succeed", func() bool { return len(t.ledger.clone().writes) >= 10 && t.isGreen() })
+	if isBackedUp {
+		// The member that uploads may lag a little.
+		t.backedUp = t.ledger.latest(5)
+		t.await("the backup works", func() bool { return etcds.named(t.namespace, "main").is("BackupReady") })
+		check(execute("etcd-warden", "backup", "now", "main", "-n", t.namespace))
+	}
+	t.checkVolumes()
+	if !t.isCopyLeft() {
+		panic("can't find the writes on the volumes")
+	}
+}
+
+func (t *trial) createSource(main object, replicas int, isSecure bool) {
+	source := newEtcd("source", replicas)
+	scheme := "http"
+	if isSecure {
+		scheme = "https"
+		source.set("spec.security", main.get("spec.security"))
+		main.set("spec.security", parse(`tls: {caSecretName: source-ca}`))
+		main.set("spec.etcd.authSecretRef.name", "source-root")
+	}
+	t.createEtcd(source)
+	var members []object
+	for ordinal := range replicas {
+		members = append(members, parse(`{name: source-%d, peerUrls: ["%s://source-%d.source-peer.%s.svc:2380"]}`, ordinal, scheme, ordinal, t.namespace))
+	}
+	join := parse(`clientEndpoints: ["%s://source-client.%s.svc:2379"]`, scheme, t.namespace)
+	main.set("spec.etcd.bootstrapWithExistingCluster", join.set("members", members))
+}
+
+func (t *trial) addStore(main object) {
+	endpoint := "http://" + must(get(services.path("default", "s3"))).text("spec.clusterIP") + ":7070"
+	check(send("POST", secrets.path(t.namespace), parse(`{metadata: {name: %s}, stringData:
+		{endpoint: %q, region: eu-central-1, accessKeyID: me, secretAccessKey: made-up-key}}`, storeSecret, endpoint)))
+	main.set("spec.backup.deltaSnapshotPeriod", "5s")
+	main.set("spec.backup.store", parse(`{provider: aws, container: backups, prefix: %s/main, endpointOverride: %q,
+		secretRef: {name: %s}}`, t.namespace, endpoint, storeSecret))
+}
+
+// outgrowQuota writes more than the spec's quota, so that the cluster depends on what autoscaling has decided.
+func (t *trial) outgrowQuota() {
+	written := 0
+	t.await("the quota has grown", func() bool {
+		put := clientv3.OpPut(fmt.Sprint("/fill/", written), strings.Repeat("x", 256<<10))
+		if _, err := doOnce(etcds.named(t.namespace, "main"), nil, put); err == nil {
+			written++
+		}
+		return written == 9
+	})
+}

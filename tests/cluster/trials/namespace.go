@@ -1,0 +1,194 @@
+package main
+
+import (
+	"maps"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Velero restores these first, and the other resources by name.
+var restoredFirst = []resource{pvcs, {"/api/v1", "serviceaccounts"}, secrets, configMaps, pods, services}
+
+// A namespaceBackup is what Velero keeps, with a snapshot of each volume.
+type namespaceBackup struct {
+	objects    map[resource][]object
+	snapshots  map[string]string // the name of each PVC's new PV and its folder
+	written    int               // the last write before the first snapshot
+	isComplete bool              // no PVC was left out
+	relabelled map[string]bool
+}
+
+func (t *trial) backUpNamespace(random *rand.Rand) namespaceBackup {
+	backup := namespaceBackup{listAll(t.namespace), map[string]string{}, t.ledger.latest(0), true, t.relabelled}
+	claims := slices.Clone(backup.objects[pvcs])
+	for _, index := range random.Perm(len(claims)) {
+		pvc := claims[index]
+		name := t.namespace + "-" + pvc.name() + time.Now().Format("-150405")
+		if pvc.isTerminating() || !t.takeSnapshot(pvc, name) {
+			backup.isComplete = false
+			continue
+		}
+		backup.snapshots[pvc.name()] = name
+		t.note("  snapshot of %s after write %d", pvc.name(), t.ledger.latest(0))
+		time.Sleep(pick(random, 0, time.Second, 4*time.Second))
+	}
+	if random.IntN(2) == 0 {
+		t.note("  the objects are newer than the snapshots")
+		backup.objects = listAll(t.namespace)
+		backup.objects[pvcs] = claims
+	}
+	return backup
+}
+
+// takeSnapshot copies a volume while its pod is frozen, so the copy is what a crash would leave.
+func (t *trial) takeSnapshot(pvc object, name string) bool {
+	folder := folderOf(pvc)
+	if folder == "" {
+		return false
+	}
+	processes := processesOf(pods.named(t.namespace, podOf(pvc.name())), "all")
+	signal(processes, syscall.SIGSTOP)
+	defer signal(processes, syscall.SIGCONT)
+	// A system call that has begun still completes.
+	time.Sleep(100 * time.Millisecond)
+	return exec.Command("cp", "-a", "--sparse=always", inBed(folder), inBed("/tmp/hostpath_pv/"+name)).Run() == nil
+}
+
+// canBeBackedUp reports whether a backup would have every Etcd.
+func (t *trial) canBeBackedUp() bool {
+	all := etcds.all(t.namespace)
+	return len(all) == len(t.manifests) && !slices.ContainsFunc(all, object.isTerminating) && !t.isDestroyed.Load()
+}
+
+func (t *trial) restoreNamespace(random *rand.Rand) error {
+	if !t.canBeBackedUp() {
+		return errNoTarget
+	}
+	t.note("back up the namespace")
+	backup := t.backUpNamespace(random)
+	t.deleteNamespace()
+	if !t.isOver() {
+		t.restore(backup, random)
+	}
+	return nil
+}
+
+func (t *trial) copyNamespace(random *rand.Rand) error {
+	if t.duplicate != nil || !t.canBeBackedUp() {
+		return errNoTarget
+	}
+	t.note("copy the namespace")
+	backup := t.backUpNamespace(random)
+	// The manual demands this of a copy.
+	for _, etcd := range backup.objects[etcds] {
+		delete(etcd.part("spec.etcd"), "bootstrapWithExistingCluster")
+	}
+	duplicate := newTrial(t.report, t.namespace+"-copy")
+	duplicate.ledger = t.ledger.clone()
+	duplicate.awake = maps.Clone(t.awake)
+	duplicate.undos = slices.Clone(t.undos)
+	duplicate.replacements = t.replacements
+	duplicate.hasLostRecord = t.hasLostRecord
+	t.duplicate = duplicate
+	duplicate.restore(backup, random)
+	return nil
+}
+
+// deleteNamespace deletes the namespace. Only a cluster that was troubled before may need a command for that.
+func (t *trial) deleteNamespace() {
+	wasGreen := t.isGreen() && t.copies.areChangesSeen()
+	t.note("delete the namespace (green: %t)", wasGreen)
+	t.copies.pause(true)
+	check(send("DELETE", namespaces.path("", t.namespace), nil))
+	var advisor advisor
+	isGone := within(*patience, func() bool {
+		if etcd := advisor.stableObstacle(t); etcd != nil && !wasGreen {
+			advisor.follow(t, etcd)
+		}
+		return namespaces.named("", t.namespace) == nil || t.isOver()
+	})
+	if !isGone {
+		t.fail(namespaceDeletes, "the namespace is still there: %s", t.describe())
+	}
+}
+
+// restore creates the namespace from a backup. The volumes arrive after the objects, in any order.
+func (t *trial) restore(backup namespaceBackup, random *rand.Rand) {
+	t.note("restore into %s", t.namespace)
+	t.ledger.forgetAfter(backup.written)
+	t.replacements++
+	t.createNamespace()
+	later := slices.DeleteFunc(slices.Clone(discovered), func(r resource) bool {
+		return slices.Contains(restoredFirst, r) || isEndpoints(r)
+	})
+	var volumes []object
+	for _, r := range slices.Concat(restoredFirst, later) {
+		for _, o := range backup.objects[r] {
+			if o.isTerminating() || o.part("metadata.labels")["velero.io/exclude-from-backup"] == "true" {
+				continue
+			}
+			manifest := t.restoredManifest(r, o)
+			if name, ok := backup.snapshots[o.name()]; ok && r == pvcs {
+				manifest.set("spec.volumeName", name)
+				volumes = append(volumes, t.volumeFor(manifest))
+			}
+			if err := send("POST", r.path(t.namespace), manifest); err != nil {
+				_, missing := get(r.path(t.namespace, o.name()))
+				// An action may have removed the label that excludes a pod.
+				if missing != nil && !backup.relabelled[o.uid()] {
+					t.fail(restoreClean, "%s/%s: %.300s", r.plural, o.name(), err)
+				}
+			}
+		}
+	}
+	for _, index := range random.Perm(len(volumes)) {
+		time.Sleep(pick(random, 0, 5*time.Second, 15*time.Second))
+		t.note("  the volume of %s arrives", volumes[index].text("spec.claimRef.name"))
+		check(send("POST", pvs.path(""), volumes[index]))
+	}
+	within(10*time.Second, func() bool { return len(t.lastingVolumes()) >= len(volumes) })
+	if !backup.isComplete {
+		t.hasLostVolume.Store(true)
+		t.isDestroyed.Store(!within(5*time.Second, t.isCopyLeft))
+	}
+	t.copies.pause(false)
+}
+
+// restoredManifest changes an object as Velero's built-in restore actions do.
+func (t *trial) restoredManifest(r resource, o object) object {
+	manifest := o.manifest()
+	spec := manifest.part("spec")
+	switch r {
+	case pvcs:
+		delete(spec, "volumeName")
+		maps.DeleteFunc(manifest.part("metadata.annotations"), func(key string, _ any) bool { return strings.Contains(key, "kubernetes.io/") })
+	case pods:
+		delete(spec, "nodeName")
+		delete(spec, "priority")
+	case services:
+		if spec["clusterIP"] != "None" {
+			delete(spec, "clusterIP")
+			delete(spec, "clusterIPs")
+		}
+		for _, port := range spec.list("ports") {
+			delete(port, "nodePort")
+		}
+	}
+	for _, subject := range manifest.list("subjects") {
+		subject["namespace"] = t.namespace
+	}
+	return manifest
+}
+
+func (t *trial) volumeFor(pvc object) object {
+	name := pvc.text("spec.volumeName")
+	return parse(`{metadata: {name: %s, annotations: {pv.kubernetes.io/provisioned-by: kubernetes.io/host-path}}, spec: {
+		hostPath: {path: /tmp/hostpath_pv/%s}, capacity: %s, storageClassName: %q, claimRef: {namespace: %s, name: %s},
+		persistentVolumeReclaimPolicy: Delete}}`,
+		name, name, pvc.part("spec.resources.requests"), pvc.text("spec.storageClassName"), t.namespace, pvc.name(),
+	).set("spec.accessModes", pvc.get("spec.accessModes"))
+}
