@@ -14,20 +14,32 @@ type action func(*trial, *rand.Rand) error
 
 var errNoTarget = errors.New("nothing to act on")
 
-// actions has each action as often as its weight says.
-var actions = slices.Concat(
-	slices.Repeat([]action{(*trial).tamper}, 20),
-	slices.Repeat([]action{(*trial).runRandomCommand}, 6),
-	slices.Repeat([]action{(*trial).scale}, 6),
-	slices.Repeat([]action{(*trial).editSpec}, 5),
-	slices.Repeat([]action{(*trial).freeze, (*trial).restoreNamespace}, 3),
-	slices.Repeat([]action{(*trial).kill, (*trial).drain, (*trial).endMigration}, 2),
-	[]action{(*trial).copyNamespace, (*trial).takeControllerAway},
+func weighted(weight int, actions ...action) []action { return slices.Repeat(actions, weight) }
+
+var (
+	faults = slices.Concat(
+		weighted(18, (*trial).tamper),
+		weighted(3, (*trial).freeze),
+		weighted(1, (*trial).kill, (*trial).takeControllerAway),
+	)
+	requests = slices.Concat(
+		weighted(9, (*trial).scale),
+		weighted(6, (*trial).runRandomCommand),
+		weighted(4, (*trial).editSpec),
+		weighted(3, (*trial).restoreNamespace),
+		weighted(2, (*trial).drain, (*trial).endMigration),
+		weighted(1, (*trial).copyNamespace),
+	)
 )
 
 // act tries random actions until one is accepted, and then pauses.
-func (t *trial) act(random *rand.Rand) {
-	pause := pick(random, 1, 7, 7, 12) * int(time.Second)
+// Faults and requests mostly alternate, since many faults only do harm once the controller acts.
+func (t *trial) act(step int, random *rand.Rand) {
+	actions := pick(random, faults, faults, faults, requests)
+	if step%2 == 1 {
+		actions = pick(random, requests, requests, requests, faults)
+	}
+	pause := pick(random, 1, 6, 6, 9) * int(time.Second)
 	waitsForGreen := random.IntN(4) == 0
 	t.applyManifests()
 	for range 6 {

@@ -8,17 +8,18 @@ import (
 )
 
 // An obstacle that has lasted this long is no longer a pod that is just starting.
-const stableTime = 30 * time.Second
+const stableTime = 20 * time.Second
 
 var (
 	// Matches the start of a command that writes.
 	commandStart = regexp.MustCompile(`\b(etcd-warden (restart|lead|compact|defragment|replace-member|rescue-volumes|restore|recover|revert|discard|rotate-ca|cancel)|kubectl (delete|annotate|label|scale|patch)) `)
 	// Matches a quoted argument, which is skipped, or the end of a command.
-	commandEnd  = regexp.MustCompile("'[^']*'|`|[.,;:)]( |$)| [(\\[]| (&&|and|or|then|if|to|first|which|once|so|for|when|with|instead|again) ")
-	argument    = regexp.MustCompile(`('[^']*'|\S)+`)
-	placeholder = regexp.MustCompile(`[ =][A-Z]{2,}\b|…`)
-	conjunction = regexp.MustCompile("(?i)^[`.,; ]*(&&|and|then|and then)?( run)?[`: ]*$")
-	digits      = regexp.MustCompile(`\d+`)
+	commandEnd          = regexp.MustCompile("'[^']*'|`|[.,;:)]( |$)| [(\\[]| (&&|and|or|then|if|to|first|which|once|so|for|when|with|instead|again) ")
+	proseAfterNamespace = regexp.MustCompile(` -n \S+( [a-z]+)( |$)`)
+	argument            = regexp.MustCompile(`('[^']*'|\S)+`)
+	placeholder         = regexp.MustCompile(`[ =][A-Z]{2,}\b|…`)
+	conjunction         = regexp.MustCompile("(?i)^[`.,; ]*(&&|and|then|and then)?( run)?[`: ]*$")
+	digits              = regexp.MustCompile(`\d+`)
 )
 
 // parseAdvice returns the alternatives that a message names. Each is a sequence of commands.
@@ -35,6 +36,9 @@ func parseAdvice(message string) (alternatives [][][]string) {
 				line = line[:end[0]]
 				break
 			}
+		}
+		if end := proseAfterNamespace.FindStringSubmatchIndex(line); end != nil {
+			line = line[:end[2]]
 		}
 		message = message[start[0]+len(line):]
 		if placeholder.MatchString(line) {

@@ -133,12 +133,16 @@ func get(path string) (o object, err error) {
 	return o, err
 }
 
+func (r resource) list(namespace string) []object {
+	list, _ := get(r.path(namespace) + "?resourceVersion=0")
+	return sortedByName(list.list("items"))
+}
+
 // listAll returns every object of a namespace, sorted by name.
 func listAll(namespace string) map[resource][]object {
 	all := map[resource][]object{}
 	for _, r := range discovered {
-		list, _ := get(r.path(namespace) + "?resourceVersion=0")
-		all[r] = sortedByName(list.list("items"))
+		all[r] = r.list(namespace)
 	}
 	return all
 }

@@ -18,8 +18,8 @@ const (
 func newEtcd(name string, replicas int) object {
 	return parse(`{apiVersion: druid.gardener.cloud/v1alpha1, kind: Etcd, metadata: {name: %s}, spec: {
 		replicas: %d, runAsRoot: true, labels: {a: b},
-		etcd: {image: "docker.io/local/etcd:3.6", resources: &small {requests: {cpu: 20m, memory: 16Mi}}},
-		backup: {resources: *small}}}`, name, replicas)
+		etcd: {image: "docker.io/local/etcd:3.6", resources: {requests: {cpu: 35m, memory: 16Mi}}},
+		backup: {resources: {requests: {cpu: 5m, memory: 16Mi}}}}}`, name, replicas)
 }
 
 func (t *trial) createNamespace() {
@@ -42,37 +42,47 @@ func (t *trial) await(what string, condition func() bool) {
 	}
 }
 
-// createCluster creates the Etcd `main`, which may join the Etcd `source`, and starts the writer.
-func (t *trial) createCluster(random *rand.Rand) {
-	type size struct{ main, source int }
-	members := pick(random, size{1, 0}, size{1, 0}, size{3, 0}, size{3, 0}, size{3, 0}, pick(random, size{1, 1}, size{1, 3}), size{2, 1})
-	isSecure := random.IntN(3) == 0
-	isBackedUp := random.IntN(3) == 0
-	isAutoscaled := random.IntN(5) == 0 && members.source == 0
-	t.note("cluster: members %+v, secure %t, backed up %t, autoscaled %t", members, isSecure, isBackedUp, isAutoscaled)
+// A shape is the cluster with which a trial starts.
+type shape struct {
+	members, sourceMembers             int
+	isSecure, isBackedUp, isAutoscaled bool
+}
 
+// pickShape prefers small clusters: they take the least CPU time, and have the fewest copies to lose.
+func pickShape(random *rand.Rand) shape {
+	joined := pick(random, shape{members: 1, sourceMembers: 1}, shape{members: 2, sourceMembers: 1}, shape{members: 1, sourceMembers: 3})
+	s := pick(random, shape{members: 1}, shape{members: 1}, shape{members: 1}, shape{members: 3}, shape{members: 3}, joined)
+	s.isSecure = random.IntN(4) == 0
+	s.isBackedUp = random.IntN(3) == 0
+	s.isAutoscaled = random.IntN(6) == 0 && s.sourceMembers == 0
+	return s
+}
+
+// createCluster creates the Etcd `main`, which may join the Etcd `source`, and starts the writer.
+func (t *trial) createCluster(s shape) {
+	t.note("cluster: %+v", s)
 	t.createNamespace()
-	main := newEtcd("main", members.main)
-	if isSecure {
+	main := newEtcd("main", s.members)
+	if s.isSecure {
 		main.set("spec.security", parse(`{tls: {}, authentication: {}}`))
 	}
-	if members.source > 0 {
-		t.createSource(main, members.source, isSecure)
+	if s.sourceMembers > 0 {
+		t.createSource(main, s.sourceMembers, s.isSecure)
 	}
-	if isBackedUp {
+	if s.isBackedUp {
 		t.addStore(main)
 	}
-	if isAutoscaled {
+	if s.isAutoscaled {
 		main.set("spec.etcd.quota", "2Mi")
 		main.set("spec.autoscaling", parse(`{storage: {maxQuota: 64Mi}, compute: {maxAllowed: {cpu: 50m, memory: 256Mi}}}`))
 	}
 	go t.keepWriting()
 	t.createEtcd(main)
-	if isAutoscaled {
+	if s.isAutoscaled {
 		t.outgrowQuota()
 	}
 	t.await("writes succeed", func() bool { return len(t.ledger.clone().writes) >= 10 && t.isGreen() })
-	if isBackedUp {
+	if s.isBackedUp {
 		// The member that uploads may lag a little.
 		t.backedUp = t.ledger.latest(5)
 		t.await("the backup works", func() bool { return etcds.named(t.namespace, "main").is("BackupReady") })

@@ -94,7 +94,8 @@ func (t *trial) settle() bool {
 			deadline = clock() + *patience
 		case hindered != nil && advisor.follow(t, hindered):
 			deadline = clock() + *patience
-		case hindered.is("Stalled"):
+		// Without any copy or backup, nothing can come of waiting until Stalled is True.
+		case hindered.is("Stalled"), hindered != nil && t.isDestroyed.Load() && t.backedUp == 0 && advisor.failures == 0:
 			t.stall(obstacleOf(hindered))
 			if !t.isDestroyed.Load() && !t.isCopyLeft() {
 				t.fail(lastCopyKept, "no volume has the data any more")

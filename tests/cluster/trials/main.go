@@ -19,7 +19,7 @@ var (
 	command    = flag.String("command", "", "path of etcd-warden")
 	valuesFile = flag.String("values", "", "path of spec-values.yaml")
 	seedList   = flag.String("seeds", "1-20", "seeds, such as 1-150 or 7,7,31")
-	lanes      = flag.Int("lanes", 8, "trials that run at the same time")
+	lanes      = flag.Int("lanes", 6, "trials that run at the same time")
 	timeLimit  = flag.Duration("time", time.Hour, "time after which no further trial starts")
 	patience   = flag.Duration("patience", 11*time.Minute, "time within which an Etcd must be green or Stalled")
 	outFolder  = flag.String("out", "target/trials", "folder for logs and evidence")

@@ -13,25 +13,25 @@ var resourceWeights = map[resource]int{pvcs: 7, etcds: 5, statefulSets: 5, pods:
 
 // tamper deletes or changes any object of the namespace.
 func (t *trial) tamper(random *rand.Rand) error {
-	all := listAll(t.namespace)
-	// Without its endpoint and credentials, a backup would turn to a cloud.
-	all[secrets] = slices.DeleteFunc(all[secrets], func(o object) bool { return o.name() == storeSecret })
 	var choices []resource
 	for _, r := range discovered {
 		choices = append(choices, slices.Repeat([]resource{r}, max(1, resourceWeights[r]))...)
 	}
 	how := pick(random, "delete", "delete", "delete", "force-delete", "orphan-delete",
-		"remove finalizers", "remove labels", "remove status", "remove status", "change", "change", "change")
-	r := pick(random, choices...)
-	for tries := 0; len(all[r]) == 0 && tries < 100; tries++ {
+		"remove finalizers", "remove labels", "remove status", "remove status", "change", "change", "switch enums", "switch enums")
+	var r resource
+	var objects []object
+	for tries := 0; len(objects) == 0 && tries < 100; tries++ {
 		r = pick(random, choices...)
+		// Without its endpoint and credentials, a backup would turn to a cloud.
+		objects = slices.DeleteFunc(r.list(t.namespace), func(o object) bool { return o.name() == storeSecret })
 	}
 	// Kubernetes doesn't repair every change of these, and a stale address would lead to another lane's pod.
 	if isEndpoints(r) {
 		how = "delete"
 	}
 	result := errNoTarget
-	for _, o := range oneOrAll(random, all[r]) {
+	for _, o := range oneOrAll(random, objects) {
 		if err := t.tamperWith(r, o, how, random); result != nil {
 			result = err
 		}
@@ -54,6 +54,13 @@ func (t *trial) tamperWith(r resource, o object, how string, random *rand.Rand) 
 	case "orphan-delete":
 		method = "DELETE"
 		path += "?propagationPolicy=Orphan"
+	case "switch enums":
+		changes := acceptedEnumChanges(path, o, random)
+		if len(changes) == 0 {
+			return errNoTarget
+		}
+		body = changes
+		how += fmt.Sprint(" ", changes)
 	case "change":
 		changes := possibleChanges(r, o, random)
 		if len(changes) == 0 {
@@ -82,7 +89,7 @@ func (t *trial) tamperWith(r resource, o object, how string, random *rand.Rand) 
 		return err
 	}
 	t.copies.touch(r, o.name())
-	if r == configMaps || r == etcds && method == "DELETE" {
+	if r == configMaps && strings.HasSuffix(o.name(), "-cluster") || r == etcds && method == "DELETE" {
 		t.hasLostRecord = true
 	}
 	if r == pods {
@@ -107,6 +114,14 @@ var otherValue = map[string]string{
 	"Retain": "Delete", "Delete": "Retain", "OnDelete": "RollingUpdate", "RollingUpdate": "OnDelete",
 	"Parallel": "OrderedReady", "AlwaysAllow": "IfHealthyBudget", "IfHealthyBudget": "AlwaysAllow",
 	"ClusterIP": "NodePort", "Cluster": "Local", "TCP": "UDP", "ClusterFirst": "Default", "patch": "get",
+}
+
+// acceptedEnumChanges changes most enumerations of a spec at once. One at a time, each would take hundreds of seeds.
+func acceptedEnumChanges(path string, o object, random *rand.Rand) []object {
+	return slices.DeleteFunc(changesOf("/spec", o["spec"]), func(change object) bool {
+		isEnum := slices.Contains(slices.Collect(maps.Values(otherValue)), change.text("value"))
+		return !isEnum || random.IntN(4) == 0 || send("PATCH", path+"?dryRun=All", []object{change}) != nil
+	})
 }
 
 // possibleChanges returns JSON patch operations that each change one field, all in the same top-level field of the object.

@@ -65,13 +65,13 @@ func runTrial(seed int) (r *report) {
 	}()
 
 	random := dice(seed, 0)
-	t.createCluster(random)
+	t.createCluster(pickShape(random))
 	go t.observe()
-	for step := range 3 + random.IntN(4) {
+	for step := range 4 + random.IntN(4) {
 		if t.isOver() {
 			return r
 		}
-		t.act(dice(seed, step+1))
+		t.act(step, dice(seed, step+1))
 		t.checkLogs()
 	}
 	if random.IntN(8) == 0 && !t.isOver() {
