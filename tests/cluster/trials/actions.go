@@ -150,7 +150,13 @@ func (t *trial) runRandomCommand(random *rand.Rand) error {
 		member = pick(random, members...).name()
 	}
 	line = strings.NewReplacer("NAME", etcdOf(member), "MEMBER", member).Replace(line)
-	return t.runCommand(strings.Fields("etcd-warden " + line + " --no-wait"))
+	if !strings.HasPrefix(line, "backup") {
+		line += " --no-wait"
+	} else if !t.isGreen() {
+		// It would wait for a member.
+		return errNoTarget
+	}
+	return t.runCommand(strings.Fields("etcd-warden " + line))
 }
 
 // runCommand runs a command in the namespace, confirms its question, and records the loss of which the manual warns.

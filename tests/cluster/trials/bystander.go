@@ -59,14 +59,21 @@ func (t *trial) judgeDuplicate() {
 		return
 	}
 	before := t.describePods()
+	err := execute("etcd-warden", "etcdctl", "main", "-n", t.duplicate.namespace, "--", "put", keyOf(0), t.duplicate.namespace)
+	t.note("etcd-warden etcdctl put, in the copy; error: %.200v", err)
+	t.checkCopyIsApart()
 	go t.duplicate.keepWriting()
 	go t.duplicate.observe()
 	t.duplicate.judge()
 	if after := t.describePods(); after != before && etcds.named(t.namespace, "main").get("spec.autoscaling") == nil {
 		t.fail(bystanderUntouched, "the original's pods have changed from%s to%s", before, after)
 	}
+	t.checkCopyIsApart()
+	t.checkData(bystanderUntouched)
+}
+
+func (t *trial) checkCopyIsApart() {
 	if keys := t.read("main", nil); keys != nil && strings.Contains(fmt.Sprint(keys.Kvs), t.duplicate.namespace) {
 		t.fail(bystanderUntouched, "a write to the copy has reached the original")
 	}
-	t.checkData(bystanderUntouched)
 }
