@@ -169,6 +169,20 @@ fn reports_keep_results_security_and_usage() {
 }
 
 #[test]
+fn recorded_status_is_recalled_whole() {
+    for stored in read_stored("status-records.jsonl") {
+        let mut world = World::new(&three());
+        world.etcd.uid = typed(&stored["etcd"]);
+        world.etcd.namespace = typed(&stored["namespace"]);
+        world.put_status_record(&stored.to_string());
+        let recalled = world.recall_status().unwrap();
+        let cluster = world.recall_cluster();
+        world.put_status_record("");
+        assert_kept(&stored, &parse(&world.next_status_record(&recalled, cluster).unwrap()));
+    }
+}
+
+#[test]
 fn wanted_users_are_read_whole() {
     for stored in read_stored("users.jsonl") {
         decode_whole::<crate::member::users::Users>(&stored);
