@@ -17,6 +17,7 @@ use crate::controller::ops_task::full_snapshot;
 use crate::controller::plan::{VersionedRef, Write};
 use crate::controller::render::verification_name;
 use crate::etcd::json::own::without_nulls;
+use crate::etcd::raw::{at, items_of};
 use crate::etcd::{ALLOW_QUORUM_LOSS, LEAVE_FINALIZER, OwnedStatus};
 use crate::kubernetes::{CallError, Target};
 use crate::member::format::encode;
@@ -43,10 +44,10 @@ impl Namespaced<'_> {
         };
         match write {
             Write::Apply { kind, uid, object, .. } => {
-                return self.apply(Resource::Object(*kind), object, uid.as_ref()).await.map(Some);
+                return self.apply_object(*kind, object, uid.as_ref()).await.map(Some);
             }
             Write::Hibernate { uid, object, .. } => {
-                return self.apply(Resource::Object(Kind::StatefulSet), object, Some(uid)).await.map(Some);
+                return self.apply_object(Kind::StatefulSet, object, Some(uid)).await.map(Some);
             }
             Write::ApplyCertificate(object) => {
                 return self.apply(Resource::Certificate, object, None).await.map(Some);
@@ -143,6 +144,28 @@ impl Namespaced<'_> {
         self.patch_status(Resource::Etcd, &etcd.name, patch).await
     }
 
+    /// An apply knows a port by its number and protocol. After a person has changed one, the rendered port would be a second one
+    /// of that name, so the list is replaced first.
+    async fn apply_object(
+        self,
+        kind: Kind,
+        object: &Value,
+        uid: Option<&String>,
+    ) -> Result<Value, CallError> {
+        let resource = Resource::Object(kind);
+        let applied = self.apply(resource, object, uid).await;
+        let rejection = applied.as_ref().err().and_then(CallError::answer).unwrap_or_default();
+        if uid.is_none() || !rejection.contains(".ports[") || !rejection.contains("Duplicate value") {
+            return applied;
+        }
+        let name = at(object, "metadata.name").as_str().unwrap_or_default();
+        let patch =
+            Patch::Strategic(json!({"metadata": {"uid": uid}, "spec": replacing_ports(kind, object)}));
+        let (api, target) = self.request("patch", resource, name);
+        target.call(api.patch(name, &PatchParams::default(), &patch)).await?;
+        self.apply(resource, object, uid).await
+    }
+
     async fn set_finalizer(self, etcd: &Etcd, with_ours: bool) -> Result<(), CallError> {
         // The status may have been written since. The list of finalizers is replaced as a whole, so it must not have changed.
         let Some(now) = self.get(Resource::Etcd, &etcd.name).await? else { return Ok(()) };
@@ -176,6 +199,22 @@ impl Namespaced<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the strategic merge patch for the spec of a Service or a StatefulSet that leaves it only the rendered ports.
+fn replacing_ports(kind: Kind, object: &Value) -> Value {
+    let ports = |parent: &Value| -> Value {
+        items_of(at(parent, "ports")).iter().cloned().chain([json!({"$patch": "replace"})]).collect()
+    };
+    if kind == Kind::Service {
+        return json!({"ports": ports(at(object, "spec"))});
+    }
+    let containers = items_of(at(object, "spec.template.spec.containers")).iter();
+    let with_ports = containers.filter(|container| container.get("ports").is_some());
+    let patches: Value = with_ports
+        .map(|container| json!({"name": at(container, "name"), "ports": ports(container)}))
+        .collect();
+    json!({"template": {"spec": {"containers": patches}}})
 }
 
 /// Returns the fields of the status that differ, as a merge patch.

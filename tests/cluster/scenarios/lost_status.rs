@@ -22,7 +22,10 @@ fn restored_etcd_keeps_the_quota_of_its_autoscaling() {
     wanted["autoscaling"] = json!({"storage": {"maxQuota": "16Mi"}});
     let main = Etcd::create(&shop, "main", &wanted);
     main.until_ready();
-    main.script(0, "for key in $(seq 14); do head -c 200000 /dev/zero | etcdctl put $key || exit; done").ok();
+    eventually(SOON, "the database has 65 % of its quota", || {
+        main.script(0, "for key in 1 2 3 4; do head -c 50000 /dev/zero | etcdctl put $key; done");
+        main.endpoint_status(0)["dbSize"].as_u64() > Some(2_730_000)
+    });
     eventually(SOON, "the quota has risen", || main.endpoint_status(0)["dbSizeQuota"] == 8 << 20);
     // The database alone must not lead autoscaling to the same quota again.
     main.etcdctl(0, &["del", "", "--from-key"]).ok();
@@ -74,7 +77,7 @@ fn operation_ends_although_each_stage_loses_the_status() {
     command(&main, "rescue-volumes", &["--no-wait"]).ok();
     let mut stages = Vec::new();
     eventually(2 * SOON, "the operation succeeds", || {
-        let operation = main.object()["status"]["operations"][0].take();
+        let operation = main.object()["status"]["operations"][0].clone();
         if operation["stage"].is_string() && !stages.contains(&operation["stage"]) {
             stages.push(operation["stage"].clone());
             shop.kubectl(&[

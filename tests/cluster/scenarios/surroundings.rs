@@ -234,3 +234,23 @@ fn api_servers_verdicts_about_quota_and_node_count() {
     until_hindered(&main, "can't be scheduled");
     assert_ne!(main.pod_uid(0), pod, "a new pod looks for a larger node");
 }
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn changed_ports_are_put_back() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    main.until_ready();
+    let pod = main.pod_uid(0);
+    for (object, parent) in
+        [("service/main-client", "/spec"), ("statefulset/main", "/spec/template/spec/containers/0")]
+    {
+        let read = || shop.kubectl(&["get", object, "--output=jsonpath={.spec}"]).ok();
+        let before = read();
+        let patch = json!([{"op": "replace", "path": format!("{parent}/ports/0/protocol"), "value": "UDP"}]);
+        shop.kubectl(&["patch", object, "--type=json", "--patch", &patch.to_string()]).ok();
+        eventually(SOON, "the port is as before", || read() == before);
+    }
+    main.until_ready();
+    assert_eq!(main.pod_uid(0), pod);
+}

@@ -113,7 +113,7 @@ func (t *trial) tamperWith(r resource, o object, how string, random *rand.Rand) 
 var otherValue = map[string]string{
 	"Retain": "Delete", "Delete": "Retain", "OnDelete": "RollingUpdate", "RollingUpdate": "OnDelete",
 	"Parallel": "OrderedReady", "AlwaysAllow": "IfHealthyBudget", "IfHealthyBudget": "AlwaysAllow",
-	"ClusterIP": "NodePort", "Cluster": "Local", "ClusterFirst": "Default", "patch": "get",
+	"ClusterIP": "NodePort", "Cluster": "Local", "TCP": "UDP", "ClusterFirst": "Default", "patch": "get",
 }
 
 // acceptedEnumChanges changes most enumerations of a spec at once. One at a time, each would take hundreds of seeds.

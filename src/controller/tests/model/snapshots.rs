@@ -29,12 +29,12 @@ impl World {
 
 /// A higher ordinal has a later snapshot.
 fn restore_in_order(order: &[u32], without: &'static str) -> Result<(), String> {
-    let size = u32::try_from(order.len()).unwrap();
-    let mut run = begin(&one(0, size, None), without);
+    let replicas = order.iter().max().map_or(0, |last| last + 1);
+    let mut run = begin(&one(0, replicas, None), without);
     assert!(settle(&mut run), "no cluster is formed");
     let cluster = run.world.borrow().sites[0].formed().unwrap();
     let members = run.world.borrow().members(cluster);
-    for ordinal in 0..size {
+    for ordinal in 0..replicas {
         let world = &mut *run.world.borrow_mut();
         let snapshot = world.take_snapshot(ordinal);
         let claim = world.restore_volume(ordinal, snapshot);
