@@ -7,6 +7,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::observe::security::Security;
 use crate::controller::observe::{Derived, Observed, Pod};
 use crate::controller::plan::{Cost, Priority, Progress, Proposal, Write};
+use crate::controller::render::protection::SECURITY_HASH;
 use crate::controller::render::users::wanted_users;
 use crate::etcd::Operation;
 use crate::etcd::desired::OwnSecret;
@@ -121,8 +122,9 @@ impl Kind for SyncAuthentication {
             None if let Some(result) = operation.results.first() => return end_with(result),
             None => {}
         }
-        // An agent without the key would be locked out.
-        let lacks_key = |pod: &Pod| pod.is_voter() && !has_key(pod);
+        // An agent without the key would be locked out. One whose etcd is starting reports neither a role nor a key.
+        let lacks_key =
+            |pod: &Pod| !has_key(pod) && (pod.is_voter() || observed.differs_in(pod, SECURITY_HASH));
         let has_all_pods = (0..observed.target.members)
             .all(|ordinal| observed.pod(ordinal).is_some_and(|pod| pod.report().is_some()));
         let is_first = security.authentication != Some(Authentication::Enabled) && revision != DISABLED;

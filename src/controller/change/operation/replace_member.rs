@@ -12,6 +12,7 @@ use serde::Deserialize;
 use super::kind::{
     Entry, Fault, Kind, NO_MEMBER, NOT_READY, Next, able, end_with, follow, ordinal, why_no_voter,
 };
+use crate::controller::change::tls::failed_handshake;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::{has_quorum, seen_in_cluster};
 use crate::controller::observe::node::command_to_replace;
@@ -128,6 +129,10 @@ impl ReplaceMember {
                 command_to_replace(&observed.etcd, &self.member)
             );
             return Some(Next::Failed(Fault::new("ERR_NO_SPACE", message)));
+        }
+        let replaced_pod = observed.pod_of(&self.member).filter(|_| self.new_volume || self.delete_volume);
+        if let Some(wait) = replaced_pod.and_then(|pod| await_handshake(observed, pod)) {
+            return Some(wait);
         }
         let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
         let wait = "the database is full, and no member can join until the alarm is cleared: see the condition Writable";
@@ -287,4 +292,9 @@ pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> boo
                 !report.members.is_empty() && report.members.iter().all(|listed| listed.id != id);
             is_unlisted || report.left && report.id == Some(id)
         })
+}
+
+/// Keeps a working member's pod while the TLS settings that its successor would get fail for another member.
+pub(super) fn await_handshake(observed: &Observed, pod: &Pod) -> Option<Next> {
+    failed_handshake(observed).filter(|_| pod.is_ready).map(Next::Waits)
 }

@@ -13,7 +13,7 @@ use jiff::SignedDuration;
 use serde::Deserialize;
 
 use super::kind::{Entry, Fault, Kind, NOT_READY, Next, why_no_voter};
-use super::replace_member::{ReplaceMember, is_removed};
+use super::replace_member::{ReplaceMember, await_handshake, is_removed};
 use crate::controller::change::objects::renewed_set;
 use crate::controller::etcd::Etcd;
 use crate::controller::observe::membership::has_quorum;
@@ -207,6 +207,9 @@ fn choose(observed: &Observed, operation: &Operation, is_selected: impl Fn(&Pod)
         return Next::Waits(format!(
             "no member could join again while {alarm} is raised: see the condition Writable"
         ));
+    }
+    if let Some(wait) = await_handshake(observed, pod) {
+        return wait;
     }
     match observed.member_id(pod.ordinal) {
         Some(id) => remove(observed, pod.ordinal, id, pod.claim_uid().cloned()),

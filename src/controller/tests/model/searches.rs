@@ -320,6 +320,24 @@ fn no_change_with_an_obstacle_breaks_a_promise() {
 }
 
 #[test]
+fn members_do_not_move_to_pods_with_a_certificate_that_fails() {
+    run_all(&[Pair {
+        scenario: BOOTSTRAP,
+        changes: [Change::Task("replaceVolumes", "{}"), Change::Lasting(Obstacle::WrongCertificate)],
+        seed: 161,
+    }]);
+}
+
+#[test]
+fn authentication_waits_for_a_member_that_starts_without_the_key() {
+    run_all(&[Pair {
+        scenario: one(0, 2, None),
+        changes: [Change::Upgrade, Change::SwitchSecurity],
+        seed: 533,
+    }]);
+}
+
+#[test]
 fn no_change_while_client_cas_overlap_breaks_a_promise() {
     let changes = [
         Change::Drain,
