@@ -179,7 +179,7 @@ impl Agent {
         None
     }
 
-    fn check_restored(&self, facts: &Facts, step: Step) -> Step {
+    fn check_restored(&mut self, facts: &Facts, step: Step) -> Step {
         let is_restored =
             self.volume(|volume| volume.claim.as_ref().is_some_and(|last| *last != self.volume));
         let log = self.log();
@@ -191,7 +191,9 @@ impl Agent {
         let (true, Some(log), Some(view)) = (is_checked, log, facts.controller_view()) else { return step };
         let with_stamp = |sibling: &Sibling| {
             let pod = site.pods.get(&site.etcd.ordinal(&sibling.pod).unwrap());
-            (sibling.clone(), pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
+            // One read has both the wait and the stamp.
+            let why = pod.and_then(|pod| Some(pod.report.as_ref()?.1.waiting.as_ref()?.why));
+            (Sibling { why, ..sibling.clone() }, pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
         };
         let members = world.clusters[&log.cluster].members(log.length);
         let restored = Restored {
@@ -208,7 +210,16 @@ impl Agent {
                 .count(),
             siblings: view.siblings.iter().map(with_stamp).collect(),
         };
-        restored.decide(facts, &mut site.pods.get_mut(&self.ordinal).unwrap().stamp)
+        let pod = site.pods.get_mut(&self.ordinal).unwrap();
+        let step = restored.decide(facts, &mut pod.stamp);
+        // `confirm_report` ends the wait in the write that has the stamp.
+        if step == Step::Start {
+            let written = pod.report.as_mut().map(|(_, report)| report);
+            for report in written.into_iter().chain(&mut self.report) {
+                report.waiting = None;
+            }
+        }
+        step
     }
 
     /// Carries out a task that only needs the volume. Returns whether etcd must not run.
