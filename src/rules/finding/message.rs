@@ -59,12 +59,13 @@ impl Finding {
             let (start_and_problem, fix) = text.split_at(problem_bytes);
             let (start, problem) = start_and_problem.split_at(start_bytes);
             // In a warning, the field has to stand for the value, so that the problem stays readable.
-            let omits_value = max < WARNING_MAX
+            let is_long_warning = max < WARNING_MAX
                 && !self.is_plain_warning()
                 && !self.problem.is_empty()
                 && text.chars().count() > max;
+            let omits_value = is_long_warning && !self.value.is_empty();
             let problem = if omits_value { self.problem.as_str() } else { problem };
-            let shorten = if omits_value { first_words } else { shortened };
+            let shorten = if is_long_warning { first_words } else { shortened };
             text = fit(&escaped(start), &escaped(problem), &escaped(fix), max, shorten);
         }
         text.extend([" [", self.id, "]"]);
