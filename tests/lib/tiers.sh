@@ -60,7 +60,10 @@ tier_basic() {
 }
 
 tier_model() {
-  ETCD_WARDEN_DEEP=1 cargo test --locked --color never --lib -- --include-ignored "${words[@]:-model::}" \
+  # Unoptimised, the searches spend half their time in the standard library's generics. A few tests don't repay another build.
+  local build=(--locked --color never --lib)
+  ((${#words[@]})) || build+=(--config profile.dev.package.etcd-warden.opt-level=1)
+  ETCD_WARDEN_DEEP=1 cargo test "${build[@]}" -- --include-ignored "${words[@]:-model::}" \
     "${words[0]:-any_change_does}" 2>&1 | tee "$results/model"
   (($(count_passed "$results/model") + ${#words[@]} > 0))
 }
