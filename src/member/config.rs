@@ -26,8 +26,8 @@ pub struct Config {
     /// Number of members that remain when the others have left the cluster. `None` if all remain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remaining: Option<u32>,
-    /// The last id of each member that has left since fewer were wanted, by pod. If the pod is wanted again, its volume still
-    /// holds that member's data, which is of no use any more.
+    /// The last id of each member that leaves or has left since fewer were wanted, by pod. If the pod is wanted again and the
+    /// cluster doesn't list that member, the data on its volume is of no use any more.
     #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
     pub departed: std::collections::BTreeMap<String, MemberId>,
 }

@@ -4,8 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::controller::observe::membership::{has_vote, others, seen_in_cluster};
-use crate::controller::observe::{Derived, LiveObject, ReportState};
-use crate::controller::render::Target;
+use crate::controller::observe::{Derived, LiveObject, Pod, ReportState};
 use crate::etcd::MemberNames;
 use crate::member::MemberId;
 
@@ -21,7 +20,7 @@ pub(super) fn shape(observed: &mut Derived) {
     // A pod with the last copy of the data must not be evicted either, even if it reports no vote.
     observed.target.has_voter =
         observed.etcd.status.members.iter().any(has_vote) || observed.irreplaceable_pods().next().is_some();
-    observed.target.departed = departed(&observed.etcd.name, &observed.target);
+    observed.target.departed = departed(observed);
 }
 
 /// Returns how many pods there must be: the wanted ones, and every pod up to the last one whose member hasn't left.
@@ -80,17 +79,30 @@ fn is_listed(observed: &Derived, name: &str, id: Option<MemberId>) -> bool {
     })
 }
 
-/// Returns the last id of each member that has left since fewer were wanted: those known before, and those of pods that aren't
-/// needed any more.
-fn departed(name: &str, target: &Target) -> BTreeMap<String, MemberId> {
+/// Returns the last id of each member that leaves or has left since fewer were wanted. A member is entered before it is asked
+/// to leave: the request ends with its pod, which may be before the agent has noted the result.
+fn departed(observed: &Derived) -> BTreeMap<String, MemberId> {
+    let target = &observed.target;
     let mut departed =
         target.frozen.as_ref().map(|frozen| frozen.config.departed.clone()).unwrap_or_default();
-    let needed = target.pods;
-    if needed > 0 {
+    departed.retain(|_, member| !has_stayed(observed, *member));
+    let remaining = target.members.min(target.pods);
+    if remaining > 0 {
         departed.extend(target.starts.pods().filter_map(|(pod, seen)| {
-            let ordinal = MemberNames { prefix: None, name }.ordinal(pod)?;
-            (ordinal >= u64::from(needed)).then(|| (pod.to_owned(), seen.member))
+            let ordinal = MemberNames { prefix: None, name: &observed.etcd.name }.ordinal(pod)?;
+            (ordinal >= u64::from(remaining)).then(|| (pod.to_owned(), seen.member))
         }));
     }
     departed
+}
+
+/// Whether a member is wanted again and still serves, and no agent is asked to remove it.
+fn has_stayed(observed: &Derived, member: MemberId) -> bool {
+    let is_asked = |pod: &Pod| [pod.removal_requested, pod.eviction_requested].contains(&Some(member));
+    let serves = |pod: &Pod| {
+        pod.ordinal < observed.target.members
+            && pod.proves_quorum()
+            && pod.report().is_some_and(|report| report.id == Some(member))
+    };
+    observed.pods.iter().any(serves) && !observed.pods.iter().any(is_asked)
 }

@@ -64,6 +64,24 @@ fn members_leave_before_their_pods_go() {
 }
 
 #[test]
+fn departure_is_in_the_configuration_until_it_is_withdrawn() {
+    let departed = |world: &World| {
+        let config = Config::read(world.object_text("main-config", Config::KEY)).unwrap();
+        config.departed.into_keys().collect::<Vec<_>>()
+    };
+    let mut world = shrinking();
+    let [Write::RequestRemoval(_, request)] = &world.settle()[..] else { panic!("no member is to leave") };
+    assert_eq!(departed(&world), ["main-1", "main-2"]);
+    world.pods[2].removal_requested = Some(request.member);
+    world.etcd.spec.replicas = 3;
+    world.settle();
+    assert_eq!(departed(&world), ["main-2"]);
+    world.pods[2].removal_requested = None;
+    world.settle();
+    assert_eq!(departed(&world), [""; 0]);
+}
+
+#[test]
 fn scale_out_is_complete_when_the_new_member_votes() {
     let mut world = World::running(&three());
     world.record("9");

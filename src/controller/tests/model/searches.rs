@@ -450,6 +450,11 @@ fn two_lost_disks_of_five_are_replaced() {
 }
 
 #[test]
+fn member_that_left_just_before_a_hibernation_joins_again() {
+    run_all(&[Pair { scenario: BOOTSTRAP, changes: [Change::ScaleIn, Change::Hibernate], seed: 469 }]);
+}
+
+#[test]
 fn scale_in_ends_if_a_leaving_member_loses_its_node() {
     run_all(&[Pair {
         scenario: BOOTSTRAP,
