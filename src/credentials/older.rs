@@ -42,7 +42,9 @@ impl SecretWords {
 /// Replaces each run of secret words. Messages escape values, quote parts of them, and shorten them with an ellipsis. The
 /// words next to one are incomplete, so they count as secret.
 fn without_words(text: &str, is_secret: impl Fn(&str) -> bool) -> String {
-    let (mut clean, mut rest, mut follows_secret) = (String::new(), text, false);
+    let mut clean = String::new();
+    let mut rest = text;
+    let mut follows_secret = false;
     while let Some(start) = rest.find(|character| !is_separator(character)) {
         let (gap, from_word) = rest.split_at(start);
         let (word, after) = from_word.split_at(from_word.find(is_separator).unwrap_or(from_word.len()));

@@ -240,10 +240,12 @@ fn added_without_pod(observed: &Observed, running: &[&Pod]) -> Option<DeletionPl
 
 /// Waits for the status to show every member that the cluster still lists: only those are asked to leave.
 fn unrecorded_member(observed: &Observed) -> Option<DeletionPlan> {
-    let mut listed =
-        (0..observed.target.pods).filter(|_| observed.etcd.sources() > 0).filter_map(|ordinal| {
-            Some((observed.etcd.member(ordinal), observed.listed_id(ordinal)?.to_string()))
-        });
+    if observed.etcd.sources() == 0 {
+        return None;
+    }
+    let mut listed = (0..observed.target.pods).filter_map(|ordinal| {
+        Some((observed.etcd.member(ordinal), observed.listed_id(ordinal)?.to_string()))
+    });
     let is_recorded = |name: &str, id: &str| {
         let mut members = observed.etcd.status.members.iter();
         members.any(|member| member.name == name && member.id.as_deref() == Some(id))

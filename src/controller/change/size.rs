@@ -19,7 +19,7 @@ pub(super) fn shape(observed: &mut Derived) {
     observed.target.others = others(observed);
     // A pod with the last copy of the data must not be evicted either, even if it reports no vote.
     observed.target.has_voter =
-        observed.etcd.status.members.iter().any(has_vote) || observed.irreplaceable_pods().next().is_some();
+        observed.etcd.status.members.iter().any(has_vote) || !observed.irreplaceable_pods().is_empty();
     observed.target.departed = departed(observed);
 }
 

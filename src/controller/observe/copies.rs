@@ -29,8 +29,8 @@ impl Derived {
             self.check_retention()?;
         }
         let is_safe = match loss {
-            Loss::Pod(name) => self.irreplaceable_pods().all(|pod| pod.name != name),
-            Loss::AllPods => self.irreplaceable_pods().next().is_none(),
+            Loss::Pod(name) => self.irreplaceable_pods().iter().all(|pod| pod.name != name),
+            Loss::AllPods => self.irreplaceable_pods().is_empty(),
             Loss::Cluster => self.on_deleted_claims().next().is_none(),
             Loss::Member(id) => self.can_spare_copy(|member| member.id == id),
             Loss::Source(name) => self.can_spare_copy(|member| member.name == name),
@@ -71,8 +71,9 @@ impl Derived {
     }
 
     /// Lists those of them that must not end, because the voters on other volumes are no quorum.
-    pub(in crate::controller) fn irreplaceable_pods(&self) -> impl Iterator<Item = &Pod> {
-        self.on_deleted_claims().filter(|_| !self.has_lasting_quorum(None))
+    pub(in crate::controller) fn irreplaceable_pods(&self) -> Vec<&Pod> {
+        let pods: Vec<&Pod> = self.on_deleted_claims().collect();
+        if pods.is_empty() || self.has_lasting_quorum(None) { Vec::new() } else { pods }
     }
 
     /// Whether a member adds nothing to the lasting copies, or the other voters have enough of them.

@@ -120,7 +120,7 @@ impl<'g> Gate<'g> {
         let takes_voter = first.is_some_and(|(_, proposal)| proposal.cost.takes_votes());
         let hold = present.map(|present| match unmet {
             // An eviction would release a volume with the last data.
-            _ if observed.irreplaceable_pods().next().is_some() => Hold::Own,
+            _ if !observed.irreplaceable_pods().is_empty() => Hold::Own,
             Some(_) => present,
             None => self.hold(present, takes_voter),
         });

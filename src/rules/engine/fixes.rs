@@ -42,8 +42,10 @@ fn fix_kept(finding: &Finding, change: &Change<'_>) -> Option<&'static str> {
         Some("leave it, since no update can change it")
     } else if change.old.is_joining() && is_frozen_by_join(field, change) {
         Some("leave it during the join, or create the Etcd again if the join fails")
+    } else if change.old.is_joining() {
+        None
     } else {
-        finding.fix_if_kept.filter(|_| !change.old.is_joining())
+        finding.fix_if_kept
     }
 }
 

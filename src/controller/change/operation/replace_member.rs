@@ -130,8 +130,10 @@ impl ReplaceMember {
             );
             return Some(Next::Failed(Fault::new("ERR_NO_SPACE", message)));
         }
-        let replaced_pod = observed.pod_of(&self.member).filter(|_| self.new_volume || self.delete_volume);
-        if let Some(wait) = replaced_pod.and_then(|pod| await_handshake(observed, pod)) {
+        if (self.new_volume || self.delete_volume)
+            && let Some(pod) = observed.pod_of(&self.member)
+            && let Some(wait) = await_handshake(observed, pod)
+        {
             return Some(wait);
         }
         let compared = self.compare(observed, operation, Stage::Compare, Action::Compare { without: id });
@@ -296,5 +298,8 @@ pub(super) fn is_removed(observed: &Observed, ordinal: u32, id: MemberId) -> boo
 
 /// Keeps a working member's pod while the TLS settings that its successor would get fail for another member.
 pub(super) fn await_handshake(observed: &Observed, pod: &Pod) -> Option<Next> {
-    failed_handshake(observed).filter(|_| pod.is_ready).map(Next::Waits)
+    if !pod.is_ready {
+        return None;
+    }
+    failed_handshake(observed).map(Next::Waits)
 }
