@@ -620,8 +620,11 @@ fn unreachable(facts: &Facts) -> Option<Step> {
     Some(lost.map_or_else(
         || wait(unseen.why, unseen.message.clone()),
         |seen| {
-            let remedy =
-                "it joins again once the others have a quorum; if most volumes are lost, run etcd-warden recover, or restore a backup";
+            let member::Owner { name, namespace, .. } = &facts.config.owner;
+            let remedy = format!(
+                "it joins again once the others have a quorum; if most volumes are lost, restore a backup, or run \
+                 etcd-warden recover {name} -n {namespace}"
+            );
             let message = format!(
                 "{}; {} is empty, where member {} was: {remedy}",
                 unseen.message,

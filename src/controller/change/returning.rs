@@ -1,9 +1,11 @@
 //! A change is complete once every member has a pod, and has started in it.
 
+use crate::controller::etcd::Etcd;
 use crate::controller::observe::{Derived, Observed, Pod, ReportState};
 use crate::controller::plan::Progress;
+use crate::controller::render::backup_store;
 use crate::controller::safeguard::Safeguard;
-use crate::member::WaitReason;
+use crate::member::{Volume, WaitReason};
 
 pub(super) fn next(observed: &Observed) -> Progress {
     let (present, wanted) = (observed.pods.len(), observed.target.pods);
@@ -15,12 +17,30 @@ pub(super) fn next(observed: &Observed) -> Progress {
     let ordinals = (0..wanted).filter(knows_cause).chain(0..wanted);
     let absent: Vec<Progress> = ordinals.filter_map(|ordinal| of_member(observed, ordinal)).collect();
     match absent.into_iter().min_by_key(|progress| !progress.is_stalled()) {
+        Some(Progress::Stalled(why)) if needs_backup(observed) => {
+            let Etcd { name, namespace, .. } = &observed.etcd;
+            Progress::Stalled(format!(
+                "{why}. To restore the latest backup: etcd-warden restore {name} -n {namespace}"
+            ))
+        }
         Some(progress) => progress,
         None if observed.pods.iter().any(|pod| pod.ordinal >= wanted) => {
             Progress::Working(format!("there are {present} pods, of which {wanted} stay"))
         }
         None => Progress::Done,
     }
+}
+
+/// Whether the Etcd has a store, and every member of its cluster reports that its volume has become empty.
+fn needs_backup(observed: &Observed) -> bool {
+    let is_empty = |pod: &Pod| {
+        pod.wait_reason() == Some(WaitReason::DataLost)
+            && pod.report().is_some_and(|report| report.volume == Volume::Empty)
+    };
+    (0..observed.target.pods).all(|ordinal| observed.pod(ordinal).is_some_and(is_empty))
+        && observed.etcd.status.other_voters.is_empty()
+        && observed.succession().is_none()
+        && backup_store(&observed.etcd).is_ok()
 }
 
 /// Says how far a member is that hasn't returned.

@@ -56,3 +56,21 @@ fn deletion_names_the_lost_node_that_it_waits_for() {
     assert_eq!(after(&mut world, 2), "NoProgress");
     assert!(world.condition("Stalled").2.contains("kubectl taint node node-2"));
 }
+
+#[test]
+fn restore_is_named_only_with_a_store_and_without_any_data() {
+    let store = json!({"store": {"provider": "aws", "container": "backups"}});
+    for (backup, empty_volumes, is_named) in [(&store, 3, true), (&store, 2, false), (&json!({}), 3, false)] {
+        let mut world = at_rest(&json!({"replicas": 3, "backup": backup}));
+        for pod in &mut world.pods[..empty_volumes] {
+            pod.is_ready = false;
+            let report = of(pod);
+            report.role = None;
+            report.volume = Volume::Empty;
+            report.waiting = waits(WaitReason::DataLost);
+        }
+        assert_eq!(after(&mut world, 3), "NoProgress");
+        let message = world.condition("Stalled").2;
+        assert_eq!(message.ends_with("etcd-warden restore main -n shop"), is_named, "{message}");
+    }
+}
