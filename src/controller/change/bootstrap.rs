@@ -222,6 +222,9 @@ fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
 /// is for the volume that its member had: what the member promised on it is lost with it.
 pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
+    if has_earlier_data(observed) {
+        return None;
+    }
     let volumes = etcd.status.bootstrap_volumes.len();
     // The others join the cluster later.
     let wanted =
@@ -243,6 +246,14 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
             selector(name)
         )
     })
+}
+
+/// Whether a volume may have data that no attempt of this Etcd has created. Such a cluster may have served for years.
+fn has_earlier_data(observed: &Observed) -> bool {
+    let status = &observed.etcd.status;
+    let may_have_data = |pod: &&Pod| pod.report().is_none_or(|report| report.volume != Volume::Empty);
+    let is_of_attempt = |pod: &Pod| pod.claim_uid().is_some_and(|uid| status.bootstrap_volumes.contains(uid));
+    status.bootstrap_attempt.is_none() || !observed.pods.iter().filter(may_have_data).all(is_of_attempt)
 }
 
 fn awaits_permit(pod: &Pod) -> bool {

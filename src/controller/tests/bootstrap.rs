@@ -248,6 +248,21 @@ fn bootstrap_without_quorum_names_how_to_restart() {
 }
 
 #[test]
+fn deletion_of_an_earlier_etcds_data_is_never_advised() {
+    for attempt in [None, Some(1)] {
+        let (mut world, permit) = World::with_the_word();
+        world.etcd.status.bootstrap_attempt = attempt;
+        world.pods = vec![started_with(&permit), pod(1, report(1)), pod(2, report(2))];
+        for pod in &mut world.pods {
+            pod.claim = Some(claim("earlier"));
+        }
+        world.settle();
+        let status = json!(world.etcd.status).to_string();
+        assert!(!status.contains("kubectl delete pvc"), "{status}");
+    }
+}
+
+#[test]
 fn used_permit_is_never_granted_again() {
     let mut world = World::new(&three());
     world.etcd.status.bootstrap_attempt = Some(1);
