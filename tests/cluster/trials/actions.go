@@ -111,6 +111,9 @@ func (t *trial) freeze(random *rand.Rand) error {
 }
 
 func (t *trial) takeControllerAway(*rand.Rand) error {
+	if longWaits.Load() > 0 {
+		return errors.New("another trial waits for a deadline of the controller")
+	}
 	stopController(15 * time.Second)
 	t.note("take the controller away for 15s")
 	return nil

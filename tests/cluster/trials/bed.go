@@ -18,6 +18,9 @@ var (
 
 	isControllerAway atomic.Bool
 	controllerTime   atomic.Int64
+	controllerStart  atomic.Int64 // the clock when the present controller started
+	// Trials that wait for one of the controller's deadlines, which its restart would begin again.
+	longWaits atomic.Int32
 )
 
 func connectToBed() {
@@ -115,6 +118,7 @@ func stopController(duration time.Duration) {
 				break
 			}
 		}
+		controllerStart.Store(int64(clock()))
 		isControllerAway.Store(false)
 	})
 	scale(0)

@@ -29,6 +29,9 @@ const (
 // The manual allows a status to lag by "over a minute" on overloaded nodes.
 const staleTime = 2 * time.Minute
 
+// A trial that hasn't settled by then probably waits for a deadline.
+const longWaitSeconds = 180
+
 func isGreen(etcd object) bool {
 	return etcd.get("status.ready") == true && !etcd.isTerminating() &&
 		etcd.number("status.observedGeneration") == etcd.number("metadata.generation") &&
@@ -77,6 +80,11 @@ func (t *trial) settle() bool {
 	for second := 1; !t.isOver(); second++ {
 		time.Sleep(time.Second)
 		t.applyManifests()
+		deadline = max(deadline, time.Duration(controllerStart.Load())+*patience)
+		if second == longWaitSeconds {
+			longWaits.Add(1)
+			defer longWaits.Add(-1)
+		}
 		if second%20 == 0 {
 			t.checkLogs()
 		}
