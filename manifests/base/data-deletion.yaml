@@ -1,6 +1,6 @@
 # Deleting a PVC or a Secret can't be undone. The first policy rejects it if a protected Etcd needs the object, and the second
-# warns of it if the Etcd isn't protected. The same holds for scaling down its StatefulSet. They are a List in order to
-# share their variables.
+# warns of it if the Etcd isn't protected. The same holds for scaling down its StatefulSet. What would end the volume
+# of a deleted PVC is rejected for every Etcd, since a warning would come too late. They are a List in order to share their variables.
 #
 # PVCs and Secrets that people create have no label of ours, so the policies see all of them, and find theirs by name. That is
 # why failures are ignored: without the CRD of Etcds, for example, no other deletion may fail. No server of ours is asked.
@@ -30,17 +30,28 @@ items:
         operations: [DELETE]
         resources: [persistentvolumeclaims, secrets]
         scope: Namespaced
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [persistentvolumeclaims]
+        scope: Namespaced
       - apiGroups: [apps]
         apiVersions: [v1]
         operations: [UPDATE]
         resources: [statefulsets, statefulsets/scale]
         scope: Namespaced
     matchConditions: &exceptions
-    - name: deletes-or-scales-down
+    - name: deletes-scales-down-or-drops-the-finalizer
       expression: >-
-        request.operation == 'DELETE' || dyn(object).?spec.?replicas.orValue(0) < dyn(oldObject).?spec.?replicas.orValue(0)
-    - name: not-deleted-yet
-      expression: "!oldObject.metadata.?deletionTimestamp.hasValue()"
+        !oldObject.metadata.?deletionTimestamp.hasValue()
+        ? request.operation == 'DELETE' || dyn(object).?spec.?replicas.orValue(0) < dyn(oldObject).?spec.?replicas.orValue(0)
+        : request.operation == 'UPDATE' && 'kubernetes.io/pvc-protection' in oldObject.metadata.?finalizers.orValue([])
+        && !('kubernetes.io/pvc-protection' in object.metadata.?finalizers.orValue([]))
+    # Kubernetes drops the finalizer once no pod uses the PVC.
+    - name: not-kubernetes-own-cleanup
+      expression: >-
+        !oldObject.metadata.?deletionTimestamp.hasValue() || !(request.userInfo.username
+        in ['system:kube-controller-manager', 'system:serviceaccount:kube-system:pvc-protection-controller'])
     # It deletes a PVC only on request, and after its member has left the cluster.
     - name: not-by-the-controller
       expression: "request.userInfo.username != 'system:serviceaccount:etcd-warden:etcd-warden-controller'"
@@ -60,10 +71,12 @@ items:
       expression: "string(oldObject.metadata.name)"
     - name: isSecret
       expression: "request.resource.resource == 'secrets'"
+    - name: dropsFinalizer
+      expression: "oldObject.metadata.?deletionTimestamp.hasValue()"
     # etcd-druid scales its StatefulSets itself.
     - name: stopsMembers
       expression: >-
-        request.operation == 'UPDATE' && variables.name == variables.etcd
+        request.resource.resource == 'statefulsets' && variables.name == variables.etcd
         && 'etcd-warden.dev/leave' in params.metadata.?finalizers.orValue([])
 
     - name: claimPrefix
@@ -78,6 +91,12 @@ items:
       expression: "params.?status.?members.orValue([])"
     - name: conditions
       expression: "params.?status.?conditions.orValue([])"
+    - name: hasDeletedClaim
+      expression: "variables.conditions.exists(condition, condition.?reason.orValue('') == 'ClaimDeleted')"
+    - name: endsDeletedClaim
+      expression: >-
+        variables.hasDeletedClaim && !params.metadata.?deletionTimestamp.hasValue()
+        && (variables.stopsMembers || variables.dropsFinalizer && variables.isMembersClaim)
     - name: isReady
       expression: >-
         variables.members.exists(member,
@@ -123,6 +142,9 @@ items:
     - name: loss
       expression: >-
         params.metadata.?deletionTimestamp.hasValue() ? ''
+        : variables.endsDeletedClaim
+        ? 'this can destroy data of the Etcd ' + variables.etcd + ', since one of its members still uses a deleted PVC'
+        : variables.dropsFinalizer ? ''
         : variables.stopsMembers
         ? 'this stops members of the Etcd ' + variables.etcd + ' until the controller undoes it: scale the Etcd instead of its StatefulSet'
         : variables.isNeededSecret ? 'the Etcd ' + variables.etcd + ' needs the Secret ' + variables.name
@@ -131,14 +153,19 @@ items:
         : !variables.othersHaveQuorum
         ? 'the PVC ' + variables.name + ' may have the only copy of the data of the Etcd ' + variables.etcd
         + ', whose other members are no ready quorum'
-        : variables.conditions.exists(condition, condition.?reason.orValue('') == 'ClaimDeleted')
+        : variables.hasDeletedClaim
         ? 'the PVC ' + variables.name + ' may have data that the Etcd ' + variables.etcd + ' needs, since another PVC of it is being deleted'
         : ''
     validations:
     # The policy etcd-warden-namespace-deletion only sees what has our labels.
     - expression: >-
-        !namespaceObject.metadata.?deletionTimestamp.hasValue() || !variables.isNeededSecret && !variables.isMembersClaim
+        !namespaceObject.metadata.?deletionTimestamp.hasValue() || variables.dropsFinalizer
+        || !variables.isNeededSecret && !variables.isMembersClaim
       messageExpression: "'belongs to the Etcd ' + variables.etcd + ' and is kept until that is gone'"
+      reason: Forbidden
+    - expression: "!variables.endsDeletedClaim || !variables.isEnforced"
+      messageExpression: >-
+        variables.loss + '. Move the data to a new volume first: etcd-warden rescue-volumes ' + variables.etcd + ' -n ' + request.namespace
       reason: Forbidden
     - expression: "variables.loss == '' || !variables.isProtected"
       messageExpression: >-
@@ -166,10 +193,10 @@ items:
     matchConditions: *exceptions
     variables: *variables
     validations:
-    - expression: "variables.loss == '' || variables.isProtected"
+    - expression: "variables.loss == '' || variables.isProtected || variables.endsDeletedClaim && variables.isEnforced"
       messageExpression: >-
-        variables.loss + (variables.isSecret || variables.stopsMembers ? '. If this is a mistake, see etcd-warden status '
-        : '. Kubernetes deletes it once no pod uses it. If this is a mistake, keep its pod, save the data, and see etcd-warden status ')
+        variables.loss + (variables.isSecret || request.operation == 'UPDATE' ? '. If this is a mistake, see etcd-warden status '
+        : '. Kubernetes deletes it once no pod uses it. If this is a mistake, keep its pod and its finalizer, and run etcd-warden rescue-volumes ')
         + variables.etcd + ' -n ' + request.namespace
 - apiVersion: admissionregistration.k8s.io/v1
   kind: ValidatingAdmissionPolicyBinding

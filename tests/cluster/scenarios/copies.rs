@@ -22,7 +22,17 @@ fn rescue_without_finalizer(is_created_again: bool) {
     shop.kubectl(&["patch", "pv", &volume, r#"--patch={"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#])
         .ok();
     shop.kubectl(&["delete", "pvc", &main.claim(0), "--wait=false"]).ok();
-    shop.kubectl(&["patch", "pvc", &main.claim(0), r#"--patch={"metadata":{"finalizers":null}}"#]).ok();
+    let claim = main.claim(0);
+    let drop_finalizer = |flags: &[&str]| {
+        shop.kubectl(
+            &[&["patch", "pvc", &claim, r#"--patch={"metadata":{"finalizers":null}}"#], flags].concat(),
+        )
+    };
+    eventually(SOON, "the policy keeps the finalizer", || {
+        drop_finalizer(&["--dry-run=server"]).stderr.contains("etcd-warden rescue-volumes main")
+    });
+    // A person can be faster than the status, which the policy reads.
+    drop_finalizer(&["--as=system:kube-controller-manager", "--as-group=system:masters"]).ok();
     if is_created_again {
         restore(&shop, &backup[..1]);
     }

@@ -155,7 +155,23 @@ fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
     }
     expect_of(shop, "scale", "statefulset/main --replicas=4", Allowed);
     expect_of(shop, "scale", "statefulset/other --replicas=0", Allowed);
+    deleted_claim_keeps_its_pod_and_finalizer(shop);
     set_finalizers(&[]);
+}
+
+fn deleted_claim_keeps_its_pod_and_finalizer(shop: &Namespace<'_>) {
+    let drop_finalizer = |name: &str| format!(r#"pvc/{name} --patch={{"metadata":{{"finalizers":null}}}}"#);
+    protect(shop, "false");
+    report(shop, &READY, true, "ClaimDeleted");
+    expect_of(shop, "scale", "statefulset/main --replicas=0", Rejected);
+    expect_of(shop, "patch", &drop_finalizer("data-main-3"), Rejected);
+    expect_of(shop, "patch", &drop_finalizer("other-0"), Allowed);
+    expect_of(shop, "label", "pvc/data-main-3 pvc/data-main-0 a=b", Allowed);
+    let kubernetes = "--as=system:kube-controller-manager --as-group=system:masters";
+    expect_of(shop, "patch", &format!("{} {kubernetes}", drop_finalizer("data-main-3")), Allowed);
+    protect(shop, "true");
+    report(shop, &READY, true, "Any");
+    expect_of(shop, "patch", &drop_finalizer("data-main-3"), Allowed);
 }
 
 fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
