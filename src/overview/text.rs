@@ -88,8 +88,11 @@ fn head(summary: &Summary) -> Vec<Line> {
     let phase = summary.phase.as_deref().map_or_else(|| "not reconciled yet".to_owned(), clean);
     let join = summary.join.as_deref().map(|join| format!(", {}", clean(join))).unwrap_or_default();
     let is_false = |kind: &str| summary.conditions.iter().any(|it| it.kind == kind && it.status == "False");
+    let has_reason = |reason: &str| summary.conditions.iter().any(|it| it.reason == reason);
     let outage = match phase.as_str() {
         "Running" if is_false("Ready") => ", but down",
+        _ if has_reason("QuorumLost") && has_reason("DataLost") => ", but down",
+        _ if has_reason("ClaimDeleted") => ", but a PVC is deleted",
         "Running" if is_false("Writable") => ", but rejects writes",
         _ => "",
     };
@@ -98,7 +101,7 @@ fn head(summary: &Summary) -> Vec<Line> {
     if summary.phase.is_none() {
         lines.push(line(
             Mark::Bad,
-            "no status yet: does the controller run (etcd-warden serve --controller)?",
+            "no status yet: does the controller run? See etcd-warden explain docs/troubleshooting.md#the-controller-does-nothing",
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));

@@ -65,8 +65,7 @@ pub fn blocker_of_replacement(facts: &Facts, live: &Live, own: &Member) -> Optio
     };
     let last = || {
         let others = live.members.iter().any(|member| !member.learner && member.id != own.id);
-        let message =
-            "it is the cluster's only voter, and its data is lost: restore a backup, or make a new object";
+        let message = "it is the cluster's only voter, and its data is lost: restore a backup; or delete the Etcd and create it again, to start empty";
         (!others).then(|| Blocked::new(WaitReason::DataLost, message))
     };
     last().or_else(collision).or_else(|| alarm(live)).or_else(|| too_few(live, Some(own.id), SETTLED, true))

@@ -611,29 +611,27 @@ fn unreachable(facts: &Facts) -> Option<Step> {
     let empty = |sibling: &Sibling| sibling.volume == Some(Volume::Empty);
     let all = view.siblings.len() + 1 == usize::try_from(facts.config.replicas).unwrap_or(usize::MAX);
     if facts.config.source.is_none() && all && view.siblings.iter().all(empty) {
-        let message = "every member of this Etcd has lost its data: restore a backup, or make a new object, unless an Etcd \
-                       that joined its cluster still has it; a new cluster is never begun in its place";
+        let message = "every member of this Etcd has lost its data. Unless an Etcd that joined its cluster still has it, \
+                       restore a backup; or delete the Etcd and create it again, to start empty";
         return Some(wait(WaitReason::DataLost, message));
     }
-    let lost =
-        view.starts_seen.iter().max_by_key(|seen| seen.starts).filter(|_| facts.recorded_id().is_none());
-    Some(lost.map_or_else(
-        || wait(unseen.why, unseen.message.clone()),
-        |seen| {
-            let member::Owner { name, namespace, .. } = &facts.config.owner;
-            let remedy = format!(
-                "it joins again once the others have a quorum; if most volumes are lost, restore a backup, or run \
-                 etcd-warden recover {name} -n {namespace}"
-            );
-            let message = format!(
-                "{}; {} is empty, where member {} was: {remedy}",
-                unseen.message,
-                claim(facts),
-                seen.member
-            );
-            wait(WaitReason::DataLost, message)
-        },
-    ))
+    let lost = view.starts_seen.iter().max_by_key(|seen| seen.starts);
+    let (Some(lost), None) = (lost, facts.recorded_id()) else {
+        return Some(wait(unseen.why, unseen.message.clone()));
+    };
+    let member::Owner { name, namespace, .. } = &facts.config.owner;
+    let remedy = if facts.sibling_data().next().is_some() {
+        format!("restore a backup, or run etcd-warden recover {name} -n {namespace}")
+    } else {
+        "restore a backup".to_owned()
+    };
+    let message = format!(
+        "{}; {} is empty, where member {} was: it joins again once the others have a quorum; if most volumes are lost, {remedy}",
+        unseen.message,
+        claim(facts),
+        lost.member
+    );
+    Some(wait(WaitReason::DataLost, message))
 }
 
 fn another_cluster_answers(facts: &Facts) -> Option<Step> {

@@ -763,6 +763,9 @@ fn unreachable_cluster_with_lost_volume_is_reported() {
     controller_view(&mut facts).starts_seen = seen(4);
     let words = ["rejected; the PVC of pod main-0 is empty, where member a0 was", "restore a backup"];
     waits(&facts, "unreachable", WaitReason::DataLost, &words);
+    assert!(!format!("{:?}", decide(&facts)).contains("recover"), "no volume is known to have data");
+    controller_view(&mut facts).siblings = siblings([Some(data_of(1, CLUSTER)), None]);
+    waits(&facts, "unreachable", WaitReason::DataLost, &["etcd-warden recover main -n shop"]);
     // The member's own record shows that it gave up its entry to join again.
     facts.record = running();
     waits(&facts, "unreachable", WaitReason::Unreachable, &[]);

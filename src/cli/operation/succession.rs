@@ -68,11 +68,16 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     admit(&etcd, &recovery)?;
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
-    for ordinal in 0..etcd.spec.replicas {
+    let mut may_have_data = false;
+    // During a scale-in, there are more members than replicas.
+    let ordinals = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
+    let pods = ordinals.map(|ordinal| ordinal.saturating_add(1)).fold(etcd.spec.replicas, u32::max);
+    for ordinal in 0..pods {
         let (member, pod) = (etcd.member(ordinal), named.pod(&etcd.pod_name(ordinal)).await?);
         let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));
         let report = pod.as_ref().and_then(|pod| Report::read(pod.annotations().get(MEMBER_REPORT)?).ok());
         let is_empty = lost.is_none() && report.as_ref().is_some_and(|report| report.volume == Volume::Empty);
+        may_have_data |= !is_empty;
         if from == Some(&member) && is_empty {
             return Err(Failure::Failed(format!(
                 "{member} has no readable data, since {EMPTY}: leave --from out"
@@ -93,9 +98,16 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
             "Once the node has that taint, its pods end within about a minute. Then run this command again."
                 .to_owned(),
         );
-        return Err(Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n")));
+        return Err(failure_of(&lines));
     }
     lines.push(format!("  the backup: {}", backup(&named, &etcd).await));
+    if !may_have_data {
+        lines.push(
+            "No member has data to recover from. For the other ways, run etcd-warden explain docs/recover.md"
+                .to_owned(),
+        );
+        return Err(failure_of(&lines));
+    }
     lines.push(format!("It goes on with the data of {}.", from.unwrap_or("the member with the newest log")));
     lines.push(
         "- Writes that this member never received are lost. If the others may return, wait for them."
@@ -103,6 +115,10 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     );
     let warning: String = lines.iter().map(|line| escaped(line) + "\n").chain([STOPS.to_owned()]).collect();
     request(&named, &etcd, flags, &recovery, &warning).await
+}
+
+fn failure_of(lines: &[String]) -> Failure {
+    Failure::Failed(lines.iter().map(|line| escaped(line)).collect::<Vec<_>>().join("\n"))
 }
 
 /// Says what a member has, by its last report.

@@ -63,6 +63,7 @@ pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
     let was_away = !observed.etcd.status.is_up_to_date()
         || pod.is_starting()
         || pod.runs_no_etcd()
+        || pod.wait_reason() == Some(WaitReason::DataLost)
         || pod.trouble.is_some();
     if pod.proves_quorum() || !was_away || observed.is_to_leave(pod) || !Safeguard::AwaitReturn.is_on() {
         return None;

@@ -113,16 +113,22 @@ fn quorum_lost(of: Evidence<'_>) -> Found {
     let voters = of.status.members.len();
     let is_lost =
         voters > 0 && voters.saturating_sub(lost.len()) < quorum(voters) && !of.status.is_true("Ready");
+    let which = format!("{} -n {}", of.etcd.name, of.etcd.namespace);
     let (action, command) = if lost.len() < voters {
-        ("go on from a surviving member", "recover")
+        ("go on from a surviving member", format!("recover {which}"))
+    } else if backup_store(of.etcd).is_ok() {
+        ("restore a backup", format!("restore {which}"))
     } else {
-        ("restore a backup", "restore")
+        (
+            "restore a snapshot or start empty, since there is no backup store",
+            "explain docs/recover.md".to_owned(),
+        )
     };
     (is_lost && of.status.other_voters.is_empty() && of.inputs.succession().is_none()).then(|| {
         [
             format!("if the lost members won't return, {action}"),
             lost.join("; "),
-            format!("etcd-warden {command} {} -n {}", of.etcd.name, of.etcd.namespace),
+            format!("etcd-warden {command}"),
         ]
     })
 }

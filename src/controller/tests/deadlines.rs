@@ -72,5 +72,7 @@ fn restore_is_named_only_with_a_store_and_without_any_data() {
         assert_eq!(after(&mut world, 3), "NoProgress");
         let message = world.condition("Stalled").2;
         assert_eq!(message.ends_with("etcd-warden restore main -n shop"), is_named, "{message}");
+        let advice = json!(world.etcd.status.recommendations).to_string();
+        assert_eq!(advice.contains("etcd-warden restore"), is_named, "{advice}");
     }
 }

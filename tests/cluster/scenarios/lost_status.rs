@@ -107,4 +107,6 @@ fn member_without_volume_and_record_asks_for_a_restore() {
     shop.kubectl(&["delete", "configmap/main-cluster"]).ok();
     eventually(SOON, "the record returns", || shop.kubectl(&["get", "configmap/main-cluster"]).attempt());
     until_hindered(&main, "restore a backup");
+    assert!(command(&main, "recover", &["--dry-run"]).rejected().contains("No member has data"));
+    assert!(command(&main, "rescue-volumes", &[]).rejected().contains("no deleted PVC has data left"));
 }

@@ -23,6 +23,7 @@ use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
 use crate::etcd::operation::Stage;
+use crate::member::WaitReason;
 use crate::member::{MemberId, Role};
 
 pub(super) const NAME: &str = REPLACE_VOLUMES;
@@ -87,6 +88,9 @@ impl Kind for RescueVolumes {
         }
         match (operation.stage(), observed.explain_deleted_claims()) {
             (Some(Stage::Retire), _) => retire(observed, operation),
+            (None, None) if let Some(why) = explain_lost_data(observed) => {
+                Next::Failed(Fault::new(NOT_READY, format!("no deleted PVC has data left to move; {why}")))
+            }
             (None, None) => Next::Succeeded("no member's PVC is deleted".to_owned()),
             (None, Some(why)) if !has_quorum(observed) => Next::Failed(Fault::new(NOT_READY, why)),
             (None, Some(_)) if let Some(wait) = why_incomplete(observed) => Next::Waits(wait),
@@ -95,6 +99,10 @@ impl Kind for RescueVolumes {
             }),
         }
     }
+}
+
+fn explain_lost_data(observed: &Observed) -> Option<String> {
+    observed.pods.iter().find(|pod| pod.wait_reason() == Some(WaitReason::DataLost))?.waits_for()
 }
 
 fn committed(operation: &Operation) -> Option<String> {
