@@ -37,8 +37,10 @@ pub(super) fn next_pod<'a>(observed: &Observed, pods: &[&'a Pod]) -> Result<&'a 
     if let Some(why) = image_jumps(observed).or(hazard).or_else(|| failed_handshake(observed)) {
         return Err(Progress::Stalled(why));
     }
-    let next = pods()
-        .max_by_key(|pod| (pod.failed_handshake().is_some(), pod.role() != Some(Role::Leader), pod.ordinal));
+    let next = pods().max_by_key(|pod| {
+        let is_impaired = pod.failed_handshake().is_some() || reaches_no_other(observed, pod);
+        (is_impaired, pod.role() != Some(Role::Leader), pod.ordinal)
+    });
     next.ok_or_else(|| Progress::Waits("the remaining pods are on nodes that don't answer".to_owned()))
 }
 
@@ -51,7 +53,27 @@ pub(super) fn propose(observed: &Derived, pod: &Pod, write: Write, priority: Pri
         let excused = vec![observed.etcd.member(pod.ordinal)];
         return Proposal { excused, ..Proposal::new(write, Cost::Voter, Priority::Repair) };
     }
-    Proposal::new(write, Cost::Voter, priority)
+    let mut proposal = Proposal::new(write, Cost::Voter, priority);
+    if reaches_no_other(observed, pod) {
+        proposal.excused.push(observed.etcd.member(pod.ordinal));
+    }
+    proposal
+}
+
+/// Whether a member serves, but its agent reaches none of several others, which another agent finds healthy. The fault is then in
+/// its own pod, so its report must not keep that pod from being replaced.
+fn reaches_no_other(observed: &Derived, pod: &Pod) -> bool {
+    let Some(report) = pod.report() else { return false };
+    let others = || report.members.iter().filter(|member| Some(member.id) != report.id);
+    let finds_all_healthy = |witness: &Pod| {
+        let members = witness.report().map_or(&[][..], |report| &report.members);
+        witness.proves_quorum()
+            && others().all(|other| members.iter().any(|member| member.id == other.id && !member.unhealthy))
+    };
+    pod.proves_quorum()
+        && others().count() > 1
+        && others().all(|member| member.unhealthy)
+        && observed.pods.iter().any(finds_all_healthy)
 }
 
 /// Whether a pod doesn't run; or runs no etcd, and the present spec isn't to blame; or has no quorum to lose.

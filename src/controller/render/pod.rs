@@ -24,6 +24,8 @@ pub(super) fn spec(render: Render<'_>) -> Result<Value, RenderError> {
     let spec = json!({
         "serviceAccountName": platform::account(render),
         "automountServiceAccountToken": true,
+        // The default, rendered so that an edit is undone: members find each other by the cluster's DNS.
+        "dnsPolicy": "ClusterFirst",
         "enableServiceLinks": false,
         "terminationGracePeriodSeconds": GRACE_SECONDS,
         "securityContext": pod_security(render),

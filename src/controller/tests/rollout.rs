@@ -138,6 +138,21 @@ fn leader_with_changed_ca_is_restarted_last() {
 }
 
 #[test]
+fn member_that_reaches_no_other_is_replaced_first() {
+    let mut world = World::running(&three());
+    world.record("9");
+    world.pods.iter_mut().for_each(|pod| pod.revision = "main-old".to_owned());
+    of(&mut world.pods[1]).members[0].unhealthy = true;
+    assert_eq!(replaced(&mut world), None, "the fault may be that of main-0");
+    for member in &mut of(&mut world.pods[1]).members {
+        member.unhealthy = member.name != "main-1";
+    }
+    assert_eq!(replaced(&mut world).as_deref(), Some("main-1"));
+    of(&mut world.pods[2]).members[0].unhealthy = true;
+    assert_eq!(replaced(&mut world), None, "another member confirms it");
+}
+
+#[test]
 fn stopped_pod_is_replaced_while_others_are_unhealthy() {
     let mut world = World::running(&three());
     world.record("9");
