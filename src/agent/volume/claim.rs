@@ -30,3 +30,16 @@ impl Volume {
         replace_file(&self.root.join(FILE), &encode(&Note { uid: uid.map(str::to_owned) }))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    #[test]
+    fn stored_note_is_read() {
+        let volume = Volume::new(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/0.4.0"));
+        assert_eq!(volume.last_claim().as_deref(), Some("5cc77241-f5b3-44c1-a918-56dbe002af24"));
+    }
+}
