@@ -33,9 +33,16 @@ mod tests {
     const CLUSTER: ClusterId = ClusterId(0xcdf8_1819_4e3a_8c32);
 
     /// What else a release's folder may contain. `controller::tests::released`, `tests/backup/released.rs` and
-    /// `tests/audit/` read it.
-    const READ_ELSEWHERE: [&str; 6] =
-        ["README.md", "controller", "timelines.tar.gz", "imported.tar.gz", "audit.log", "audit-printed"];
+    /// `tests/audit/` read it, and `agent::volume` the folder `volume`.
+    const READ_ELSEWHERE: [&str; 7] = [
+        "README.md",
+        "controller",
+        "volume",
+        "timelines.tar.gz",
+        "imported.tar.gz",
+        "audit.log",
+        "audit-printed",
+    ];
 
     fn folder() -> PathBuf {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat")

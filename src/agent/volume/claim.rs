@@ -39,7 +39,7 @@ mod tests {
 
     #[test]
     fn stored_note_is_read() {
-        let volume = Volume::new(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/0.4.0"));
+        let volume = Volume::new(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat/0.4.0/volume"));
         assert_eq!(volume.last_claim().as_deref(), Some("5cc77241-f5b3-44c1-a918-56dbe002af24"));
     }
 }
