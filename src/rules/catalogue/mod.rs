@@ -34,18 +34,12 @@ pub const NOT_VALIDATED: &str = "not-judged";
 /// Ids of the warnings that only announce what an ordinary change is meant to do.
 pub(crate) const ANNOUNCEMENTS: [&str; 2] = ["restart", "scale-in"];
 
-/// Joins tables, when the program is compiled.
-macro_rules! join {
-    ($($table:path),+) => {
-        &row::join::<_, { 0 $(+ $table.len())+ }>(&[$($table),+])
-    };
-}
-
 /// Every rule, in the order in which the documentation lists them.
-pub const RULES: &[Rule] = join!(joining::RULES, life::RULES, object::RULES, status::RULES);
+pub const RULES: &[Rule] = row::join!(Rule: joining::RULES, life::RULES, object::RULES, status::RULES);
 
 /// Every warning, in the order in which they are given.
-pub const WARNINGS: &[WarningRule] = join!(joining::WARNINGS, life::WARNINGS, object::WARNINGS);
+pub const WARNINGS: &[WarningRule] =
+    row::join!(WarningRule: joining::WARNINGS, life::WARNINGS, object::WARNINGS);
 
 /// Returns the ids of all rules and warnings, for metric labels.
 pub fn ids() -> impl Iterator<Item = &'static str> {

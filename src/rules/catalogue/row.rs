@@ -110,7 +110,7 @@ impl Rule {
 }
 
 /// One kind of warning.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub struct WarningRule {
     /// Stable id: at the end of the warning, in metrics and in documentation.
     pub id: &'static str,
@@ -188,20 +188,28 @@ macro_rules! under {
     };
 }
 
-pub(super) use {rule, under, warning};
-
-/// Joins tables that have `ROWS` rows together.
-#[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
-pub(super) const fn join<T: Copy, const ROWS: usize>(tables: &[&[T]]) -> [T; ROWS] {
-    let mut joined = [tables[0][0]; ROWS];
-    let mut filled = 0;
-    let mut rest = tables;
-    while let [table, later @ ..] = rest {
-        let (_, free) = joined.split_at_mut(filled);
-        let (place, _) = free.split_at_mut(table.len());
-        place.copy_from_slice(table);
-        filled += table.len();
-        rest = later;
-    }
-    joined
+/// Joins tables when the program is compiled. It copies each row by its fields, since a released type must not become `Copy`.
+macro_rules! join {
+    ($row:ident: $($table:path),+) => {{
+        #[allow(clippy::indexing_slicing, reason = "it runs when the program is compiled")]
+        const JOINED: &[$row] = &{
+            const TABLES: &[&[$row]] = &[$($table),+];
+            let mut joined = [const { $row { ..TABLES[0][0] } }; 0 $(+ $table.len())+];
+            let mut filled = 0;
+            let mut tables = TABLES;
+            while let [table, later @ ..] = tables {
+                let mut index = 0;
+                while index < table.len() {
+                    joined[filled + index] = $row { ..table[index] };
+                    index += 1;
+                }
+                filled += table.len();
+                tables = later;
+            }
+            joined
+        };
+        JOINED
+    }};
 }
+
+pub(super) use {join, rule, under, warning};
