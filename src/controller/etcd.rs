@@ -98,6 +98,12 @@ impl Etcd {
         names.ordinal(member).and_then(|ordinal| u32::try_from(ordinal).ok())
     }
 
+    /// Returns how many pods the members in its status need. During a scale-in, that is more than `spec.replicas`.
+    pub(crate) fn pods_of_known_members(&self) -> u32 {
+        let ordinals = self.status.members.iter().filter_map(|member| self.ordinal(&member.name));
+        ordinals.max().map_or(0, |last| last.saturating_add(1))
+    }
+
     /// Counts the members of a combined cluster that came from the source cluster.
     pub(super) fn sources(&self) -> usize {
         let status = &self.status;

@@ -69,9 +69,7 @@ pub(super) async fn recover(flags: &Confirmed, from: Option<&str>) -> Result<(),
     let mut lines = vec![format!("Etcd {}/{} has no quorum. This is left:", named.namespace, named.name)];
     let mut lost_nodes = BTreeSet::new();
     let mut may_have_data = false;
-    // During a scale-in, there are more members than replicas.
-    let ordinals = etcd.status.members.iter().filter_map(|member| etcd.ordinal(&member.name));
-    let pods = ordinals.map(|ordinal| ordinal.saturating_add(1)).fold(etcd.spec.replicas, u32::max);
+    let pods = etcd.spec.replicas.max(etcd.pods_of_known_members());
     for ordinal in 0..pods {
         let (member, pod) = (etcd.member(ordinal), named.pod(&etcd.pod_name(ordinal)).await?);
         let lost = pod.as_ref().and_then(|pod| lost_node(pod, jiff::Timestamp::now()));

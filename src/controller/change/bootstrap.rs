@@ -222,9 +222,6 @@ fn ready_to_bootstrap(observed: &Observed) -> Result<Vec<&Pod>, Vec<String>> {
 /// is for the volume that its member had: what the member promised on it is lost with it.
 pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option<String> {
     let etcd = &observed.etcd;
-    if has_earlier_data(observed) {
-        return None;
-    }
     let volumes = etcd.status.bootstrap_volumes.len();
     // The others join the cluster later.
     let wanted =
@@ -237,7 +234,7 @@ pub(in crate::controller) fn incomplete_bootstrap(observed: &Observed) -> Option
     let missing: Vec<&str> = observed.pods.iter().filter(is_new).map(|pod| pod.name.as_str()).collect();
     let lacks_quorum = wanted.saturating_sub(missing.len()) < quorum(wanted);
     let (name, namespace) = (&etcd.name, &etcd.namespace);
-    (may_bootstrap(observed) && has_begun(observed) && lacks_quorum).then(|| {
+    (may_bootstrap(observed) && has_begun(observed) && lacks_quorum && !has_earlier_data(observed)).then(|| {
         format!(
             "the PVCs of {} were replaced while the cluster started, and it has no quorum without them. If nothing was \
              stored in it yet, start again: kubectl delete etcd {name} -n {namespace}, then kubectl delete pvc -n \

@@ -30,8 +30,7 @@ fn needed_pods(observed: &Derived) -> u32 {
         return wanted;
     }
     let existing = observed.stateful_set().and_then(LiveObject::replicas).unwrap_or_default();
-    let known = observed.etcd.status.members.iter().filter_map(|member| observed.etcd.ordinal(&member.name));
-    let known = known.max().map_or(0, |last| last.saturating_add(1));
+    let known = observed.etcd.pods_of_known_members();
     let is_told = is_told(observed, wanted);
     let last = (wanted..existing.max(known)).rev().find(|ordinal| !is_out(observed, *ordinal, is_told));
     last.map_or(wanted, |last| last.saturating_add(1))

@@ -23,8 +23,7 @@ use crate::controller::plan::{Cost, Priority, Proposal, Write};
 use crate::etcd::Operation;
 use crate::etcd::checks::Quantity;
 use crate::etcd::operation::Stage;
-use crate::member::WaitReason;
-use crate::member::{MemberId, Role};
+use crate::member::{MemberId, Role, WaitReason};
 
 pub(super) const NAME: &str = REPLACE_VOLUMES;
 
