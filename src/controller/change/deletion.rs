@@ -124,6 +124,10 @@ fn decide(observed: &Observed, plan: &mut Plan) -> DeletionPlan {
         Some(DeletionPlan::Waits(_)) if may_be_given_up(observed) => {
             give_up_after_a_while(observed, Vec::new())
         }
+        // No pod can be repaired there, so any wait may be endless.
+        Some(DeletionPlan::Waits(why)) if observed.namespace_ends => DeletionPlan::Waits(
+            why + &advise_to_give_up_if(observed, "this lasts, and the cluster is no longer needed"),
+        ),
         // The configuration also records how far each member is, so it keeps changing. That must not restart the wait.
         Some(DeletionPlan::StopJoins(writes)) if is_giving_up && may_be_given_up(observed) => {
             give_up_after_a_while(observed, writes)
@@ -173,9 +177,13 @@ fn await_joiners(observed: &Observed, plan: &Plan) -> Option<DeletionPlan> {
 }
 
 /// Whether members that can't leave may stay behind in the cluster's list: their administrator allows it, or their namespace
-/// is being deleted, where no pod can be created that could take them out.
+/// is being deleted, where no pod can be created or scheduled that could take them out.
 fn may_be_given_up(observed: &Observed) -> bool {
-    observed.etcd.allows_quorum_loss() || observed.namespace_ends && !members_without_pod(observed).is_empty()
+    let never_runs =
+        |member: &str| observed.pod_of(member).is_none_or(|pod| !pod.is_running && pod.node.is_none());
+    let mut members = observed.etcd.status.members.iter();
+    observed.etcd.allows_quorum_loss()
+        || observed.namespace_ends && members.any(|member| never_runs(&member.name))
 }
 
 fn give_up_after_a_while(observed: &Observed, writes: Vec<Write>) -> DeletionPlan {
@@ -318,12 +326,15 @@ fn why_no_pod(observed: &Observed, member: &str) -> String {
 /// Names what helps if the cluster that was joined doesn't let a member go: it may be gone for good. For any other reason to
 /// wait, this would be the wrong advice.
 fn advice_to_give_up(observed: &Observed, leaving: &Pod) -> String {
-    if !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
+    if observed.namespace_ends || !leaving.wait_reason().is_some_and(WaitReason::is_about_the_cluster) {
         return String::new();
     }
+    advise_to_give_up_if(observed, "the cluster that it joined is gone for good")
+}
+
+fn advise_to_give_up_if(observed: &Observed, condition: &str) -> String {
     format!(
-        " (if the cluster that it joined is gone for good, delete the members as they are: kubectl annotate etcd {} -n {} \
-         {ALLOW_QUORUM_LOSS}=true)",
+        " (if {condition}, delete the members as they are: kubectl annotate etcd {} -n {} {ALLOW_QUORUM_LOSS}=true)",
         observed.etcd.name, observed.etcd.namespace,
     )
 }

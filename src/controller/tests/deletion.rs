@@ -458,6 +458,20 @@ fn members_without_pods_are_given_up_with_namespace() {
     assert!(given_up(&world.decide()).contains("main-1 (1) stay"));
 }
 
+#[test]
+fn deleted_namespace_never_waits_without_a_way_out() {
+    for node in [None, Some("node-1")] {
+        let mut world = joined();
+        world.namespace_ends = true;
+        for pod in &mut world.pods {
+            (pod.is_running, pod.is_ready, pod.report_state) = (false, false, ReportState::Missing);
+            pod.node = node.map(str::to_owned);
+        }
+        assert_eq!(world.condition("Left").1 == "GivingUp", node.is_none());
+        assert_eq!(world.condition("Stalled").2.contains("kubectl annotate"), node.is_some());
+    }
+}
+
 /// Whatever the reason is: no member joins any more, and the others don't depend on this one.
 #[test]
 fn pod_without_member_does_not_block_others() {

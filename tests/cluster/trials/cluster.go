@@ -125,10 +125,10 @@ func (t *trial) addStore(main object) {
 func (t *trial) outgrowQuota() {
 	written := 0
 	t.await("the quota has grown", func() bool {
-		put := clientv3.OpPut(fmt.Sprint("/fill/", written), strings.Repeat("x", 256<<10))
+		put := clientv3.OpPut(fmt.Sprint("/fill/", written), strings.Repeat("x", 64<<10))
 		if _, err := doOnce(etcds.named(t.namespace, "main"), nil, put); err == nil {
 			written++
 		}
-		return written == 9
+		return written == 31
 	})
 }
