@@ -2,12 +2,12 @@
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::decide::peer::PeerMember;
-use crate::agent::decide::restored::Restored;
+use crate::agent::decide::restored::{Restored, Voters};
 use crate::agent::decide::{Blocked, Step};
 use crate::agent::state::Agent;
 use crate::data_dir::{database, wal};
-use crate::member::WaitReason;
 use crate::member::stamp::RestoredVolume;
+use crate::member::{Config, WaitReason};
 
 impl Agent {
     /// Returns what takes the place of a decided step, if that would start etcd on a restored volume.
@@ -21,18 +21,11 @@ impl Agent {
             self.claim.get().cloned().flatten().filter(|claim| last.is_some_and(|last| last != *claim));
         let known = self.reporter()?.stamp().restored.take();
         let (Step::Start, Some(claim)) = (step, new_claim) else { return Ok(None) };
-        let names: Vec<String> =
-            (0..facts.config.replicas).map(|ordinal| facts.config.member(ordinal)).collect();
-        // The snapshot may be from before the Etcd was scaled.
         let members = self.read_members();
-        let voters = || members.iter().filter(|member| !member.learner);
-        let own_voters =
-            voters().filter(|voter| voter.name.is_empty() || names.contains(&voter.name)).count();
         let is_learner = members.iter().any(|member| member.learner && member.name == facts.name());
         let restored = Restored {
             volume: known.map_or_else(|| self.read_restored(claim, is_learner), Ok)?,
-            voters: if members.is_empty() { names.len() } else { own_voters },
-            is_shared: own_voters < voters().count(),
+            voters: count_voters(&members, &facts.config),
             siblings: self.context.api.siblings(&facts.config, facts.ordinal).await?,
         };
         let step = restored.decide(facts, self.reporter()?.stamp());
@@ -56,4 +49,21 @@ impl Agent {
             database::members(&self.context.volume.data().join("member/snap/db")).unwrap_or_default();
         stored.iter().filter_map(|json| serde_json::from_slice(json).ok()).collect()
     }
+}
+
+/// Counts the voters of a database. Without any, all pods of the Etcd count.
+fn count_voters(members: &[PeerMember], config: &Config) -> Voters {
+    let mut voters = Vec::new();
+    for voter in members.iter().filter(|member| !member.learner) {
+        let ordinal = voter.name.rsplit('-').next().and_then(|number| number.parse().ok());
+        match ordinal.filter(|ordinal| config.member(*ordinal) == voter.name) {
+            // The snapshot is from before the Etcd was scaled in.
+            Some(ordinal) if ordinal >= config.replicas => {}
+            ordinal => voters.push((voter.id, ordinal.is_some() || voter.name.is_empty())),
+        }
+    }
+    if members.is_empty() {
+        voters.extend((0..config.replicas).map(|ordinal| (u64::from(ordinal), true)));
+    }
+    Voters::count(&voters)
 }

@@ -13,12 +13,33 @@ use crate::member::{Owner, Volume, WaitReason, quorum};
 #[derive(Debug)]
 pub(crate) struct Restored {
     pub(crate) volume: RestoredVolume,
-    /// How many voters of this Etcd its data lists.
-    pub(crate) voters: usize,
-    /// Whether it lists other voters, too.
-    pub(crate) is_shared: bool,
+    pub(crate) voters: Voters,
     /// All other pods of the Etcd.
     pub(crate) siblings: Vec<(Sibling, Stamp)>,
+}
+
+/// The voters that a volume's data lists.
+#[derive(Debug)]
+pub(crate) struct Voters {
+    own: usize,
+    /// Those of other Etcds, or of no Etcd.
+    others: usize,
+    is_lowest_id_own: bool,
+}
+
+impl Voters {
+    /// Counts voters, each given by its id and by whether it belongs to this Etcd.
+    pub(crate) fn count(voters: &[(u64, bool)]) -> Self {
+        let own = voters.iter().filter(|(_, is_own)| *is_own).count();
+        let is_lowest_id_own = voters.iter().min().is_some_and(|(_, is_own)| *is_own);
+        Self { own, others: voters.len() - own, is_lowest_id_own }
+    }
+
+    /// Returns how many of this Etcd's volumes start. The shares of two Etcds add up to exactly a quorum of their cluster.
+    fn share(&self) -> usize {
+        let breaks_tie = self.others == 0 || self.others.is_multiple_of(2) && self.is_lowest_id_own;
+        if breaks_tie { quorum(self.own) } else { self.own.div_ceil(2).max(1) }
+    }
 }
 
 impl Restored {
@@ -54,12 +75,12 @@ impl Restored {
         }
         let newer = self.siblings.iter().filter(|(sibling, stamp)| self.may_be_newer(sibling, stamp));
         let newer: Vec<&str> = newer.map(|(sibling, _)| sibling.pod.as_str()).collect();
-        if newer.len() < quorum(self.voters) {
+        if newer.len() < self.voters.share() {
             return Step::Start;
         }
         let Owner { name, namespace, .. } = &facts.config.owner;
-        let remedy = if self.is_shared {
-            "delete its PVC and its pod".to_owned()
+        let remedy = if self.voters.others > 0 {
+            "delete its PVC and its pod. The cluster's other voters must run, too".to_owned()
         } else {
             format!("go on without it: etcd-warden recover {name} -n {namespace}")
         };
@@ -80,5 +101,24 @@ impl Restored {
             && sibling.why == Some(WaitReason::DataLost);
         let never_votes = matches!(sibling.why, Some(WaitReason::RolledBack | WaitReason::Removed));
         !is_empty && !is_damaged && !never_votes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn two_etcds_start_exactly_a_quorum() {
+        for size in 2..=8 {
+            // Each bit says to which Etcd a voter belongs.
+            for owners in 1..(1 << size) - 1 {
+                let shares = [0, 1].map(|etcd| {
+                    let voters: Vec<_> = (0..size).map(|id| (id, (owners >> id) & 1 == etcd)).collect();
+                    Voters::count(&voters).share() as u64
+                });
+                assert_eq!(shares[0] + shares[1], size / 2 + 1, "{owners:b} of {size}");
+            }
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use crate::agent::decide::facts::{ControllerView, Data, Facts, Live, Member, Sibling, Unseen};
-use crate::agent::decide::restored::Restored;
+use crate::agent::decide::restored::{Restored, Voters};
 use crate::agent::decide::{Blocked, ROWS, Step, decide_by, note_of_rollback};
 use crate::agent::membership::first_start::FirstStart;
 use crate::agent::membership::leave::{blocker_of_leave, evicted};
@@ -196,6 +196,9 @@ impl Agent {
             (Sibling { why, ..sibling.clone() }, pod.map(|pod| pod.stamp.clone()).unwrap_or_default())
         };
         let members = world.clusters[&log.cluster].members(log.length);
+        let voters = members.iter().filter(|member| !member.learner);
+        let voters: Vec<_> =
+            voters.map(|voter| (voter.id.0, site.etcd.ordinal(&voter.name).is_some())).collect();
         let restored = Restored {
             volume: RestoredVolume {
                 term: 1,
@@ -203,11 +206,7 @@ impl Agent {
                 claim: self.volume.clone(),
                 learner: members.iter().any(|member| member.id == log.member && member.learner),
             },
-            is_shared: !world.source.is_empty(),
-            voters: members
-                .iter()
-                .filter(|member| !member.learner && site.etcd.ordinal(&member.name).is_some())
-                .count(),
+            voters: Voters::count(&voters),
             siblings: view.siblings.iter().map(with_stamp).collect(),
         };
         let pod = site.pods.get_mut(&self.ordinal).unwrap();
