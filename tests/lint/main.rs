@@ -9,6 +9,8 @@ mod controller;
 #[cfg(test)]
 mod formats;
 #[cfg(test)]
+mod hooks;
+#[cfg(test)]
 mod layouts;
 #[cfg(test)]
 mod limits;

@@ -1,5 +1,6 @@
 //! Reads files as they were at a Git revision.
 
+use super::checkout::{find_top, git_in};
 use super::files::{Input, is_manifest};
 use super::kustomize;
 use crate::diagnostics::Source;
@@ -13,19 +14,18 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, Write};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::OnceLock;
 use std::thread;
 
 /// Names the inputs by their paths in the repository, as code scanning and pull requests need them. Outside of a
 /// repository, the names stay as they are.
 pub(crate) fn name_by_repository(inputs: &mut [Input]) {
-    let Ok(root) = git(Path::new("."), &["rev-parse", "--show-toplevel"]) else { return };
-    let root = Path::new(OsStr::from_bytes(root.trim_ascii_end()));
+    let Some(root) = find_top(Path::new(".")) else { return };
     for input in inputs {
         let in_repository = input.path().and_then(|path| {
             let folder = folder_of(path).canonicalize().ok()?;
-            Some(folder.strip_prefix(root).ok()?.join(path.file_name()?).display().to_string())
+            Some(folder.strip_prefix(&root).ok()?.join(path.file_name()?).display().to_string())
         });
         input.name = in_repository.unwrap_or_else(|| input.name.clone());
     }
@@ -71,8 +71,8 @@ impl Revision {
             let folder = folder_of(path);
             // A missing folder is reported when its files are read.
             let (Ok(real), Some(name)) = (folder.canonicalize(), path.file_name()) else { continue };
-            let top = real.ancestors().find(|above| above.join(".git").exists()).unwrap_or(&real);
-            let root = match roots.entry(top.to_owned()) {
+            let top = find_top(&real).unwrap_or_else(|| real.clone());
+            let root = match roots.entry(top) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(new) => new.insert(find_root(revision, folder)?),
             };
@@ -379,9 +379,9 @@ fn git(folder: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>, String
 
 /// Runs Git with a text on its standard input, and returns its standard output.
 fn git_with_input(folder: &Path, arguments: &[impl AsRef<OsStr>], input: &str) -> Result<Vec<u8>, String> {
-    let mut command = Command::new("git");
+    let mut command = git_in(folder);
     // `unknown` compares Git's messages, so they must be in English.
-    command.arg("-C").arg(folder).args(arguments).env("LC_ALL", "C");
+    command.args(arguments).env("LC_ALL", "C");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let cannot_run = |error: io::Error| format!("git can't be run: {error}");
     let mut child = command.spawn().map_err(cannot_run)?;

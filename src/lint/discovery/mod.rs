@@ -1,5 +1,6 @@
 //! Finds the manifests in directories and in Git, and the files that only look like manifests.
 
+mod checkout;
 pub(crate) mod files;
 pub(crate) mod git;
 pub(crate) mod helm;
