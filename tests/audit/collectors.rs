@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use super::logs::{Logged, SAMPLE};
 
-const SERVER: &str = r#"{"timestamp":"2026-11-29T16:00:00Z","level":"INFO","message":"listening","target":"etcd_warden::cli"}"#;
-const TIME: &str = "2026-11-30T06:30:48.123456789Z";
+pub(super) const SERVER: &str = r#"{"timestamp":"2026-11-29T16:00:00Z","level":"INFO","message":"listening","target":"etcd_warden::cli"}"#;
+pub(super) const TIME: &str = "2026-11-30T06:30:48.123456789Z";
 
-fn parse(lines: &str) -> Vec<Value> {
+pub(super) fn parse(lines: &str) -> Vec<Value> {
     lines.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -64,6 +64,7 @@ fn every_form_gives_the_same_records() {
         ("braces", each(|line| format!("{TIME} {{container=\"server\", pod=\"a\"}} {line}"))),
         ("containerd", split(16384, cri)),
         ("short pieces", split(997, cri)),
+        ("loki", split(16384, |piece, _| json!({"values": [["1795776751204", piece]]}).to_string())),
         ("docker", split(16384, docker)),
         ("bare pieces", split(16384, |piece, _| piece.to_owned())),
         ("array", json!(records).to_string().into_bytes()),

@@ -39,3 +39,5 @@ mod sources;
 #[cfg(test)]
 #[path = "../support/mod.rs"]
 mod support;
+#[cfg(test)]
+mod wrappings;

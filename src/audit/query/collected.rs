@@ -1,18 +1,23 @@
-//! Finds records in the lines that log collectors return: inside their own objects, and split into pieces.
+//! Finds records in the lines that log collectors return: inside any layers of JSON and text, and split into pieces.
+//!
+//! Each search returns whether it has accounted for its input. What resembles a record and wasn't accounted for is reported.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::mem;
 
 use serde_json::{Map, Value};
 
+use super::embedded::{is_beginning, next_value, parse_rest};
+use super::entry::Entry;
 use super::item::{BEGINNING, Recorded, Why};
 use super::lines::{LINE_MAX, Line};
+use super::parts::{Part, Parts};
+use super::wrapping::{Wrapping, decode, has_users_text, key_of_line, resembles_record};
 
 /// A line of this length, in bytes, may be the first piece of a longer one. Docker and containerd split at 16 KiB.
 const PIECE_MIN: usize = 16_000;
-/// The keys under which collectors keep the text of a line.
-const TEXTS: [&str; 4] = ["log", "line", "message", "textPayload"];
-/// The keys under which collectors keep its time. Some move the record's own there.
-const TIMES: [&str; 3] = ["timestamp", "@timestamp", "time"];
+/// The most texts within each other. Each one is in memory.
+const LAYERS_MAX: usize = 8;
 
 /// A record, or the number of a line that is none and the reason.
 pub(super) type Found = Result<Recorded, (u64, Why)>;
@@ -20,22 +25,19 @@ pub(super) type Found = Result<Recorded, (u64, Why)>;
 /// Takes lines, and returns what is in them.
 #[derive(Debug, Default)]
 pub(super) struct Collected {
+    /// Number of the present line.
+    number: u64,
     /// The beginning of a split line with its number, by whether it is from standard error: the pieces of the two streams
     /// can alternate.
     begun: BTreeMap<bool, (u64, Vec<u8>)>,
+    /// The line that is too long for memory, and whether a part of it was accounted for.
+    long_line: Parts,
+    is_long_line_understood: bool,
     found: VecDeque<Found>,
-    /// Number of texts in the last line that have only the beginning of a record.
-    cut: usize,
     /// Whether a line was from the server's own log.
     pub(super) has_server_log: bool,
-}
-
-/// The text that a container wrote, or a piece of it.
-struct Piece {
-    text: Vec<u8>,
-    is_stderr: bool,
-    /// Whether the collector says that more follows.
-    is_partial: bool,
+    /// Number of records that can't be read.
+    pub(super) unreadable: u64,
 }
 
 impl Collected {
@@ -46,142 +48,195 @@ impl Collected {
 
     /// Adds the line with a number.
     pub(super) fn add(&mut self, number: u64, line: Line) {
-        let Line::Whole(line) = line else { return self.push(number, Recorded::read(line), false) };
-        // A blank line may have a byte order mark.
-        let is_blank = line.trim_ascii().len() < BEGINNING.len();
-        let why = match Recorded::read(Line::Whole(line.clone())) {
-            Err(why) => why,
-            read => return self.push(number, read, !is_blank),
+        self.number = number;
+        let searched = match line {
+            Line::Whole(line) => self.search_text(&line, Wrapping { is_line: true, ..Wrapping::default() }),
+            Line::TooLong(bytes) => {
+                let rest = mem::take(&mut self.long_line).end();
+                self.search_part(rest, Why::Torn);
+                if mem::take(&mut self.is_long_line_understood) { Ok(()) } else { Err(Why::TooLong(bytes)) }
+            }
         };
-        let wrapper = line.iter().position(|byte| *byte == b'{').and_then(|at| line.get(at..));
-        let wrapper = wrapper.and_then(|json| serde_json::from_slice::<Map<String, Value>>(json).ok());
-        let (records, had_server_log) = (self.found.len(), std::mem::take(&mut self.has_server_log));
-        if let Some(wrapper) = &wrapper {
-            self.search(wrapper, None);
+        if let Err(why) = searched {
+            self.found.push_back(Err((number, why)));
         }
-        let is_understood = self.found.len() > records || self.has_server_log;
-        self.has_server_log |= had_server_log;
-        let cut = std::mem::take(&mut self.cut);
-        if is_understood {
-            self.found.extend((0..cut).map(|_| Err((number, Why::Torn))));
-        } else {
-            let piece = Piece::of_cri(&line).or_else(|| Piece::of_wrapper(wrapper.as_ref()?));
-            let piece = piece.unwrap_or(Piece { text: line, is_stderr: false, is_partial: false });
-            self.join(number, piece, why);
-        }
+    }
+
+    /// Adds bytes of a line that is too long for memory.
+    pub(super) fn add_chunk(&mut self, number: u64, chunk: &[u8]) {
+        self.number = number;
+        let mut parts = mem::take(&mut self.long_line);
+        parts.add(chunk, LINE_MAX, &mut |part| self.search_part(part, Why::TooLong(LINE_MAX as u64)));
+        self.long_line = parts;
     }
 
     /// Ends a file: what is still incomplete is torn.
     pub(super) fn end(&mut self) {
-        let begun = std::mem::take(&mut self.begun);
-        self.found.extend(begun.into_values().map(|(number, _)| Err((number, Why::Torn))));
+        self.abandon(false);
+        self.abandon(true);
     }
 
-    fn push(&mut self, number: u64, read: Result<Option<Recorded>, Why>, has_text: bool) {
-        match read {
-            Ok(Some(recorded)) => {
+    fn search_part(&mut self, part: Part, why_cut: Why) {
+        let searched = match part {
+            Part::Whole(json) => self.search_text(&json, Wrapping::default()),
+            Part::Cut(beginning) => self.report_if_record(&beginning, why_cut),
+        };
+        self.is_long_line_understood |= searched.is_ok();
+    }
+
+    /// Searches a line, or a string in a collector's JSON.
+    fn search_text(&mut self, text: &[u8], wrapping: Wrapping) -> Result<(), Why> {
+        let Err(why) = self.read(text) else { return Ok(()) };
+        if wrapping.layers >= LAYERS_MAX {
+            return self.report_if_record(text, why);
+        }
+        let inner = wrapping.behind(text);
+        let (text, wrapping) = wrapping.strip_cri(text).unwrap_or((text, wrapping));
+        if let Some(json) = parse_rest(text) {
+            return if self.search(&json, inner) { Ok(()) } else { self.report_if_record(text, why) };
+        }
+        if wrapping.is_line && self.join(text, wrapping) {
+            return Ok(());
+        }
+        if let Some(decoded) = decode(text)
+            && self.search_text(&decoded, inner).is_ok()
+        {
+            return Ok(());
+        }
+        if self.scan(text, inner) || text.trim_ascii().is_empty() {
+            Ok(())
+        } else {
+            self.report_if_record(text, why)
+        }
+    }
+
+    /// Searches the JSON between other text.
+    fn scan(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
+        let mut is_understood = false;
+        for line in text.split(|byte| *byte == b'\n') {
+            let mut rest = line;
+            while let Some((value, after)) = next_value(rest) {
+                is_understood |= self.search(&value, wrapping);
+                rest = after;
+            }
+            if rest.len() < text.len() {
+                is_understood |= self.report_if_record(rest, Why::Torn).is_ok();
+            }
+        }
+        is_understood
+    }
+
+    fn search(&mut self, value: &Value, wrapping: Wrapping) -> bool {
+        match value {
+            Value::Object(object) => self.search_object(object, wrapping.within(object)),
+            Value::Array(items) => {
+                let mut is_understood = false;
+                for (index, item) in items.iter().enumerate() {
+                    is_understood |=
+                        self.search(item, wrapping.of_item(items, index)) || self.report_if_reshaped(item);
+                }
+                is_understood || self.report_if_reshaped(value)
+            }
+            Value::String(text) if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") => {
+                self.search_text(text.trim_end_matches(['\r', '\n']).as_bytes(), wrapping).is_ok()
+            }
+            _ => false,
+        }
+    }
+
+    fn search_object(&mut self, object: &Map<String, Value>, wrapping: Wrapping) -> bool {
+        let mut fault = None;
+        if object.contains_key("decision") && object.contains_key("stage") {
+            let Err(why) = self.read(wrapping.restore(object).as_bytes()) else { return true };
+            // A collector that extracts some fields may keep the line next to them.
+            fault = Some(why);
+        }
+        let target = object.get("target").and_then(Value::as_str).unwrap_or_default();
+        if target.starts_with(env!("CARGO_CRATE_NAME")) && object.contains_key("level") {
+            self.has_server_log = true;
+            return true;
+        }
+        let key_of_line = key_of_line(object);
+        let mut is_understood = false;
+        for (key, value) in object.iter().filter(|(key, _)| !has_users_text(key)) {
+            is_understood |= self.search(value, Wrapping { is_line: key_of_line == Some(key), ..wrapping });
+        }
+        match fault {
+            Some(why) if !is_understood => {
+                self.report(self.number, why);
+                true
+            }
+            _ => is_understood,
+        }
+    }
+
+    /// Keeps a text that is a piece of a split line, and reads that line once it is complete.
+    fn join(&mut self, text: &[u8], wrapping: Wrapping) -> bool {
+        let may_continue = wrapping.is_partial || text.len() >= PIECE_MIN;
+        if text.starts_with(BEGINNING) {
+            self.abandon(wrapping.is_stderr);
+        }
+        let (first, mut whole) = match self.begun.remove(&wrapping.is_stderr) {
+            Some(begun) => begun,
+            None if may_continue && is_beginning(text) => (self.number, Vec::new()),
+            None => return false,
+        };
+        whole.extend(text);
+        match self.read(whole.trim_ascii_end()) {
+            Ok(()) => {}
+            Err(Why::Torn | Why::NotJson) if may_continue && whole.len() < LINE_MAX => {
+                self.begun.insert(wrapping.is_stderr, (first, whole));
+            }
+            Err(why) => self.report(first, why),
+        }
+        true
+    }
+
+    /// Reports the split line of a stream as torn, if there is one.
+    fn abandon(&mut self, is_stderr: bool) {
+        if let Some((first, _)) = self.begun.remove(&is_stderr) {
+            self.report(first, Why::Torn);
+        }
+    }
+
+    /// Takes a text that is a record, a line of the server's own log, or blank.
+    fn read(&mut self, text: &[u8]) -> Result<(), Why> {
+        match (Recorded::read(Line::Whole(text.to_vec()))?, self.found.back()) {
+            // Some collectors keep a line twice: as it came, and as they have parsed it.
+            (Some(recorded), Some(Ok(last))) if is_same_review(&recorded.entry, &last.entry) => {}
+            (Some(recorded), _) => {
                 // Records are on standard output, so the one before this will never be complete.
-                self.found.extend(self.begun.remove(&false).map(|(first, _)| Err((first, Why::Torn))));
+                self.abandon(false);
                 self.found.push_back(Ok(recorded));
             }
-            Ok(None) => self.has_server_log |= has_text,
-            Err(why) => self.found.push_back(Err((number, why))),
+            // A blank line may have a byte order mark.
+            (None, _) => self.has_server_log |= text.trim_ascii().len() >= BEGINNING.len(),
         }
+        Ok(())
     }
 
-    /// Adds a piece to those before it. `why` is the reason that its line is no record by itself.
-    fn join(&mut self, number: u64, Piece { text, is_stderr, is_partial }: Piece, why: Why) {
-        let may_continue = is_partial || text.len() >= PIECE_MIN;
-        let begun = match self.begun.remove(&is_stderr) {
-            Some((first, _)) if text.starts_with(BEGINNING) => {
-                self.found.push_back(Err((first, Why::Torn)));
-                None
-            }
-            begun => begun,
-        };
-        let is_first = begun.is_none();
-        let (first, mut whole) = begun.unwrap_or_else(|| (number, Vec::new()));
-        whole.extend(text);
-        match Recorded::read(Line::Whole(whole.trim_ascii_end().to_vec())) {
-            // A piece can end within a number or an escape, which the parser doesn't call torn.
-            Err(Why::Torn | Why::NotJson)
-                if may_continue && whole.len() < LINE_MAX && whole.starts_with(b"{") =>
-            {
-                self.begun.insert(is_stderr, (first, whole));
-            }
-            Err(Why::Torn) if whole.starts_with(BEGINNING) => self.push(first, Err(Why::Torn), true),
-            Err(_) if is_first => self.push(first, Err(why), true),
-            read => self.push(first, read, !whole.trim_ascii().is_empty()),
-        }
+    fn report_if_reshaped(&mut self, value: &Value) -> bool {
+        let why =
+            Why::NotRecord("a collector has rearranged its fields: export the original lines".to_owned());
+        self.report_if_record(value.to_string().as_bytes(), why).is_ok()
     }
 
-    /// Looks for records anywhere in a collector's object. `time` is that of the object around it.
-    fn search(&mut self, object: &Map<String, Value>, time: Option<&Value>) {
-        let time = TIMES.iter().find_map(|key| object.get(*key)).or(time);
-        if object.contains_key("decision") && object.contains_key("stage") {
-            let mut record = object.clone();
-            record.entry("time").or_insert_with(|| time.cloned().unwrap_or_default());
-            record.values_mut().for_each(restore_integers);
-            self.add_if_known(&Value::Object(record).to_string());
-        } else if object.contains_key("target") && object.contains_key("level") {
-            let target = object.get("target").and_then(Value::as_str);
-            self.has_server_log |= target.is_some_and(|target| target.starts_with(env!("CARGO_CRATE_NAME")));
-        } else {
-            object.values().for_each(|value| self.search_value(value, time));
+    fn report_if_record(&mut self, text: &[u8], why: Why) -> Result<(), Why> {
+        let is_record = resembles_record(text) || (why == Why::Torn && text.starts_with(BEGINNING));
+        if !is_record {
+            return Err(why);
         }
+        self.report(self.number, why);
+        Ok(())
     }
 
-    fn search_value(&mut self, value: &Value, time: Option<&Value>) {
-        match value {
-            Value::Object(object) => self.search(object, time),
-            Value::Array(items) => items.iter().for_each(|item| self.search_value(item, time)),
-            Value::String(text) if text.contains('{') => self.add_if_known(text.trim()),
-            _ => {}
-        }
-    }
-
-    fn add_if_known(&mut self, text: &str) {
-        match (Recorded::read(Line::Whole(text.into())), self.found.back()) {
-            // Some collectors keep a line twice: as it came, and as they have parsed it.
-            (Ok(Some(recorded)), Some(Ok(last))) if recorded.entry == last.entry => {}
-            (read @ Ok(_), _) => self.push(0, read, true),
-            (Err(_), _) => {
-                self.cut += usize::from(memchr::memmem::find(text.as_bytes(), BEGINNING).is_some());
-            }
-        }
+    fn report(&mut self, number: u64, why: Why) {
+        self.unreadable += 1;
+        self.found.push_back(Err((number, why)));
     }
 }
 
-/// Turns `422.0` into `422`. Collectors that keep objects as Protocol Buffers have only floating-point numbers.
-fn restore_integers(value: &mut Value) {
-    match value {
-        Value::Number(number) if number.is_f64() => {
-            if let Some(whole) = number.to_string().strip_suffix(".0").and_then(|text| text.parse().ok()) {
-                *number = whole;
-            }
-        }
-        Value::Array(items) => items.iter_mut().for_each(restore_integers),
-        Value::Object(fields) => fields.values_mut().for_each(restore_integers),
-        _ => {}
-    }
-}
-
-impl Piece {
-    /// Parses a line of a container log as a kubelet keeps it: the time, the stream, `P` or `F`, and the text.
-    fn of_cri(line: &[u8]) -> Option<Self> {
-        let mut fields = line.splitn(4, |byte| *byte == b' ').skip(1);
-        let (stream, tag) = (fields.next()?, fields.next()?);
-        let is_cri = matches!(stream, b"stdout" | b"stderr") && matches!(tag, b"P" | b"F");
-        let text = fields.next().unwrap_or_default().to_vec();
-        is_cri.then_some(Self { text, is_stderr: stream == b"stderr", is_partial: tag == b"P" })
-    }
-
-    fn of_wrapper(wrapper: &Map<String, Value>) -> Option<Self> {
-        let text = |key: &str| wrapper.get(key)?.as_str();
-        Some(Self {
-            text: TEXTS.into_iter().find_map(text)?.into(),
-            is_stderr: text("stream") == Some("stderr"),
-            is_partial: text("logtag") == Some("P") || text("_p") == Some("P"),
-        })
-    }
+/// Whether two records differ at most in their time, which a collector may have replaced with its own.
+fn is_same_review(one: &Entry, other: &Entry) -> bool {
+    one.uid == other.uid && *one == Entry { time: one.time.clone(), ..other.clone() }
 }

@@ -109,6 +109,15 @@ impl Recorded {
         clean.map_or(Cow::Borrowed(self), Cow::Owned)
     }
 
+    /// Whether a later mutating webhook may have repaired what `/mutate` has found.
+    pub(super) fn is_provisional(&self) -> bool {
+        #[derive(Deserialize)]
+        struct WithFlag {
+            provisional: bool,
+        }
+        serde_json::from_slice::<WithFlag>(&self.line).is_ok_and(|record| record.provisional)
+    }
+
     /// Returns the levels that the administrator had changed.
     pub(crate) fn levels(&self) -> RecordedLevels {
         #[derive(Deserialize)]

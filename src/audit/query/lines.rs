@@ -17,6 +17,16 @@ pub enum Line {
     TooLong(u64),
 }
 
+/// What was read next.
+#[derive(Debug)]
+pub(super) enum Step {
+    Line(Line),
+    /// Bytes of a line that is too long.
+    Chunk(Vec<u8>),
+    /// The current end of the input.
+    End,
+}
+
 /// Reads lines from a stream. Keeps a last line without a newline, because the rest may follow
 /// while the file is being written.
 #[derive(Debug)]
@@ -39,22 +49,37 @@ impl<R: BufRead> Lines<R> {
     /// Returns the next line that has its newline, or `None` at the current end of the input.
     pub fn next_whole(&mut self) -> io::Result<Option<Line>> {
         loop {
+            match self.next_step()? {
+                Step::Line(line) => return Ok(Some(line)),
+                Step::Chunk(_) => {}
+                Step::End => return Ok(None),
+            }
+        }
+    }
+
+    /// Does the same, but hands on the bytes of a line that is too long before it reports that line.
+    pub(super) fn next_step(&mut self) -> io::Result<Step> {
+        loop {
             let available = match self.input.fill_buf() {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 result => result?,
             };
             if available.is_empty() {
-                return Ok(None);
+                return Ok(Step::End);
             }
             let newline = memchr::memchr(b'\n', available);
             let piece = available.get(..newline.unwrap_or(available.len())).unwrap_or_default();
-            keep(&mut self.begun, self.length, piece);
-            self.length += piece.len() as u64;
-            let used = piece.len() + usize::from(newline.is_some());
-            self.input.consume(used);
+            let used = piece.len();
+            self.begun.extend_from_slice(piece);
+            self.length += used as u64;
+            if self.length > LINE_MAX as u64 && used > 0 {
+                self.input.consume(used);
+                return Ok(Step::Chunk(mem::take(&mut self.begun)));
+            }
+            self.input.consume(used + usize::from(newline.is_some()));
             if newline.is_some() {
                 self.taken += self.length + 1;
-                return Ok(Some(self.take()));
+                return Ok(Step::Line(self.take()));
             }
         }
     }
@@ -103,15 +128,6 @@ impl<R: BufRead> Lines<R> {
         self.number += 1;
         let (line, length) = (mem::take(&mut self.begun), mem::take(&mut self.length));
         if line.len() as u64 == length { Line::Whole(line) } else { Line::TooLong(length) }
-    }
-}
-
-/// Appends `piece` to the unfinished line. Drops a line that gets too long: it is then shorter than its `length`.
-fn keep(begun: &mut Vec<u8>, length: u64, piece: &[u8]) {
-    if begun.len() as u64 == length && begun.len() + piece.len() <= LINE_MAX {
-        begun.extend_from_slice(piece);
-    } else {
-        *begun = Vec::new();
     }
 }
 

@@ -10,7 +10,7 @@ use encoding_rs_io::DecodeReaderBytes;
 
 use super::collected::Collected;
 use super::item::{Recorded, Skipped};
-use super::lines::Lines;
+use super::lines::{Lines, Step};
 use super::reflow::{self, Reflow};
 use super::series::{self, Id, Opened};
 
@@ -240,13 +240,16 @@ impl Log {
                 continue;
             };
             let lines = &mut self.current.insert(current.prepare()?).lines;
-            match lines.next_whole().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                Some(line) => self.collected.add(lines.number(), line),
-                None => match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
-                    End::More => {}
-                    End::ForNow => return Ok(None),
-                    End::OfFile => self.close_current(),
-                },
+            match lines.next_step().map_err(|cause| LogError::unreadable(&self.path, cause))? {
+                Step::Line(line) => self.collected.add(lines.number(), line),
+                Step::Chunk(chunk) => self.collected.add_chunk(lines.number() + 1, &chunk),
+                Step::End => {
+                    match self.handle_end().map_err(|cause| LogError::unreadable(&self.path, cause))? {
+                        End::More => {}
+                        End::ForNow => return Ok(None),
+                        End::OfFile => self.close_current(),
+                    }
+                }
             }
         }
     }
@@ -254,6 +257,11 @@ impl Log {
     /// Whether a line was from the server's own log.
     pub(crate) fn has_server_log(&self) -> bool {
         self.collected.has_server_log
+    }
+
+    /// Returns the number of skipped texts that seem to be records.
+    pub(crate) fn unreadable(&self) -> u64 {
+        self.collected.unreadable
     }
 
     /// Whether it is a pipe or a device.

@@ -5,7 +5,7 @@
 //! | `entry` | a record as it is read, of this release or another |
 //! | `lines` | reads lines from a stream, in bounded memory |
 //! | `item` | a line: a record, or something else that is skipped and reported |
-//! | `collected`, `reflow` | find records in what log collectors return |
+//! | `collected`, `wrapping`, `embedded`, `parts`, `reflow` | find records in what log collectors return |
 //! | `credentials` | removes the credentials from a record of an earlier release |
 //! | `series` | the files of one log, oldest first |
 //! | `log` | reads one log from its oldest record on, and can follow it |
@@ -23,6 +23,7 @@
 
 mod collected;
 mod credentials;
+mod embedded;
 mod entry;
 mod explained;
 mod filter;
@@ -33,12 +34,14 @@ mod merged;
 mod moment;
 mod newest;
 mod pairs;
+mod parts;
 mod reflow;
 mod series;
 mod summary;
 mod tally;
 mod timeline;
 mod window;
+mod wrapping;
 
 pub use entry::{Entry, Evidence, Found, Time};
 pub(crate) use explained::Explained;

@@ -1,4 +1,5 @@
-//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected them in between.
+//! Finds the requests that `/mutate` recorded and `/validate` never saw: the CRD has rejected them in between. A
+//! provisional record proves no rejection, and is never one of them.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::hash::{BuildHasher, RandomState};
@@ -84,7 +85,7 @@ impl Pairs {
         }
         let key = self.key(&recorded.entry);
         if recorded.entry.decision == Decision::Found {
-            if !self.decided.take(key, (SKEW, APART)) {
+            if !self.decided.take(key, (SKEW, APART)) && !recorded.is_provisional() {
                 recorded.shrink();
                 self.found.add(key, Some(recorded));
             }

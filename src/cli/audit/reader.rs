@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use crate::audit::query::{Filter, Log, LogError, Merged, Recorded, Skipped, Window};
 use crate::cli::{Failure, usage};
 use crate::telemetry::warn;
-use crate::text::{in_shell, quoted};
+use crate::text::{counted, in_shell, quoted};
 
 /// Maximum number of skipped lines that are named one by one. Further ones are only counted.
 const NAMED_MAX: u64 = 10;
@@ -152,16 +152,28 @@ impl Reader {
     pub(super) fn check_is_log(&self) -> Result<(), Failure> {
         let is_empty_file = self.counts.skipped == 0 && !self.merged.logs().any(Log::is_stream);
         if is_empty_file || self.merged.logs().any(Log::has_server_log) {
-            Ok(())
+            self.check_empty_result(self.counts.selected)
         } else {
             self.check_has_records()
         }
     }
 
+    /// Fails if a result has no records, although those that can't be read might belong to it.
+    pub(super) fn check_empty_result(&self, records: u64) -> Result<(), Failure> {
+        let unreadable: u64 = self.merged.logs().map(Log::unreadable).sum();
+        if records > 0 || unreadable == 0 {
+            return Ok(());
+        }
+        Err(Failure::Unreadable(format!(
+            "nothing was found, but {} can't be read: export the lines as the server wrote them, or remove the skipped ones",
+            counted(unreadable, "record")
+        )))
+    }
+
     /// Fails if no record was read.
     pub(super) fn check_has_records(&self) -> Result<(), Failure> {
         let why = match (self.counts.read, self.counts.skipped) {
-            (1.., _) => return Ok(()),
+            (1.., _) => return self.check_empty_result(self.counts.selected),
             (0, 0) => {
                 "the log has no record: check the command before the pipe, or the server's --audit and --audit-log"
             }

@@ -56,6 +56,7 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut newest = Newest::new(args.limit, BYTES_MAX);
     let (summary, decisions) = summarize(&mut reader, &args.selection, |recorded| newest.add(recorded))?;
     reader.check_is_log()?;
+    reader.check_empty_result(summary.records)?;
     reader.warn_of_nothing();
     let command =
         format!("etcd-warden audit list {} {}", args.selection.flags(&decisions), args.logs.in_shell());

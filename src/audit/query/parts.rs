@@ -1,0 +1,102 @@
+//! Splits a JSON document that is too long for memory into its largest values that fit.
+
+use std::mem;
+
+/// JSON that is nested deeper isn't split. Each level reads the same bytes once more.
+const DEPTH_MAX: usize = 32;
+
+/// An object, an array or a string of the document.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Part {
+    Whole(Vec<u8>),
+    /// The beginning of one that can't be split, or with which the document ends.
+    Cut(Vec<u8>),
+}
+
+/// Takes a document in chunks, and returns its parts.
+#[derive(Debug, Default)]
+pub(super) struct Parts {
+    begun: Vec<u8>,
+    /// Number of objects and arrays that are open in the present part.
+    depth: usize,
+    is_string: bool,
+    is_escaped: bool,
+    /// Whether the present part was already returned as cut.
+    is_dropped: bool,
+}
+
+impl Parts {
+    /// Adds bytes, and hands on the parts that they complete. No part is longer than `bytes_max`.
+    pub(super) fn add(&mut self, bytes: &[u8], bytes_max: usize, take: &mut impl FnMut(Part)) {
+        let mut again = Vec::new();
+        let mut bytes = bytes.iter().copied();
+        while let Some(byte) = again.pop().or_else(|| bytes.next()) {
+            if !self.is_open() && !matches!(byte, b'{' | b'[' | b'"') {
+                continue;
+            }
+            self.follow(byte);
+            if self.is_dropped {
+                self.is_dropped = self.is_open();
+                continue;
+            }
+            self.begun.push(byte);
+            if !self.is_open() {
+                take(Part::Whole(mem::take(&mut self.begun)));
+            } else if self.begun.len() >= bytes_max && (1..=DEPTH_MAX).contains(&self.depth) {
+                // Without its opening bracket, each of its values is a part.
+                again.extend(mem::take(self).begun.into_iter().skip(1).rev());
+            } else if self.begun.len() >= bytes_max {
+                take(Part::Cut(mem::take(&mut self.begun)));
+                self.is_dropped = true;
+            }
+        }
+    }
+
+    /// Ends the document, and returns what is left.
+    pub(super) fn end(self) -> Part {
+        Part::Cut(self.begun)
+    }
+
+    fn is_open(&self) -> bool {
+        self.is_string || self.depth > 0
+    }
+
+    fn follow(&mut self, byte: u8) {
+        match byte {
+            _ if self.is_escaped => self.is_escaped = false,
+            b'\\' if self.is_string => self.is_escaped = true,
+            b'"' => self.is_string = !self.is_string,
+            b'{' | b'[' if !self.is_string => self.depth += 1,
+            b'}' | b']' if !self.is_string => self.depth = self.depth.saturating_sub(1),
+            _ => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn document_is_split_alike_for_any_chunk_size() {
+        let document = br#"{"a":[{"b":"]\""},1,[2,[3]],"much too long to keep",{"c":4},{"d"#;
+        let whole = |text: &str| Part::Whole(text.into());
+        let expected = [
+            whole(r#""a""#),
+            whole(r#"{"b":"]\""}"#),
+            whole("[2,[3]]"),
+            Part::Cut(br#""much too lo"#.into()),
+            whole(r#"{"c":4}"#),
+            Part::Cut(br#"{"d"#.into()),
+        ];
+        for size in 1..document.len() {
+            let mut parts = Parts::default();
+            let mut found = Vec::new();
+            for chunk in document.chunks(size) {
+                parts.add(chunk, 12, &mut |part| found.push(part));
+            }
+            found.push(parts.end());
+            assert_eq!(found, expected, "{size}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! What log collectors do to a line: they encode it, split it, and move its time.
+
+use base64::Engine as _;
+use base64::prelude::BASE64_STANDARD;
+use jiff::Timestamp;
+use memchr::memmem;
+use serde_json::{Map, Value};
+
+/// The keys under which collectors keep the text of a line.
+const TEXTS: [&str; 6] = ["log", "line", "message", "@message", "textPayload", "stringValue"];
+/// The keys under which collectors keep its time. Some move the record's own there.
+const TIMES: [&str; 8] =
+    ["time", "timestamp", "@timestamp", "date", "ts", "_time", "timeUnixNano", "TimeGenerated"];
+
+/// What the layers around a value say about it.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Wrapping {
+    pub(super) time: Option<Timestamp>,
+    /// Whether it is the text that a container wrote, or a piece of that.
+    pub(super) is_line: bool,
+    pub(super) is_stderr: bool,
+    /// Whether the collector says that more follows.
+    pub(super) is_partial: bool,
+    /// Number of texts around it.
+    pub(super) layers: usize,
+}
+
+impl Wrapping {
+    /// Returns the wrapping of an object's values.
+    pub(super) fn within(self, object: &Map<String, Value>) -> Self {
+        let text = |key: &str| object.get(key)?.as_str();
+        Self {
+            time: TIMES.iter().find_map(|key| parse_time(object.get(*key)?)).or(self.time),
+            is_line: false,
+            is_stderr: text("stream") == Some("stderr"),
+            is_partial: text("logtag") == Some("P") || text("_p") == Some("P"),
+            layers: self.layers,
+        }
+    }
+
+    /// Returns the wrapping of an array's item. Loki exports a line as an array that begins with its time.
+    pub(super) fn of_item(self, items: &[Value], index: usize) -> Self {
+        match items.first().and_then(parse_time) {
+            Some(time) => Self { time: Some(time), is_line: index == 1, ..self },
+            None => self,
+        }
+    }
+
+    /// Parses a line of a container log as a kubelet keeps it: the time, the stream, `P` or `F`, and the text.
+    pub(super) fn strip_cri(self, line: &[u8]) -> Option<(&[u8], Self)> {
+        let mut fields = line.splitn(4, |byte| *byte == b' ');
+        fields.next().filter(|time| !time.contains(&b'"'))?;
+        let stream = fields.next().filter(|stream| matches!(*stream, b"stdout" | b"stderr"))?;
+        let tag = fields.next().filter(|tag| matches!(*tag, b"P" | b"F"))?;
+        let wrapping =
+            Self { is_line: true, is_stderr: stream == b"stderr", is_partial: tag == b"P", ..self };
+        Some((fields.next().unwrap_or_default(), wrapping))
+    }
+
+    /// Returns the wrapping of the JSON in a text, which may begin with a time.
+    pub(super) fn behind(self, text: &[u8]) -> Self {
+        let word = text.split(u8::is_ascii_whitespace).next().and_then(|word| str::from_utf8(word).ok());
+        let time = word.and_then(|word| word.parse().ok()).or(self.time);
+        Self { time, is_line: false, layers: self.layers + 1, ..self }
+    }
+
+    /// Returns the line of a record that a collector has parsed.
+    pub(super) fn restore(self, record: &Map<String, Value>) -> String {
+        let mut record = record.clone();
+        let has_time =
+            record.get("time").and_then(Value::as_str).is_some_and(|time| time.parse::<Timestamp>().is_ok());
+        if let Some(time) = self.time
+            && !has_time
+        {
+            record.insert("time".to_owned(), format!("{time:.3}").into());
+        }
+        record.values_mut().for_each(restore_integers);
+        Value::Object(record).to_string()
+    }
+}
+
+/// Returns the key under which an object has the text of a line.
+pub(super) fn key_of_line(object: &Map<String, Value>) -> Option<&'static str> {
+    TEXTS.into_iter().find(|key| object.get(*key).is_some_and(Value::is_string))
+}
+
+/// Whether a text has the keys of a record, however they are escaped or renamed.
+pub(super) fn resembles_record(text: &[u8]) -> bool {
+    let has = |word: &str| memmem::find(text, word.as_bytes()).is_some();
+    has("durationMicros") || has("decision") && has("stage") && (has("validate") || has("mutate"))
+}
+
+/// Whether a key may be that of a record's field with a user's text, which could pose as another record.
+pub(super) fn has_users_text(key: &str) -> bool {
+    let key = key.to_ascii_lowercase();
+    ["manifest", "before", "violations", "warnings", "annotations"].iter().any(|field| key.contains(field))
+}
+
+/// Decodes a JSON object that is in Base64, or in a field of CSV.
+pub(super) fn decode(text: &[u8]) -> Option<Vec<u8>> {
+    if text.starts_with(b"eyJ") {
+        return BASE64_STANDARD.decode(text.trim_ascii_end()).ok();
+    }
+    let field = text.get(memmem::find(text, br#"{"""#)?..)?;
+    // In JSON, this is an empty key.
+    if field.get(3) == Some(&b':') {
+        return None;
+    }
+    Some(String::from_utf8_lossy(field).replace("\"\"", "\"").into_bytes())
+}
+
+/// Parses RFC 3339, or a number of seconds, milliseconds, microseconds or nanoseconds since 1970.
+fn parse_time(value: &Value) -> Option<Timestamp> {
+    let text = match value {
+        Value::String(text) => text.clone(),
+        Value::Number(number) => number.to_string(),
+        _ => return None,
+    };
+    // From 2001 to 2286, the seconds have ten digits.
+    let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
+    if !matches!(whole.len(), 10 | 13 | 16 | 19) || !whole.bytes().all(|byte| byte.is_ascii_digit()) {
+        return text.parse().ok();
+    }
+    let nanoseconds = format!("{:0<19.19}", [whole, fraction].concat());
+    Timestamp::from_nanosecond(nanoseconds.parse().ok()?).ok()
+}
+
+/// Turns `422.0` into `422`. Collectors that keep objects as Protocol Buffers have only floating-point numbers.
+fn restore_integers(value: &mut Value) {
+    match value {
+        Value::Number(number) if number.is_f64() => {
+            if let Some(whole) = number.to_string().strip_suffix(".0").and_then(|text| text.parse().ok()) {
+                *number = whole;
+            }
+        }
+        Value::Array(items) => items.iter_mut().for_each(restore_integers),
+        Value::Object(fields) => fields.values_mut().for_each(restore_integers),
+        _ => {}
+    }
+}
