@@ -1,13 +1,14 @@
-//! The cryptography of the TLS clients that libraries configure.
+//! Lets rustls present the certificates and keys that Go's TLS accepts.
 //!
-//! rustls parses a client's own certificate only to compare it with the key, and can't parse X.509 version 1. OpenSSL writes that
-//! version for a request without extensions, and Go's servers accept it. rustls omits the comparison if a key has no public part.
+//! rustls parses its own certificate only to compare it with the key, and can parse neither X.509 version 1 nor critical policies.
+//! OpenSSL writes that version for a request without extensions. rustls omits the comparison if a key has no public part.
 
 use std::cell::Cell;
 use std::error::Error;
 use std::sync::Arc;
 
 use rustls::crypto::aws_lc_rs::default_provider;
+use rustls::crypto::aws_lc_rs::sign::any_supported_type;
 use rustls::crypto::{CryptoProvider, KeyProvider};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::sign::{Signer, SigningKey};
@@ -24,10 +25,27 @@ pub(crate) fn install() {
     let _ = CryptoProvider { key_provider: &Keys, ..default_provider() }.install_default();
 }
 
-/// Configures a client, whose own certificate may have version 1.
+/// Loads a key in any encoding, whatever its label in PEM has claimed.
+pub(crate) fn load_key(key: &PrivateKeyDer<'_>) -> Result<Arc<dyn SigningKey>, rustls::Error> {
+    let der = key.secret_der();
+    any_supported_type(&PrivateKeyDer::Pkcs8(der.into()))
+        .or_else(|_| any_supported_type(&PrivateKeyDer::Pkcs1(der.into())))
+        .or_else(|_| any_supported_type(&PrivateKeyDer::Sec1(der.into())))
+}
+
+/// Whether rustls rejects a certificate only for its form: version 1, a critical extension, or being a CA.
+pub(crate) fn is_about_form(error: &impl Error) -> bool {
+    // rustls passes these errors of its parser on without a type.
+    let causes = causes(error);
+    ["UnsupportedCertVersion", "UnsupportedCriticalExtension", "CaUsedAsEndEntity"]
+        .iter()
+        .any(|name| causes.contains(name))
+}
+
+/// Configures a client, whose own certificate may have a form that rustls can't parse.
 pub(crate) fn with_any_version<T, E: Error>(configure: impl Fn() -> Result<T, E>) -> Result<T, E> {
     match configure() {
-        Err(error) if causes(&error).contains("UnsupportedCertVersion") => {
+        Err(error) if is_about_form(&error) => {
             HIDES_PUBLIC_KEYS.set(true);
             let configured = configure();
             HIDES_PUBLIC_KEYS.set(false);
@@ -42,7 +60,7 @@ struct Keys;
 
 impl KeyProvider for Keys {
     fn load_private_key(&self, key: PrivateKeyDer<'static>) -> Result<Arc<dyn SigningKey>, rustls::Error> {
-        let key = default_provider().key_provider.load_private_key(key)?;
+        let key = load_key(&key)?;
         Ok(if HIDES_PUBLIC_KEYS.get() { Arc::new(PrivateOnly(key)) } else { key })
     }
 }

@@ -10,7 +10,7 @@
 //! | `table` | aligns tables for a terminal | |
 //! | `memory` | finds how much memory a process may use | |
 //! | `signals` | listens for SIGTERM and SIGINT | |
-//! | `crypto` | lets TLS clients present certificates of X.509 version 1 | |
+//! | `crypto` | lets rustls present the certificates and keys that Go accepts | |
 //! | `tree` | JSON that borrows its strings | |
 //! | `credentials` | removes what may be a credential from manifests, URLs and messages | `tree` |
 //! | `time` | parses times as people type them | |
@@ -28,7 +28,7 @@
 //! | [`kubernetes`] | the API server's client, and the watch cache of Etcds | `admission`, `crypto`, `etcd`, `rules` |
 //! | [`lease`] | leader election, for certificates and for the controller | `kubernetes` |
 //! | [`pki`] | CAs and certificates: those of the admission server, and those of etcd clusters | `kubernetes` |
-//! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `pki`, `renamed`, `rules` |
+//! | [`server`] | HTTPS, limits, TLS with reload, probes, metrics, shutdown | `admission`, `audit`, `crypto`, `pki`, `renamed`, `rules` |
 //! | [`etcd_client`] | a client of etcd's API | `crypto`, `etcd`, `member`, `pb` |
 //! | `import` | asks a running cluster, and derives the Etcd that joins it | `etcd`, `etcd_client`, `member`, `pb`, `pki`, `rules` |
 //! | [`data_dir`] | reads etcd's data directory: its log and its database | `member`, `pb` |

@@ -77,7 +77,7 @@ pub(super) fn has_key(certificate: &[u8], key: &KeyPair) -> bool {
     parse(certificate).is_some_and(|it| *it.public_key().subject_public_key.data == *key.public_key_raw())
 }
 
-pub(super) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
+pub(crate) fn parse(certificate: &[u8]) -> Option<X509Certificate<'_>> {
     X509Certificate::from_der(certificate).ok().map(|(_, certificate)| certificate)
 }
 

@@ -22,5 +22,5 @@ mod store;
 
 pub use files::{CertsError, Done, Files};
 pub use inspect::{Validity, names, validity};
-pub(crate) use inspect::{fingerprints, is_automatic, issuer};
+pub(crate) use inspect::{fingerprints, is_automatic, issuer, parse};
 pub use store::ensure;

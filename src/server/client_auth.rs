@@ -4,21 +4,30 @@
 use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
-use rustls::crypto::CryptoProvider;
+use rustls::crypto::{
+    CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature_with_raw_key,
+};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, RootCertStore, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, RootCertStore,
+    SignatureScheme,
 };
 
+use super::direct_trust::verify_directly;
+use crate::crypto::is_about_form;
 use crate::pki;
 
 /// Verifies the certificate chain with rustls, then the names. Both happen during the handshake, so a rejected client
 /// can't send a request.
 #[derive(Debug)]
 pub(super) struct NamedClients {
-    chain: Arc<dyn ClientCertVerifier>,
+    /// `None` if the CA file has only clients' own certificates.
+    chain: Option<Arc<dyn ClientCertVerifier>>,
+    /// The certificates in the CA file.
+    trusted: Vec<CertificateDer<'static>>,
+    algorithms: WebPkiSupportedAlgorithms,
     names: Vec<String>,
 }
 
@@ -27,11 +36,17 @@ impl NamedClients {
     /// is empty.
     pub(super) fn new(
         roots: RootCertStore,
+        trusted: Vec<CertificateDer<'static>>,
         names: Vec<String>,
         provider: Arc<CryptoProvider>,
     ) -> Result<Self, rustls::server::VerifierBuilderError> {
-        let chain = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?;
-        Ok(Self { chain, names })
+        let algorithms = provider.signature_verification_algorithms;
+        let chain = if roots.is_empty() && !trusted.is_empty() {
+            None
+        } else {
+            Some(WebPkiClientVerifier::builder_with_provider(Arc::new(roots), provider).build()?)
+        };
+        Ok(Self { chain, trusted, algorithms, names })
     }
 
     fn accepts(&self, certificate: &CertificateDer<'_>) -> bool {
@@ -41,7 +56,7 @@ impl NamedClients {
 
 impl ClientCertVerifier for NamedClients {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.chain.root_hint_subjects()
+        self.chain.as_ref().map_or(&[], |chain| chain.root_hint_subjects())
     }
 
     fn verify_client_cert(
@@ -50,7 +65,18 @@ impl ClientCertVerifier for NamedClients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.chain.verify_client_cert(end_entity, intermediates, now)?;
+        let chained = match &self.chain {
+            Some(chain) => chain.verify_client_cert(end_entity, intermediates, now),
+            None => Err(CertificateError::UnknownIssuer.into()),
+        };
+        let verified = match chained {
+            Err(error) if is_about_form(&error) || self.trusted.contains(end_entity) => {
+                verify_directly(end_entity, &self.trusted, now)
+                    .map_err(|distrust| CertificateError::Other(OtherError(Arc::new(distrust))))?;
+                ClientCertVerified::assertion()
+            }
+            verified => verified?,
+        };
         if self.accepts(end_entity) {
             return Ok(verified);
         }
@@ -63,7 +89,19 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls12_signature(message, certificate, signature)
+        match verify_tls12_signature(message, certificate, signature, &self.algorithms) {
+            Err(error) if is_about_form(&error) => {}
+            verified => return verified,
+        }
+        let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;
+        let key = &parsed.public_key().subject_public_key.data;
+        let of_scheme = self.algorithms.mapping.iter().filter(|(scheme, _)| *scheme == signature.scheme);
+        let mut algorithms = of_scheme.flat_map(|(_, algorithms)| *algorithms);
+        if algorithms.any(|algorithm| algorithm.verify_signature(key, message, signature.signature()).is_ok())
+        {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
+        Err(CertificateError::BadSignature.into())
     }
 
     fn verify_tls13_signature(
@@ -72,10 +110,16 @@ impl ClientCertVerifier for NamedClients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.chain.verify_tls13_signature(message, certificate, signature)
+        let parsed = pki::parse(certificate).ok_or(CertificateError::BadEncoding)?;
+        verify_tls13_signature_with_raw_key(
+            message,
+            &parsed.public_key().raw.into(),
+            signature,
+            &self.algorithms,
+        )
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chain.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
 }

@@ -17,6 +17,7 @@ use super::audit_log::AuditLog;
 use super::bind::Server;
 use super::connections::{Connections, Patience};
 use super::handshake::Acceptor;
+use super::handshake_log::HandshakeLog;
 use super::labels::Handshake;
 use super::limits::{ATTACHED_END, AUDIT_WAIT, HEADER_BYTES, Limits};
 use super::listener::{Closing, Listener, Peer};
@@ -217,8 +218,10 @@ async fn serve_https(
     metrics: Arc<Metrics>,
 ) -> io::Result<()> {
     let server = server(listener, limits).handle(handle).acceptor(acceptor);
+    let log = HandshakeLog::default();
     let server = server.accept_error_handler(move |peer, error| {
-        if peer.is_some() {
+        if let Some(peer) = peer {
+            log.failed(peer.address(), error);
             metrics.handshake_failed(kind(error));
         } else {
             tracing::warn!(%error, "a connection can't be accepted");

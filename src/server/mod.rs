@@ -6,11 +6,11 @@
 //! | `bind` | creates a listening server from a configuration |
 //! | `lifecycle`, `shutdown` | run the server, and shut it down without losing a request |
 //! | `tasks` | named background tasks |
-//! | `listener`, `stream`, `handshake` | accept connections |
+//! | `listener`, `stream`, `handshake`, `handshake_log` | accept connections, and log why a handshake fails |
 //! | `connections`, `descriptors` | limit the open connections, and choose which one to close for a new one |
 //! | `turns` | limits concurrent work, and shares it fairly between client addresses |
 //! | `certificate_handle` | receives a certificate in memory |
-//! | `tls`, `client_auth`, `reload` | load certificates, authenticate clients, and reload changed files |
+//! | `tls`, `client_auth`, `direct_trust`, `reload` | load certificates, authenticate clients, and reload changed files |
 //! | `router`, `handler`, `body`, `decide`, `deadline`, `answer` | handle a request, from its path to its response |
 //! | `audit_log`, `log`, `metrics`, `labels` | record what the server decided |
 //! | `probes`, `readiness`, `plain` | the probe port, next to the webhook port or alone |
@@ -30,8 +30,10 @@ mod connections;
 mod deadline;
 pub(crate) mod decide;
 mod descriptors;
+mod direct_trust;
 mod handler;
 mod handshake;
+mod handshake_log;
 mod labels;
 mod lifecycle;
 mod limits;

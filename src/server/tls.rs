@@ -8,17 +8,19 @@ use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert, WantsServerCert};
-use rustls::sign::CertifiedKey;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::{TLS12, TLS13};
-use rustls::{ConfigBuilder, RootCertStore, ServerConfig, SupportedProtocolVersion};
+use rustls::{ConfigBuilder, InconsistentKeys, RootCertStore, ServerConfig, SupportedProtocolVersion};
 
 use zeroize::Zeroizing;
 
+use crate::crypto;
 use crate::pki::{self, Validity};
 
 use super::certificate_handle::Pair;
 use super::client_auth::NamedClients;
 use super::config::{Source, Tls, TlsVersion};
+use super::direct_trust::may_issue;
 
 /// Why the certificate files can't be used.
 #[derive(Debug, thiserror::Error)]
@@ -41,7 +43,7 @@ pub enum TlsError {
         /// How to fix it.
         remedy: &'static str,
     },
-    /// The key doesn't belong to the certificate, or its type isn't supported.
+    /// The key doesn't belong to the certificate.
     #[error("{certificate} and {key} can't be served together: {cause}: give the key that belongs to the first certificate", certificate = .certificate.display(), key = .key.display())]
     Mismatch {
         /// The certificate's file.
@@ -121,7 +123,8 @@ impl Bytes {
             wanted: "private key",
             remedy: "give a key that is not encrypted",
         })?;
-        let config = self.builder(tls)?.with_single_cert(chain, key).map_err(|cause| mismatch(tls, cause))?;
+        let certified = certify(tls, chain, &key)?;
+        let config = self.builder(tls)?.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         Ok(Material { config: finished(config), validity: Some(validity) })
     }
 
@@ -144,13 +147,35 @@ impl Bytes {
         let (Some(clients), Some(pem)) = (&tls.clients, &self.client_ca) else { return Ok(None) };
         let failed = |cause: String| TlsError::ClientCa { path: clients.ca.clone(), cause };
         let mut roots = RootCertStore::empty();
+        let mut trusted = Vec::new();
         for certificate in CertificateDer::pem_slice_iter(pem) {
             let certificate = certificate.map_err(|error| failed(error.to_string()))?;
-            roots.add(certificate).map_err(|error| failed(error.to_string()))?;
+            trusted.push(certificate.clone());
+            if pki::parse(&certificate).is_none_or(|parsed| may_issue(&parsed)) {
+                roots.add(certificate).map_err(|error| failed(error.to_string()))?;
+            }
         }
-        let named = NamedClients::new(roots, clients.names.clone(), provider);
+        let named = NamedClients::new(roots, trusted, clients.names.clone(), provider);
         named.map(|named| Some(Arc::new(named))).map_err(|error| failed(error.to_string()))
     }
+}
+
+/// Pairs a chain with its key. rustls' own comparison of the two fails for certificates that it can't parse.
+fn certify(
+    tls: &Tls,
+    chain: Vec<CertificateDer<'static>>,
+    key: &PrivateKeyDer<'_>,
+) -> Result<CertifiedKey, TlsError> {
+    let key = crypto::load_key(key).map_err(|_| TlsError::Empty {
+        path: tls.source.names().1,
+        wanted: "usable private key",
+        remedy: "give a key that is not encrypted: RSA with 2048 to 8192 bits, ECDSA with P-256, P-384 or P-521, or Ed25519",
+    })?;
+    let leaf = chain.first().and_then(|leaf| pki::parse(leaf)).ok_or_else(|| no_certificate(tls))?;
+    if key.public_key().as_deref() != Some(leaf.public_key().raw) {
+        return Err(mismatch(tls, InconsistentKeys::KeyMismatch.into()));
+    }
+    Ok(CertifiedKey::new(chain, key))
 }
 
 fn finished(mut config: ServerConfig) -> Arc<ServerConfig> {
