@@ -57,6 +57,8 @@ struct Connection {
     waits_since: Option<Instant>,
     /// Whether a review has been answered on the connection. If so, the client is most likely an API server.
     proven: bool,
+    /// Whether a request is in progress. It has its own deadline, at which the client gets an answer.
+    has_request: bool,
     closed: Arc<Closed>,
 }
 
@@ -133,7 +135,10 @@ impl Connections {
 
     /// Records that a request begins: the server waits for the rest of it.
     pub(super) fn begins_request(&self, number: u64) {
-        self.set(number, |connection| connection.waits_since = Some(Instant::now()));
+        self.set(number, |connection| {
+            connection.waits_since = Some(Instant::now());
+            connection.has_request = true;
+        });
     }
 
     /// Records that the client waits for the server.
@@ -143,7 +148,10 @@ impl Connections {
 
     /// Records that a request is answered: the server waits for the next one.
     pub(super) fn was_answered(&self, number: u64, with_review: bool) {
-        self.set(number, |connection| connection.waits_since = Some(Instant::now()));
+        self.set(number, |connection| {
+            connection.waits_since = Some(Instant::now());
+            connection.has_request = false;
+        });
         if with_review {
             self.open().prove(number);
         }
@@ -177,6 +185,7 @@ impl Open {
             address,
             waits_since: Some(Instant::now()),
             proven: false,
+            has_request: false,
             closed: Arc::clone(&closed),
         };
         self.by_number.insert(self.last, connection);
@@ -238,7 +247,8 @@ impl Open {
     fn close_late(&mut self, now: Instant, patience: Patience) {
         let is_late = |connection: &Connection| {
             let patience = if connection.proven { patience.proven } else { patience.unproven };
-            connection.waits_since.is_some_and(|since| now.duration_since(since) >= patience)
+            !connection.has_request
+                && connection.waits_since.is_some_and(|since| now.duration_since(since) >= patience)
         };
         let late: Vec<u64> = self
             .by_number
