@@ -80,7 +80,7 @@ impl Restored {
         }
         let Owner { name, namespace, .. } = &facts.config.owner;
         let remedy = if self.voters.others > 0 {
-            "delete its PVC and its pod. The cluster's other voters must run, too".to_owned()
+            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/recover.md#a-shared-cluster".to_owned()
         } else {
             format!("go on without it: etcd-warden recover {name} -n {namespace}")
         };
