@@ -41,14 +41,44 @@ webhooks:
       request.operation != 'UPDATE' || request.?subResource.orValue('') != ''
       || object.?spec != oldObject.?spec
       || object.?metadata.?annotations != oldObject.?metadata.?annotations
+      || object.?metadata.?selfLink.orValue('').startsWith('etcd-warden.dev/')
   - name: status-with-a-record
     expression: >-
       request.?subResource.orValue('') != 'status'
       || oldObject.?status.?bootstrapWithExistingCluster.hasValue()
-  # It only writes URLs and an annotation; validation decides, and fails closed.
+  # It only writes URLs and annotations; validation decides, and fails closed.
   failurePolicy: Ignore
-  # Another webhook may have changed URLs after it.
+  # Another webhook may have changed URLs after it, or repaired a mistake.
   reinvocationPolicy: IfNeeded
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 5
+  admissionReviewVersions: [v1]
+# For --audit-after-mutation. The webhook above marks an object with a mistake in metadata.selfLink, which is never stored. This
+# one changes the mark, so the API server calls the one above again after all others. Only then does it record the mistake.
+- name: reinvoke.etcd-warden.dev
+  clientConfig:
+    service:
+      name: etcd-warden
+      namespace: etcd-warden
+      path: /mutate
+      port: 443
+  rules:
+  - apiGroups: [druid.gardener.cloud]
+    apiVersions: [v1alpha1]
+    operations: [CREATE, UPDATE]
+    resources: [etcds]
+    scope: Namespaced
+  - apiGroups: [druid.gardener.cloud]
+    apiVersions: [v1alpha1]
+    operations: [UPDATE]
+    resources: [etcds/status, etcds/scale]
+    scope: Namespaced
+  matchConditions:
+  - name: marked
+    expression: "object.?metadata.?selfLink.orValue('').startsWith('etcd-warden.dev/')"
+  failurePolicy: Ignore
+  reinvocationPolicy: Never
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 5

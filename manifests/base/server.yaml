@@ -118,6 +118,9 @@ spec:
           value: "-"
         - name: ETCD_WARDEN_LOG_FORMAT
           value: json
+        # Needs the webhook reinvoke.etcd-warden.dev.
+        - name: ETCD_WARDEN_AUDIT_AFTER_MUTATION
+          value: "true"
         - name: ETCD_WARDEN_NAMESPACE
           valueFrom:
             fieldRef:

@@ -4,6 +4,7 @@ server:
   agent-image: {"heading":"Controller","kind":"IMAGE"}
   allowed-images: {"heading":"Rules","kind":"PREFIXES"}
   audit: {"default":"rejections","heading":"Audit log","kind":"WHICH","values":["rejections","all","off"]}
+  audit-after-mutation: {"heading":"Audit log","kind":"SWITCH"}
   audit-log: {"default":"-","heading":"Audit log","kind":"FILE"}
   audit-max-files: {"default":"5","heading":"Audit log","kind":"NUMBER","minimum":0}
   audit-max-size: {"default":"100Mi","heading":"Audit log","kind":"SIZE"}

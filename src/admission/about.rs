@@ -25,6 +25,8 @@ pub(super) struct About<'a> {
     pub(super) name: String,
     pub(super) user: User,
     pub(super) dry_run: bool,
+    /// Whether a patch can write into `metadata`. If it can't, the API server fails the request.
+    pub(super) has_metadata: bool,
     pub(super) object_uid: Option<String>,
     pub(super) generation: Option<i64>,
     /// What `/mutate` changes in the object.
@@ -56,6 +58,7 @@ impl<'a> About<'a> {
                 groups: groups.filter_map(Field::text).map(str::to_owned).collect(),
             },
             dry_run: request.dry_run.is_true(),
+            has_metadata: request.object.get().is_some_and(|object| object.metadata.is_set()),
             object_uid: metadata.uid.text().map(str::to_owned),
             generation: metadata.generation.number(),
             patch: Vec::new(),

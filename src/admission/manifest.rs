@@ -38,7 +38,8 @@ impl<'a> Manifests<'a> {
 /// Parses an object. What the audit log doesn't store is skipped, since it is most of many manifests.
 fn kept<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Tree<'de>>, D::Error> {
     const ANNOTATIONS: Without = Without(&[(LAST_APPLIED, None)]);
-    const METADATA: Without = Without(&[("managedFields", None), ("annotations", Some(ANNOTATIONS))]);
+    const METADATA: Without =
+        Without(&[("managedFields", None), ("selfLink", None), ("annotations", Some(ANNOTATIONS))]);
     let object = Without(&[("metadata", Some(METADATA))]).deserialize(deserializer)?;
     Ok(Some(object).filter(|object| *object != Tree::Scalar(Value::Null)))
 }

@@ -5,6 +5,7 @@
 //! same for users of the library.
 
 mod about;
+mod annotate;
 mod answer;
 mod bare;
 mod case;
@@ -13,7 +14,9 @@ mod hint;
 mod manifest;
 mod mutate;
 mod outcome;
+mod protection;
 mod record;
+mod reinvocation;
 mod replay;
 mod reply;
 mod review;

@@ -1,5 +1,5 @@
 //! Mutation: replaces the spelling of each URL with the stored one or, for a new URL, with the canonical one. It also
-//! notes the size of a cluster that etcd-druid hibernates.
+//! notes the size of a cluster that etcd-druid hibernates, and keeps the deletion protection.
 
 use crate::etcd::{Address, Bootstrap, Etcd, EtcdConfig, Field, Text, canonical};
 use crate::rules::{CANONICAL_URL, Finding, Warning, warning};
@@ -16,7 +16,7 @@ use std::collections::{HashMap, HashSet};
 pub struct Mutation {
     /// The operations. They must be applied in this order.
     pub patch: Vec<PatchOperation>,
-    /// One warning for each URL whose spelling changes.
+    /// One warning for each URL whose spelling changes, and one if the deletion protection is kept.
     pub warnings: Vec<Warning>,
 }
 
@@ -56,12 +56,17 @@ pub fn mutate(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Mutation {
 pub(crate) fn rewrite(new: &mut Etcd<'_>, old: Option<&Etcd<'_>>) -> Rewrite {
     let mut mutation = Rewrite { is_update: old.is_some(), ..Rewrite::default() };
     mutation.patch.extend(old.and_then(|old| super::hibernation::note_size(new, old)));
-    let old = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
+    let stored = old.and_then(|old| old.spec.get()).and_then(|spec| spec.etcd.get());
     if let Some(config) = new.spec.get_mut().and_then(|spec| spec.etcd.get_mut())
         && url_count(config) <= URLS_MAX
     {
-        mutation.mutate_bootstrap(config, old.and_then(|old| old.bootstrap_with_existing_cluster.get()));
-        mutation.mutate_advertised(config, old);
+        mutation.mutate_bootstrap(config, stored.and_then(|old| old.bootstrap_with_existing_cluster.get()));
+        mutation.mutate_advertised(config, stored);
+    }
+    // Last, since another spelling of a URL is no change.
+    if let Some((operation, warning)) = old.and_then(|old| super::protection::keep_protection(new, old)) {
+        mutation.patch.push(operation);
+        mutation.warnings.push(warning);
     }
     mutation
 }

@@ -6,7 +6,7 @@ use super::reply::{Facts, Reply, reply, reply_too_late};
 use super::review::NoReview;
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
-use crate::audit::{Record, Stage};
+use crate::audit::{Decision, FullRecord, Record, Stage};
 use crate::rules::{Settings, Warning};
 
 /// The settings for reviews that users of the library choose.
@@ -55,13 +55,15 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    pub(crate) fn of(Reply { body, facts, record, warnings }: Reply) -> Self {
+    pub(crate) fn of(Reply { body, facts, record, warnings, .. }: Reply) -> Self {
         Self { body, facts, record: record.map(|record| Box::new(record.into_released())), warnings }
     }
 
     pub(crate) fn into_reply(self) -> Reply {
         let Self { body, facts, record, warnings } = self;
-        Reply { body, facts, record: record.map(|record| Box::new(record.into_full())), warnings }
+        let provisional = facts.decision == Decision::Found;
+        let record = record.map(|record| Box::new(FullRecord { provisional, ..record.into_full() }));
+        Reply { body, counts_violations: !provisional, facts, record, warnings }
     }
 }
 

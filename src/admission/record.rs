@@ -26,6 +26,7 @@ const RECORDED_GROUPS_MAX: usize = 256;
 /// What the response to a review says.
 pub(super) struct Said<'f> {
     pub(super) decision: Decision,
+    pub(super) is_provisional: bool,
     /// Whether the request is rejected, unless the whole server only warns.
     pub(super) is_invalid: bool,
     pub(super) rejection: Option<Rejection>,
@@ -39,7 +40,8 @@ pub(super) struct Said<'f> {
 
 /// Returns the record, without time and duration.
 pub(super) fn record(mut about: About<'_>, said: Said<'_>, levels: &Levels) -> FullRecord {
-    let Said { decision, is_invalid, rejection, violations, left_out, as_warnings, warnings } = said;
+    let Said { decision, is_provisional, is_invalid, rejection, violations, left_out, as_warnings, warnings } =
+        said;
     let manifests = about.manifests.take().unwrap_or_else(|| Manifests::of(about.body));
     let objects = Objects::clean(manifests, &about.patch, about.scaled.as_deref());
 
@@ -70,6 +72,7 @@ pub(super) fn record(mut about: About<'_>, said: Said<'_>, levels: &Levels) -> F
         time: String::new(),
         stage: about.stage,
         decision,
+        provisional: is_provisional,
         uid: about.uid,
         operation: name(about.operation),
         subresource: about.subresource.map(name),

@@ -6,6 +6,7 @@ use super::about::About;
 use super::answer::{Answer, Printed, Rejection, distinct, rejecting_rules};
 use super::hint::hint;
 use super::record::{Said, record};
+use super::reinvocation::{Duty, advance, duty_without_marks};
 use super::review::NoReview;
 use super::settings::{Audited, Enforcement, ReviewSettings};
 use super::stored::Stored;
@@ -22,6 +23,8 @@ pub(crate) struct Reply {
     /// The body of the response: an AdmissionReview as JSON.
     pub(crate) body: Vec<u8>,
     pub(crate) facts: Facts,
+    /// Whether the metrics count the violations. Of the calls for one request, only one does.
+    pub(crate) counts_violations: bool,
     /// The audit record without time and duration, if the decision gets one.
     pub(crate) record: Option<Box<FullRecord>>,
     /// All warnings, including those that the response has no room for.
@@ -99,22 +102,32 @@ fn print(result: Result<Findings, Rejection>, about: About<'_>, settings: &Revie
         as_warnings.iter().map(|(finding, prefix)| Warning::of(finding, prefix)).collect();
     let violations: Vec<Printed<'_>> = found.violations().map(Printed::of).collect();
 
+    let (duty, mark) = if settings.audits_after_mutation && about.has_metadata {
+        advance(about.stage, decision, about.body)
+    } else {
+        (duty_without_marks(about.stage), None)
+    };
+    let patch: Vec<_> = about.patch.iter().cloned().chain(mark).collect();
+
     let answer = match (decision, &rejection) {
         (Decision::Rejected, Some(rejection)) => Answer::rejected(&about.name, rejection),
         (Decision::Rejected, None) => Answer::invalid(&about.name, &found, &violations),
-        _ => Answer::allowed(&about.patch),
+        _ => Answer::allowed(&patch),
     };
-    let facts = Facts::of(&about, decision, answer.code(), &found, &warnings);
+    let reported = if duty == Duty::Defer { Decision::Allowed } else { decision };
+    let facts = Facts::of(&about, reported, answer.code(), &found, &warnings);
     let hint = hint(decision, &rejecting_rules(&found), settings.docs_url.as_deref());
     let body = answer.into_body(&about.uid, &warnings, hint);
 
     let is_audited = match settings.audited {
+        _ if duty == Duty::Defer => false,
         Audited::Nothing => false,
         Audited::Rejections => decision != Decision::Allowed,
         Audited::All => true,
     };
     let said = Said {
         decision,
+        is_provisional: decision == Decision::Found && duty == Duty::RecordProvisionally,
         is_invalid,
         rejection,
         violations,
@@ -123,7 +136,7 @@ fn print(result: Result<Findings, Rejection>, about: About<'_>, settings: &Revie
         warnings: &warnings,
     };
     let record = is_audited.then(|| Box::new(record(about, said, &settings.levels)));
-    Reply { body, facts, record, warnings }
+    Reply { body, facts, counts_violations: duty == Duty::RecordAndCount, record, warnings }
 }
 
 /// Lists what the user gets as warnings, each with its prefix. Those that replace a rejection come first, because the

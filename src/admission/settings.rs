@@ -35,6 +35,8 @@ pub(crate) struct ReviewSettings {
     pub(crate) allowances: Allowances,
     pub(crate) enforcement: Enforcement,
     pub(crate) audited: Audited,
+    /// Whether `/mutate` is registered twice, so that it can wait for the other mutating webhooks.
+    pub(crate) audits_after_mutation: bool,
     /// Address of the documentation for people whose request is rejected, without a slash at the end.
     pub(crate) docs_url: Option<String>,
 }
@@ -47,6 +49,7 @@ impl Default for ReviewSettings {
             allowances: Allowances::default(),
             enforcement: Enforcement::Deny,
             audited: Audited::Nothing,
+            audits_after_mutation: false,
             docs_url: None,
         }
     }

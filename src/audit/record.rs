@@ -18,6 +18,9 @@ pub(crate) struct FullRecord {
     pub(crate) stage: Stage,
     /// What the webhook decided.
     pub(crate) decision: Decision,
+    /// Whether a later mutating webhook may have repaired what `/mutate` has found.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) provisional: bool,
     /// `request.uid` of the review.
     pub(crate) uid: String,
     /// `CREATE`, `UPDATE` or `DELETE`; any other value is copied from the review.

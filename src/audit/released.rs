@@ -89,6 +89,7 @@ impl Record {
         FullRecord {
             violations: self.violations.into_iter().map(full).collect(),
             levels: RecordedLevels::new(),
+            provisional: false,
             time: self.time,
             stage: self.stage,
             decision: self.decision,

@@ -113,6 +113,10 @@ pub(super) struct Args {
     /// Makes the server not ready while it can't write records
     #[arg(long, env = "ETCD_WARDEN_AUDIT_REQUIRED", hide_env = true, help_heading = AUDIT, value_parser = BoolishValueParser::new())]
     audit_required: bool,
+    /// Lets /mutate record a mistake only if no other mutating webhook repairs it. Needs the second mutating webhook of
+    /// the manifests
+    #[arg(long, env = "ETCD_WARDEN_AUDIT_AFTER_MUTATION", hide_env = true, help_heading = AUDIT, value_parser = BoolishValueParser::new())]
+    audit_after_mutation: bool,
 
     /// What to do with a mistake: deny rejects the request, warn only warns
     #[arg(long, env = "ETCD_WARDEN_ENFORCEMENT", hide_env = true, value_name = "HOW", help_heading = RULES, default_value = "deny")]
@@ -276,6 +280,7 @@ impl Args {
                 Which::All => Audited::All,
                 Which::Off => Audited::Nothing,
             },
+            audits_after_mutation: self.audit_after_mutation,
             enforcement: match self.enforcement {
                 Enforced::Deny => Enforcement::Deny,
                 Enforced::Warn => Enforcement::Warn,
@@ -372,6 +377,7 @@ fn plan(
         audit_max_size,
         audit_max_files,
         audit_required,
+        audit_after_mutation: _,
         enforcement: _,
         docs_url: _,
         rules: _,

@@ -99,7 +99,7 @@ impl Webhooks {
 
     async fn validate(&self, call: Call) -> Result<Response, Rejection> {
         let Decided { mut reply, late } = call.decide(&self.reviewer).await?;
-        self.metrics.decided(&reply.facts, late);
+        self.metrics.decided(&reply, late);
         let (started, deadline) = (call.started, call.deadline());
         if let Some(audit_log) = &self.audit_log {
             let line = audit_log.line(&call, &mut reply).await;

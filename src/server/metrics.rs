@@ -12,7 +12,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::metrics::info::Info;
 use prometheus_client::registry::Registry;
 
-use crate::admission::Facts;
+use crate::admission::Reply;
 use crate::audit::{Counters, Stage};
 use crate::rules::{self, Level, Levels};
 
@@ -203,7 +203,7 @@ impl Metrics {
         );
         registry.register(
             "etcd_warden_rule_violations",
-            "Reviews that violated a rule, by rule. /mutate and /validate each count the review that they get",
+            "Requests that violated a rule, by rule. Those that the CRD rejects count only with --audit-after-mutation",
             self.violations.clone(),
         );
         registry.register(
@@ -296,11 +296,14 @@ impl Metrics {
         }
     }
 
-    pub(super) fn decided(&self, facts: &Facts, late: bool) {
+    pub(super) fn decided(&self, reply: &Reply, late: bool) {
+        let facts = &reply.facts;
         self.deadline_exceeded.inc_by(u64::from(late));
         self.decisions.get_or_create(&decided(facts)).inc();
-        for rule in &facts.rules {
-            self.violations.get_or_create(&Rule { rule }).inc();
+        if reply.counts_violations {
+            for rule in &facts.rules {
+                self.violations.get_or_create(&Rule { rule }).inc();
+            }
         }
         for id in &facts.warnings {
             self.warnings.get_or_create(&Warning { id }).inc();

@@ -10,8 +10,21 @@ type Asked = BTreeSet<(String, String)>;
 fn webhook(kind: &str) -> Value {
     let configuration = object("base/registration.yaml", kind);
     assert_eq!(configuration["metadata"]["name"], NAME);
-    let [webhook] = list(&configuration["webhooks"]) else { panic!("{kind} has not one webhook") };
-    webhook.clone()
+    let webhooks = list(&configuration["webhooks"]);
+    assert_eq!(webhooks.len(), if kind.starts_with("Mutating") { 2 } else { 1 }, "{kind}");
+    webhooks[0].clone()
+}
+
+#[test]
+fn second_mutating_webhook_gets_what_the_first_has_marked() {
+    let mut first = webhook("MutatingWebhookConfiguration");
+    let second = &object("base/registration.yaml", "MutatingWebhookConfiguration")["webhooks"][1];
+    let marked = text(&second["matchConditions"][0]["expression"]);
+    assert!(text(&first["matchConditions"][0]["expression"]).ends_with(&format!("|| {marked}")));
+    for field in ["name", "matchConditions", "reinvocationPolicy"] {
+        first[field] = second[field].clone();
+    }
+    assert_eq!(first, *second);
 }
 
 /// Returns the operations and resources for which the API server calls a webhook.

@@ -13,6 +13,10 @@ mod hostile;
 #[cfg(test)]
 mod log;
 #[cfg(test)]
+mod neighbours;
+#[cfg(test)]
+mod openssl;
+#[cfg(test)]
 mod overload;
 #[cfg(test)]
 mod probes;

@@ -15,11 +15,19 @@ pub(super) fn deletion_protected(view: &View<'_>, settings: &Settings, _: &str, 
     if view.is_terminating() || !is_protected(view, settings) {
         return;
     }
-    let by =
-        if settings.deletion_protection { "the server's --deletion-protection" } else { "its annotation" };
+    let is_annotated = view.annotation(DELETION_PROTECTION).is_some();
+    if !is_annotated && is_confirmed_by_gardener(view) {
+        return;
+    }
+    let by = if is_annotated { "its annotation" } else { "the server's --deletion-protection" };
     let fix =
         phrase!("annotate the Etcd {}: {} first", DELETION_PROTECTION, string("false").at(PROTECTION_FIELD));
     report.add(forbidden(NAME).because(phrase!("is protected from deletion by {}", by)).fix(fix));
+}
+
+/// Whether the Etcd has the annotation that Gardener writes just before it deletes an object.
+fn is_confirmed_by_gardener(view: &View<'_>) -> bool {
+    view.annotation("confirmation.gardener.cloud/deletion") == Some("true")
 }
 
 pub(super) fn leaving(view: &View<'_>, settings: &Settings, warnings: &mut WarningCollector) {

@@ -1,0 +1,30 @@
+//! Changes an annotation of a parsed object, and returns the patch operation that does the same.
+
+use json_patch::{AddOperation, PatchOperation, RemoveOperation};
+use jsonptr::PointerBuf;
+use serde_json::json;
+
+use crate::etcd::{Etcd, Field, StringMap, Text};
+
+/// Writes an annotation, or removes it if `wanted` is `None`.
+pub(super) fn annotate(
+    etcd: &mut Etcd<'_>,
+    name: &'static str,
+    wanted: Option<String>,
+) -> Option<PatchOperation> {
+    let annotations = &mut etcd.metadata.get_mut()?.annotations;
+    let all = PointerBuf::from_tokens(["metadata", "annotations"]);
+    let own = all.with_trailing_token(name);
+    let had_others = annotations.is_set();
+    if annotations.is_absent() && wanted.is_some() {
+        *annotations = Field::Set(StringMap::default());
+    }
+    let entries = &mut annotations.get_mut()?.0;
+    let former = entries.iter().position(|(key, _)| key == name).map(|at| entries.remove(at));
+    let Some(text) = wanted else {
+        return former.map(|_| PatchOperation::Remove(RemoveOperation { path: own }));
+    };
+    entries.push((name.into(), Field::Set(Text(text.clone().into()))));
+    let (path, value) = if had_others { (own, json!(text)) } else { (all, json!({name: text})) };
+    Some(PatchOperation::Add(AddOperation { path, value }))
+}
