@@ -84,8 +84,8 @@ subjects:
   name: etcd-warden
   namespace: etcd-warden
 ---
-# Whoever may patch a webhook configuration decides where the API server sends objects: these two, by name. A watch is
-# allowed by name where it selects that name (`metadata.name=etcd-warden`).
+# Whoever may patch a webhook configuration decides where the API server sends objects: these two, by name, and
+# ca-bundle.yaml limits the patches. A watch is allowed by name where it selects that name (`metadata.name=etcd-warden`).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -64,7 +64,8 @@ items:
     - name: isProtected
       expression: >-
         variables.isEnforced && params.metadata.?annotations[?'etcd-warden.dev/deletion-protection']
-        .orValue(variables.isProtectedByDefault ? 'true' : 'false') != 'false'
+        .orValue(variables.isProtectedByDefault
+        && params.metadata.?annotations[?'confirmation.gardener.cloud/deletion'].orValue('') != 'true' ? 'true' : 'false') != 'false'
     - name: etcd
       expression: "string(params.metadata.name)"
     - name: name
@@ -73,11 +74,12 @@ items:
       expression: "request.resource.resource == 'secrets'"
     - name: dropsFinalizer
       expression: "oldObject.metadata.?deletionTimestamp.hasValue()"
+    - name: hasOurController
+      expression: "'etcd-warden.dev/leave' in params.metadata.?finalizers.orValue([])"
     # etcd-druid scales its StatefulSets itself.
     - name: stopsMembers
       expression: >-
-        request.resource.resource == 'statefulsets' && variables.name == variables.etcd
-        && 'etcd-warden.dev/leave' in params.metadata.?finalizers.orValue([])
+        request.resource.resource == 'statefulsets' && variables.name == variables.etcd && variables.hasOurController
 
     - name: claimPrefix
       expression: "string(params.?spec.?volumeClaimTemplate.orValue(variables.etcd)) + '-' + variables.etcd + '-'"
@@ -161,6 +163,7 @@ items:
     - expression: >-
         !namespaceObject.metadata.?deletionTimestamp.hasValue() || variables.dropsFinalizer
         || !variables.isNeededSecret && !variables.isMembersClaim
+        || !variables.isEnforced && !variables.hasOurController
       messageExpression: "'belongs to the Etcd ' + variables.etcd + ' and is kept until that is gone'"
       reason: Forbidden
     - expression: "!variables.endsDeletedClaim || !variables.isEnforced"

@@ -4,20 +4,24 @@
 # - one whose deletion is rejected (protected, or others need its voters) keeps running, and the namespace waits;
 # - one that etcd-warden's controller runs goes once its members have left the cluster that they joined.
 #
-# The API server evaluates this itself, also while no server of ours runs. Every field is asked for with `?`: an expression
-# that fails would reject deletions that are none of our business.
+# The API server evaluates this itself, also while no server of ours runs. Failures are ignored: without the CRD of Etcds,
+# nobody could delete what they have left behind.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: etcd-warden-namespace-deletion
 spec:
-  failurePolicy: Fail
+  failurePolicy: Ignore
   # Each Etcd of the namespace is a parameter in turn.
   paramKind:
     apiVersion: druid.gardener.cloud/v1alpha1
     kind: Etcd
   matchConstraints:
     matchPolicy: Equivalent
+    # Leaves out what a namespace has left behind, as in data-deletion.yaml.
+    namespaceSelector:
+      matchExpressions:
+      - {key: kubernetes.io/metadata.name, operator: Exists}
     objectSelector:
       matchExpressions:
       - key: app.kubernetes.io/managed-by
@@ -46,6 +50,9 @@ spec:
       resources: [rolebindings, roles]
       scope: Namespaced
   variables:
+  # Repeats the server's --enforcement. The component and the chart set it.
+  - name: isEnforced
+    expression: "true"
   - name: belongs
     expression: "oldObject.?metadata.?labels[?'app.kubernetes.io/part-of'].orValue('') == params.metadata.name"
   - name: hasLeft
@@ -54,7 +61,7 @@ spec:
       condition.?type.orValue('') == 'Left' && condition.?status.orValue('') == 'True')
   - name: isHeld
     expression: >-
-      !params.metadata.?deletionTimestamp.hasValue()
+      variables.isEnforced && !params.metadata.?deletionTimestamp.hasValue()
       || params.metadata.?finalizers.orValue([]).exists(name, name == 'etcd-warden.dev/leave') && !variables.hasLeft
   validations:
   # A pod that ends already is taken out of the list by its node.
@@ -94,7 +101,10 @@ spec:
       resources: [customresourcedefinitions]
       resourceNames: [etcds.druid.gardener.cloud]
   validations:
-  - expression: "oldObject.metadata.?annotations[?'etcd-warden.dev/allow-deletion'].orValue('') == 'true'"
+  # Gardener writes the second annotation when it deletes a seed.
+  - expression: >-
+      ['etcd-warden.dev/allow-deletion', 'confirmation.gardener.cloud/deletion'].exists(key,
+      oldObject.metadata.?annotations[?key].orValue('') == 'true')
     message: >-
       this would delete every Etcd, protected ones too. If all of them may go: kubectl annotate crd
       etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true

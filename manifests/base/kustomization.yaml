@@ -5,6 +5,7 @@ resources:
 - namespace.yaml
 - identity.yaml
 - certificates.yaml
+- ca-bundle.yaml
 - server.yaml
 - availability.yaml
 - registration.yaml

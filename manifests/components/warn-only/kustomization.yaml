@@ -27,7 +27,10 @@ patches:
     - name: validate.etcd-warden.dev
       failurePolicy: Ignore
 # The API server evaluates these policies itself, and can't see the server's flags.
-- target: {kind: ValidatingAdmissionPolicy, name: etcd-warden-data-.*}
+- target: {kind: ValidatingAdmissionPolicy, name: "etcd-warden-(data-.*|namespace-deletion)"}
   patch: |-
     - {op: test, path: /spec/variables/0/name, value: isEnforced}
     - {op: replace, path: /spec/variables/0/expression, value: "false"}
+- target: {kind: ValidatingAdmissionPolicyBinding, name: etcd-warden-definition-deletion}
+  patch: |-
+    - {op: replace, path: /spec/validationActions, value: [Warn]}
