@@ -24,8 +24,12 @@ warnOnly: false
 # separates them by commas, spaces or line breaks, as from `--set-file ruleLevels=rule-levels.txt`. `#` begins a comment.
 ruleLevels: ""
 
-# Lets cert-manager issue the server's certificate. Otherwise the server does it itself.
+# Lets cert-manager issue the server's certificate. Otherwise the server does it itself. On a running installation, set it to
+# `prepare` first: cert-manager then issues the certificate, and the servers don't use it yet.
 certManager: false
+
+# Runs the servers in their nodes' network, for an API server that can't reach pods. Each server needs a node of its own.
+hostNetwork: false
 
 # Monitors, alerts and Grafana dashboards for the Prometheus operator.
 monitoring: false

@@ -23,6 +23,7 @@ Writes the values of a process into its Deployment. Adds two fields to the proce
 {{- include "etcd-warden.mergeTexts" (dict "into" $template.metadata "field" "labels" "from" $values.podLabels) -}}
 {{- include "etcd-warden.mergeTexts" (dict "into" $template.metadata "field" "annotations" "from" $values.podAnnotations) -}}
 {{- include "etcd-warden.pod" . -}}
+{{- if eq $process.name "server" }}{{ include "etcd-warden.hostNetwork" . }}{{ end -}}
 {{- include "etcd-warden.volumes" $process -}}
 {{- include "etcd-warden.variables" . -}}
 {{- include "etcd-warden.ports" $process -}}
@@ -63,6 +64,26 @@ Writes the values of a process into its Deployment. Adds two fields to the proce
   {{- if and $values.openshift (hasKey ($pod.securityContext | default dict) .) -}}
     {{- fail (printf "%s.pod.securityContext.%s contradicts openshift, which names no user or group: remove one of them" $name .) -}}
   {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/* Does what the component host-network does. */}}
+{{- define "etcd-warden.hostNetwork" -}}
+{{- $pod := .process.pod -}}
+{{- if .root.Values.hostNetwork -}}
+  {{- if eq (toString $pod.hostNetwork) "false" }}{{ fail "server.pod.hostNetwork contradicts hostNetwork: remove it" }}{{ end -}}
+  {{- if eq (int .object.spec.replicas) 1 -}}
+    {{- fail "with hostNetwork, a server stops before its successor starts, and no other would answer: set server.replicas to at least 2" -}}
+  {{- end -}}
+  {{- $namespace := .root.Release.Namespace -}}
+  {{- $level := dig "metadata" "labels" "pod-security.kubernetes.io/enforce" "privileged" (lookup "v1" "Namespace" "" $namespace) -}}
+  {{- if ne $level "privileged" -}}
+    {{- fail (printf "the Pod Security level %s forbids hostNetwork: kubectl label namespace %s --overwrite pod-security.kubernetes.io/enforce=privileged" $level $namespace) -}}
+  {{- end -}}
+  {{- $_ := set $pod "hostNetwork" true -}}
+{{- end -}}
+{{- if and $pod.hostNetwork (gt (int .object.spec.replicas) 1) -}}
+  {{- $_ := set .object.spec.strategy "rollingUpdate" (dict "maxSurge" 0 "maxUnavailable" 1) -}}
 {{- end -}}
 {{- end -}}
 

@@ -11,7 +11,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- $text | replace "inject-ca-from: etcd-warden/" (printf "inject-ca-from: %s/" $namespace) -}}
 {{- end -}}
 
-{{/* Validates the values. Takes a map with `root`, and adds `objects`, and the processes `server` and `controller`. */}}
+{{/* Validates the values. Takes a map with `root`, and adds `objects`, `trust`, and the processes `server` and `controller`. */}}
 {{- define "etcd-warden.objects" -}}
 {{- $values := .root.Values -}}
 {{- $_ := set . "defaults" (.root.Files.Get "combined/defaults.yaml" | required "the chart has no combined/defaults.yaml: package it with manifests/chart/package" | fromYaml) -}}
@@ -26,8 +26,9 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 
 {{- $way := "standalone" -}}
 {{- if $values.nextToDruid }}{{ $way = "next-to-druid" }}{{ end -}}
-{{- if $values.certManager }}{{ $way = print $way "-cert-manager" }}{{ end -}}
+{{- if eq (toString $values.certManager) "true" }}{{ $way = print $way "-cert-manager" }}{{ end -}}
 {{- $names := list $way -}}
+{{- if eq (toString $values.certManager) "prepare" }}{{ $names = append $names "issuers" }}{{ end -}}
 {{- if $values.monitoring }}{{ $names = append $names "monitoring" }}{{ end -}}
 {{- if $values.networkPolicy }}{{ $names = append $names "network-policy" }}{{ end -}}
 {{- $objects := list -}}
@@ -37,7 +38,9 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
     {{- with $object.Error }}{{ fail . }}{{ end -}}
     {{- /* Helm creates the namespace: --create-namespace. And a budget can't keep one of one server running. */ -}}
     {{- $isUseless := and (eq $object.kind "PodDisruptionBudget") (eq (int $.server.values.replicas) 1) -}}
-    {{- if not (or (eq $object.kind "Namespace") $isUseless) -}}
+    {{- /* There, the quota would limit the cluster's own critical pods. */ -}}
+    {{- $isHarmful := and (eq $object.kind "ResourceQuota") (eq $.root.Release.Namespace "kube-system") -}}
+    {{- if not (or (eq $object.kind "Namespace") $isUseless $isHarmful) -}}
       {{- include "etcd-warden.object" (set (pick $ "root" "defaults" "server" "controller") "object" $object) -}}
       {{- $objects = append $objects $object -}}
     {{- end -}}
@@ -45,6 +48,8 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- end -}}
 {{- include "etcd-warden.validateServer" . -}}
 {{- $_ := set . "objects" $objects -}}
+{{- include "etcd-warden.trust" . -}}
+{{- include "etcd-warden.applyTrust" . -}}
 {{- end -}}
 
 {{/* Writes the values into one `object`. */}}
@@ -52,6 +57,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- $values := .root.Values -}}
 {{- $object := .object -}}
 {{- $process := eq $object.metadata.name "etcd-warden-controller" | ternary .controller .server -}}
+{{- $isEnforced := ne (dig "enforcement" "value" "" .server.settings) "warn" -}}
 {{- if eq $object.kind "Deployment" -}}
   {{- include "etcd-warden.deployment" (dict "root" .root "object" $object "process" $process) -}}
 {{- else if eq $object.kind "ServiceAccount" -}}
@@ -63,17 +69,20 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- else if hasSuffix "WebhookConfiguration" $object.kind -}}
   {{- range $webhook := $object.webhooks -}}
     {{- if $values.warnOnly }}{{ $_ := set $webhook "failurePolicy" "Ignore" }}{{ end -}}
-    {{- with ($values.webhooks).caBundle }}{{ $_ := set $webhook.clientConfig "caBundle" (b64enc .) }}{{ end -}}
     {{- range $field, $given := pick ($values.webhooks | default dict) "namespaceSelector" "objectSelector" -}}
       {{- $selector := pick $given "matchExpressions" -}}
       {{- include "etcd-warden.mergeTexts" (dict "into" $selector "field" "matchLabels" "from" $given.matchLabels) -}}
       {{- with $selector }}{{ $_ := set $webhook $field . }}{{ end -}}
     {{- end -}}
   {{- end -}}
-{{- else if and (eq $object.kind "ValidatingAdmissionPolicy") (hasPrefix "etcd-warden-data-" $object.metadata.name) -}}
+{{- else if eq $object.kind "ValidatingAdmissionPolicyBinding" -}}
+  {{- if and (not $isEnforced) (eq $object.metadata.name "etcd-warden-definition-deletion") -}}
+    {{- $_ := set $object.spec "validationActions" (list "Warn") -}}
+  {{- end -}}
+{{- else if eq $object.kind "ValidatingAdmissionPolicy" -}}
   {{- /* The API server evaluates these policies itself, and can't see the server's flags. */ -}}
   {{- $switches := dict
-    "isEnforced" (ne (dig "enforcement" "value" "" .server.settings) "warn")
+    "isEnforced" $isEnforced
     "isProtectedByDefault" (regexMatch `(?i)^(true|yes|on|[ty1])$` (dig "deletion-protection" "value" "" .server.settings))
   -}}
   {{- range $variable := $object.spec.variables -}}

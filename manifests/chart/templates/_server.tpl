@@ -39,7 +39,7 @@
 {{- with get $settings "certs-dir" -}}
   {{- fail (printf "%s is only for certificates that no API server trusts: remove it" .source) -}}
 {{- end -}}
-{{- if .root.Values.certManager -}}
+{{- if eq (toString .root.Values.certManager) "true" -}}
   {{- range $flag, $value := dict "certificates" "files" "tls-cert" "/tls/tls.crt" "tls-key" "/tls/tls.key" -}}
     {{- include "etcd-warden.setFlag" (dict "process" $.server "flag" $flag "setting" (dict "source" "certManager" "value" $value)) -}}
   {{- end -}}

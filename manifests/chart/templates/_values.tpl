@@ -7,9 +7,12 @@
   {{- $command := printf "helm upgrade %s %s-%s.tgz --namespace %s --reset-then-reuse-values --set image=%s --wait" $release.Name .root.Chart.Name .root.Chart.Version $release.Namespace .defaults.image -}}
   {{- fail (printf "the defaults are those of another chart, and would keep its image. Replace --reuse-values, and give the path of this chart:\n\n  %s\n\nIf your values are a copy of a chart's values.yaml, remove defaultsChecksum and all that you haven't changed, and add -f with that file instead of --reset-then-reuse-values" $command) -}}
 {{- end -}}
+{{- if eq (toString $values.enabled) "false" -}}
+  {{- fail (printf "enabled is false, which has no effect by itself: add `condition: %s.enabled` to the dependency in your Chart.yaml" .root.Chart.Name) -}}
+{{- end -}}
 {{- if not $values.image }}{{ fail "image is null: name etcd-warden's image, or remove the value" }}{{ end -}}
 
-{{- include "etcd-warden.rejectUnknown" (dict "path" "" "given" (omit $values "global") "known" .defaults) -}}
+{{- include "etcd-warden.rejectUnknown" (dict "path" "" "given" (omit $values "global" "enabled") "known" .defaults) -}}
 {{- include "etcd-warden.rejectUnknown" (dict "path" "webhooks." "given" $values.webhooks "known" .defaults.webhooks) -}}
 {{- range $name := list "server" "controller" -}}
   {{- $given := get $values $name | default dict -}}

@@ -4,6 +4,10 @@
 {{- if and $present (not (has "etcd-warden" ($present.spec.names.categories | default list))) }}
 {{- fail (printf "this cluster has the resource definition %s of etcd-druid, and two operators would undo each other's work: add --set nextToDruid=true" $name) }}
 {{- end }}
+{{- /* Argo CD has no lookup, but passes the cluster's kinds. Only etcd-druid installs this one. */}}
+{{- if and (not $present) (.Capabilities.APIVersions.Has "druid.gardener.cloud/v1alpha1/EtcdCopyBackupsTask") }}
+{{- fail "this cluster has etcd-druid's CRD etcdcopybackupstasks.druid.gardener.cloud, and two operators would undo each other's work: add --set nextToDruid=true. If etcd-druid is gone, delete that CRD" }}
+{{- end }}
 {{- $definitions := .Files.Get "combined/crd.yaml" | required "the chart has no combined/crd.yaml: package it with manifests/release" }}
 {{- range splitList "\n---\n" $definitions }}
 {{- $definition := fromYaml . }}
