@@ -112,7 +112,7 @@ prepare_beds() { # prepare_beds PART…
 }
 
 prepare_rollouts() {
-  prepare_beds "$@"
+  prepare_beds helm helm3 cert-manager "$@"
   tests/cluster/later-image
   tests/cluster/earlier-images
 }
@@ -139,7 +139,7 @@ tier_install() { tests/install; }
 # Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
 tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
 tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 helm cert-manager prometheus; }
-tier_druid() { run_tests 2 prepare_beds helm; }
+tier_druid() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
 # Every single write must be answered in time, so each scenario has the machine to itself.
 tier_rollouts() { run_tests 1 prepare_rollouts; }
 tier_apps() { run_tests 1 prepare_apps; }

@@ -58,6 +58,12 @@ impl Chart {
         Self { folder, path: format!("{helm}:{kubectl}:/usr/bin:/bin") }
     }
 
+    /// Uses Helm 3 from now on.
+    pub fn with_helm_3(mut self) -> Self {
+        self.path = format!("{}:{}", super::part("helm3").display(), self.path);
+        self
+    }
+
     fn command(&self, program: &str, bed: Option<&Bed>) -> Command {
         let mut command = Command::new(program);
         let folder = self.folder.path();

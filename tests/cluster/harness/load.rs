@@ -42,6 +42,7 @@ pub struct Report {
     pub failed: Vec<(Duration, String)>,
     pub slowest: Duration,
     pub took: Duration,
+    pace: Duration,
 }
 
 enum Outcome {
@@ -59,6 +60,11 @@ struct Done {
 impl Load {
     /// Starts to create Etcds in a namespace through the API server, each with a name of its own.
     pub fn on(namespace: &Namespace<'_>) -> Self {
+        Self::paced(namespace, PACE)
+    }
+
+    /// Does the same with another time between two creations.
+    pub fn paced(namespace: &Namespace<'_>, pace: Duration) -> Self {
         let (kubeconfig, namespace) = (namespace.bed.kubeconfig().to_owned(), namespace.name.clone());
         let end = CancellationToken::new();
         let stop = end.clone();
@@ -67,7 +73,7 @@ impl Load {
             runtime.block_on(async {
                 // No retries: a user would see each failure.
                 let client = super::api::client(&kubeconfig, false).await;
-                run(client, &namespace, stop).await
+                run(client, &namespace, pace, stop).await
             })
         });
         Self { end, work }
@@ -97,7 +103,7 @@ impl Report {
     #[track_caller]
     pub fn nothing_failed(&self) {
         assert!(self.failed.is_empty(), "{self}");
-        let (made, asked_for) = (self.made(), self.took.as_millis() / PACE.as_millis());
+        let (made, asked_for) = (self.made(), self.took.as_millis() / self.pace.as_millis());
         assert!(made * 2 > asked_for, "the load was no load: {made} in {:?}", self.took);
         assert!(self.rejected > 0, "nothing was rejected: {self}");
     }
@@ -105,7 +111,7 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { created, rejected, failed, slowest, took } = self;
+        let Self { created, rejected, failed, slowest, took, .. } = self;
         let pace = self.made() * 1000 / took.as_millis().max(1);
         write!(
             formatter,
@@ -119,10 +125,10 @@ impl fmt::Display for Report {
     }
 }
 
-async fn run(client: Client, namespace: &str, stop: CancellationToken) -> Report {
+async fn run(client: Client, namespace: &str, pace: Duration, stop: CancellationToken) -> Report {
     let path = format!("/apis/druid.gardener.cloud/v1alpha1/namespaces/{namespace}/etcds");
-    let (mut report, mut under_way) = (Report::default(), JoinSet::new());
-    let (mut clock, start) = (interval(PACE), Instant::now());
+    let (mut report, mut under_way) = (Report { pace, ..Report::default() }, JoinSet::new());
+    let (mut clock, start) = (interval(pace), Instant::now());
     // After a pause in which the machine was busy, the missed creations follow at once.
     clock.set_missed_tick_behavior(MissedTickBehavior::Burst);
     for number in 0..MOST {

@@ -7,7 +7,7 @@
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
-parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm registry cert-manager prometheus)
+parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
 node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
@@ -68,6 +68,10 @@ recipe_helm() {
   link_from_conda "$1" helm "kubernetes-helm=$version" || go_build helm "$1/" '' helm.sh/helm/v4/cmd/helm
 }
 
+recipe_helm3() {
+  link_from_conda "$1" helm kubernetes-helm=3.19.0
+}
+
 # Charts and images are pushed to it.
 recipe_registry() {
   go_build helm "$1/" '' github.com/distribution/distribution/v3/cmd/registry
@@ -118,7 +122,7 @@ ingredients() {
     cat "$here/lib/image"
     basename -a "$(part_dir "${1#image-}")" "$(part_dir etcd-3.6)"
     ;;
-  prometheus) ;;
+  prometheus | helm3) ;;
   registry) cat "$here"/modules/helm/* ;;
   *) cat "$here/modules/$1"/* ;;
   esac

@@ -9,9 +9,20 @@ use super::operations::refused;
 use super::security::{refresh_writer, settle, value};
 use super::users::{Application, CERTIFICATE, until_orders_can_write};
 use crate::harness::certificates::until_mounted;
-use crate::harness::{Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
+use crate::harness::{Bed, Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
 
 const SOON: Duration = Duration::from_mins(2);
+
+/// Installs cert-manager's CRDs, and runs its controllers until the result is dropped.
+pub(super) fn run_cert_manager(bed: &Bed) -> Follow {
+    let built = part("cert-manager");
+    bed.kubectl(&["apply", "--server-side", "--filename", built.to_str().unwrap()]).ok();
+    eventually(SOON, "its resources are served", || {
+        bed.kubectl(&["get", "certificates,certificaterequests,issuers,clusterissuers"]).attempt()
+    });
+    let mut program = Command::new(built.join("cert-manager"));
+    Follow::program(program.env_clear().env("KUBECONFIG", bed.kubeconfig()).stderr(Stdio::null()))
+}
 
 /// Creates an Issuer with a CA of its own, as cert-manager's documentation describes it.
 fn issuer(shop: &Namespace<'_>, name: &str) {
@@ -65,15 +76,7 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     let main = Etcd::create(&shop, "main", &wanted);
     main.until("TLSReady", "False", "cert-manager");
 
-    let built = part("cert-manager");
-    installed.bed.kubectl(&["apply", "--server-side", "--filename", built.to_str().unwrap()]).ok();
-    eventually(SOON, "its resources are served", || {
-        shop.kubectl(&["get", "certificates,certificaterequests,issuers,clusterissuers"]).attempt()
-    });
-    let mut program = Command::new(built.join("cert-manager"));
-    let _running = Follow::program(
-        program.env_clear().env("KUBECONFIG", installed.bed.kubeconfig()).stderr(Stdio::null()),
-    );
+    let _running = run_cert_manager(&installed.bed);
     main.until("TLSReady", "False", "cert-manager hasn't issued the Certificate");
     issuer(&shop, "clients");
     issuer(&shop, "peers");

@@ -61,6 +61,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         (&["architecture=arm64"], "standalone", &["arm64"]),
         (&["architecture=amd64", "nextToDruid=true"], "next-to-druid", &["amd64"]),
         (&["certManager=true"], "standalone", &["cert-manager"]),
+        (&["hostNetwork=true"], "standalone", &["host-network"]),
         (&["openshift=true"], "standalone", &["openshift"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
         (&["server.flags.deletion-protection=true"], "standalone", &["deletion-protection"]),
@@ -151,6 +152,8 @@ fn mistakes_in_values_are_errors(chart: &Chart) {
     for (value, expected) in [
         ("replicas=3", "replicas"),
         ("server.replicas=0", "server/replicas"),
+        ("enabled=false", "condition: etcd-warden.enabled"),
+        ("hostNetwork=true,server.replicas=1", "at least 2"),
         ("nextToDruid=yes", "nextToDruid"),
         ("server.flags.ALLOWED=x", "ALLOWED"),
     ] {
@@ -293,4 +296,32 @@ fn values_without_effect_are_rejected_with_their_fix() {
             assert!(output.stderr.contains(&part), "{values}: no {part:?} in {}", output.stderr);
         }
     }
+}
+
+#[test]
+#[ignore = "needs kubectl and Helm: tests/run smoke"]
+fn chart_works_as_a_dependency_and_without_lookup() {
+    let chart = Chart::package();
+    let dependency =
+        json!({"name": "etcd-warden", "version": "*", "alias": "warden", "condition": "warden.enabled"});
+    let parent =
+        json!({"apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency]});
+    chart
+        .run(
+            &format!("mkdir platform; cp -r target platform/charts; echo '{parent}' >platform/Chart.yaml"),
+            None,
+        )
+        .ok();
+    let template =
+        |arguments: &str| chart.run(&format!("helm template platform -n {HOME} {arguments}"), None);
+    assert_eq!(template("--set warden.enabled=false").ok().trim(), "");
+    assert_eq!(
+        sorted(objects(&template("--set warden.enabled=true,global.a=b").ok())),
+        rendered(&chart, &[])
+    );
+
+    let druid = "--api-versions druid.gardener.cloud/v1alpha1/EtcdCopyBackupsTask";
+    assert!(template(druid).rejected().contains("nextToDruid=true"));
+    template(&format!("{druid} --set warden.nextToDruid=true")).ok();
+    template("--api-versions druid.gardener.cloud/v1alpha1/Etcd").ok();
 }

@@ -2,8 +2,15 @@
 
 use crate::harness::chart::{kustomized, objects};
 
-const COMPONENTS: [&str; 6] =
-    ["cert-manager", "deletion-protection", "monitoring", "network-policy", "openshift", "warn-only"];
+const COMPONENTS: [&str; 7] = [
+    "cert-manager",
+    "deletion-protection",
+    "host-network",
+    "monitoring",
+    "network-policy",
+    "openshift",
+    "warn-only",
+];
 
 #[test]
 #[ignore = "needs kubectl and Helm: tests/run smoke"]

@@ -306,6 +306,40 @@ fn released_manifests_and_chart_can_be_upgraded() {
     servers_listen_on_10250(&installed);
 }
 
+#[test]
+#[ignore = "needs a test bed and Git's history: tests/run rollouts"]
+fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
+    let installed = super::releases::install_release("89e0e561");
+    let bed = &installed.bed;
+    let has_both_bundles = || {
+        installed.validates();
+        let webhooks = installed.registration("mutatingwebhookconfiguration")["webhooks"].take();
+        assert_eq!(webhooks[0]["clientConfig"], webhooks[1]["clientConfig"]);
+    };
+    installed.apply("crd");
+    what_is_applied_again_stays(&installed);
+    has_both_bundles();
+    // Without its CRD, a restarted API server can't prepare the policies that read Etcds.
+    bed.kubectl(&["annotate", "crd", "--all", "etcd-warden.dev/allow-deletion=true"]).ok();
+    remove(bed, "crd");
+    bed.stop("kube-apiserver");
+    bed.start_again("kube-apiserver");
+    eventually(REMOVED, "the API server is back", || bed.kubectl(&["get", "--raw=/readyz"]).attempt());
+    bed.kubectl(&["delete", "namespace", HOME, "--timeout=3m"]).ok();
+    remove(bed, "standalone");
+    nothing_calls_us(bed);
+
+    bed.containerd(&["images", "tag", "docker.io/library/etcd-warden:89e0e561", OLD_IMAGE]).ok();
+    bed.containerd(&["images", "tag", &format!("docker.io/library/{IMAGE}"), NEW_IMAGE]).ok();
+    follow(&installed, &Chart::sources_of("89e0e561"), "With Helm", OLD_IMAGE, "--set warnOnly=false").ok();
+    let chart = Chart::package();
+    upgrade_with_helm(&installed, &chart, "");
+    has_both_bundles();
+    follow(&installed, &chart, "Uninstall with Helm", NEW_IMAGE, "").ok();
+    nothing_calls_us(bed);
+    remove(bed, "crd");
+}
+
 /// Those manifests have flags as arguments, so their chart ignores these flags in its values.
 #[test]
 #[ignore = "needs a test bed and Git's history: tests/run rollouts"]

@@ -181,7 +181,9 @@ fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
         let create = "create secret generic probe --dry-run=server --as=system:serviceaccount:etcd-warden:etcd-warden-controller --as-group=system:masters";
         shop.kubectl(&create.split(' ').collect::<Vec<_>>()).stderr.contains("ValidatingAdmissionPolicy")
     });
-    expect(shop, "pvc/other-0 secret/other", Allowed);
+    create_claim(shop, "leftover-0", true);
+    shop.kubectl(&["label", "pvc/leftover-0", "app.kubernetes.io/managed-by=etcd-druid"]).ok();
+    expect(shop, "pvc/other-0 pvc/leftover-0 secret/other", Allowed);
 }
 
 fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {
@@ -223,7 +225,7 @@ fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {
     let deleted = "--output=jsonpath={.items[?(@.metadata.deletionTimestamp)].metadata.name}";
     assert_eq!(
         shop.kubectl(&["get", "pvc", deleted]).ok(),
-        "data-main-0-scratch data-main-3 data-main-4 other-0"
+        "data-main-0-scratch data-main-3 data-main-4 leftover-0 other-0"
     );
 }
 
@@ -252,12 +254,20 @@ fn components_decide_who_is_protected(shop: &Namespace<'_>) {
     let both = |verdict| ["pvc/data-main-0", "secret/store"].map(|object| expect(shop, object, verdict));
     install(shop.bed, &["warn-only"]);
     both(Warned);
+    eventually(SOON, "the CRD's deletion only warns", || {
+        let output = shop.bed.kubectl(&["delete", "crd/etcds.druid.gardener.cloud", "--dry-run=server"]);
+        output.status.success() && output.stderr.contains("delete every Etcd")
+    });
     install(shop.bed, &[]);
     both(Rejected);
     shop.kubectl(&["annotate", "etcd", "main", &format!("{PROTECTION}-")]).ok();
     both(Warned);
     expect(shop, "secret/other", Allowed);
     install(shop.bed, &["deletion-protection"]);
+    both(Rejected);
+    shop.kubectl(&["annotate", "etcd", "main", "confirmation.gardener.cloud/deletion=true"]).ok();
+    both(Warned);
+    protect(shop, "true");
     both(Rejected);
     protect(shop, "false");
     both(Warned);
@@ -270,6 +280,11 @@ fn a_deleted_namespace_keeps_them_until_the_etcd_is_gone(shop: &Namespace<'_>) {
         expect(shop, object, Rejected);
     }
     expect(shop, "secret/other", Allowed);
+    install(shop.bed, &["warn-only"]);
+    expect(shop, "secret/main-token-key", Allowed);
+    expect(shop, "pvc/data-main-0", Warned);
+    install(shop.bed, &[]);
+    expect(shop, "pvc/data-main-0", Rejected);
     shop.kubectl(&["delete", "etcd", "main"]).ok();
     expect(shop, &kept.join(" "), Allowed);
 }

@@ -57,7 +57,7 @@ fn a_later_release_and_the_way_back_keep_every_member_and_every_write() {
 }
 
 /// Starts a bed with the image and the manifests of a commit.
-fn install_release(commit: &str) -> Installed {
+pub(super) fn install_release(commit: &str) -> Installed {
     let target = Path::new(env!("CARGO_MANIFEST_DIR")).join("target");
     let image = target.join(format!("image/{commit}.tar"));
     assert!(image.exists(), "there is no {}: run tests/cluster/earlier-images", image.display());

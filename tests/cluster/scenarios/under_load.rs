@@ -15,7 +15,7 @@ const GONE: Duration = Duration::from_mins(1);
 const SHORT_LIVES: [&str; 1] = ["ETCD_WARDEN_LEAF_LIFETIME=6s"];
 
 /// Lets a new CA settle within seconds. A leaf must live longer than that: it can't be renewed until a CA signs.
-const SETTLES_SOON: [&str; 2] = ["ETCD_WARDEN_LEAF_LIFETIME=60s", "ETCD_WARDEN_CA_SETTLE_TIME=5s"];
+pub(super) const SETTLES_SOON: [&str; 2] = ["ETCD_WARDEN_LEAF_LIFETIME=60s", "ETCD_WARDEN_CA_SETTLE_TIME=5s"];
 
 #[test]
 #[ignore = "needs a test bed and the image: tests/run rollouts"]
@@ -103,7 +103,7 @@ fn leaves_rotated(installed: &Installed, rotations: u32) {
 
 /// Replaces the CA as documented: empties the Secret, and ends the trust in the old CA once the new one has signed all
 /// servers' certificates. In between, the API server calls the webhooks with the bundle that it has.
-fn a_new_ca(installed: &Installed) {
+pub(super) fn a_new_ca(installed: &Installed) {
     let bundle = |kind: &str| {
         let bundle = &installed.registration(kind)["webhooks"][0]["clientConfig"]["caBundle"];
         certificates(bundle.as_str().unwrap())

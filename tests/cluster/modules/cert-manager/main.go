@@ -1,4 +1,4 @@
-// cert-manager's controllers for Certificates and for the issuers CA and SelfSigned. Its own program isn't in its module.
+// cert-manager's controllers for Certificates and for the issuers CA and SelfSigned, and its cainjector. Its own programs aren't in its module.
 package main
 
 import (
@@ -7,7 +7,12 @@ import (
 	"os"
 	"time"
 
+	certmanager "github.com/cert-manager/cert-manager/pkg/apis/certmanager/v1"
 	"github.com/cert-manager/cert-manager/pkg/controller"
+	"github.com/cert-manager/cert-manager/pkg/controller/cainjector"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	metrics "sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	_ "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/approver"
 	_ "github.com/cert-manager/cert-manager/pkg/controller/certificaterequests/ca"
@@ -30,6 +35,21 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func injectCAs(ctx context.Context) error {
+	config := must(clientcmd.BuildConfigFromFlags("", os.Getenv("KUBECONFIG")))
+	config.UserAgent = "cert-manager-cainjector"
+	injector := must(manager.New(config, manager.Options{Metrics: metrics.Options{BindAddress: "0"}}))
+	if err := certmanager.AddToScheme(injector.GetScheme()); err != nil {
+		return err
+	}
+	kinds := map[string]bool{cainjector.MutatingWebhookConfigurationName: true, cainjector.ValidatingWebhookConfigurationName: true}
+	options := cainjector.SetupOptions{EnableCertificatesDataSource: true, EnabledReconcilersFor: kinds}
+	if err := cainjector.RegisterAllInjectors(ctx, injector, options); err != nil {
+		return err
+	}
+	return injector.Start(ctx)
+}
+
 func main() {
 	ctx := context.Background()
 	factory := must(controller.NewContextFactory(ctx, controller.ContextOptions{
@@ -48,5 +68,6 @@ func main() {
 	shared := must(factory.Build())
 	shared.SharedInformerFactory.Start(ctx.Done())
 	shared.KubeSharedInformerFactory.Start(ctx.Done())
+	go func() { ended <- injectCAs(ctx) }()
 	log.Fatal(<-ended)
 }
