@@ -58,7 +58,7 @@ func pickShape(random *rand.Rand) shape {
 	return s
 }
 
-// createCluster creates the Etcd `main`, which may join the Etcd `source`, and starts the writer.
+// createCluster creates the Etcd `main`, which may join another one, and starts the writer.
 func (t *trial) createCluster(s shape) {
 	t.note("cluster: %+v", s)
 	t.createNamespace()
@@ -95,20 +95,21 @@ func (t *trial) createCluster(s shape) {
 }
 
 func (t *trial) createSource(main object, replicas int, isSecure bool) {
-	source := newEtcd("source", replicas)
+	source := newEtcd(t.source, replicas)
 	scheme := "http"
 	if isSecure {
 		scheme = "https"
 		source.set("spec.security", main.get("spec.security"))
-		main.set("spec.security", parse(`tls: {caSecretName: source-ca}`))
-		main.set("spec.etcd.authSecretRef.name", "source-root")
+		main.set("spec.security", parse(`tls: {caSecretName: %s-ca}`, t.source))
+		main.set("spec.etcd.authSecretRef.name", t.source+"-root")
 	}
 	t.createEtcd(source)
 	var members []object
 	for ordinal := range replicas {
-		members = append(members, parse(`{name: source-%d, peerUrls: ["%s://source-%d.source-peer.%s.svc:2380"]}`, ordinal, scheme, ordinal, t.namespace))
+		name := fmt.Sprint(t.source, "-", ordinal)
+		members = append(members, parse(`{name: %s, peerUrls: ["%s://%s.%s-peer.%s.svc:2380"]}`, name, scheme, name, t.source, t.namespace))
 	}
-	join := parse(`clientEndpoints: ["%s://source-client.%s.svc:2379"]`, scheme, t.namespace)
+	join := parse(`clientEndpoints: ["%s://%s-client.%s.svc:2379"]`, scheme, t.source, t.namespace)
 	main.set("spec.etcd.bootstrapWithExistingCluster", join.set("members", members))
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -194,8 +195,18 @@ func (t *trial) checkLogs() {
 		return
 	}
 	for _, pod := range t.members() {
-		if line := panicLine.Find(containerLogs(pod)); line != nil {
-			t.fail(noCrash, "%s: %.300s", pod.name(), line)
+		logs := containerLogs(pod)
+		for _, line := range panicLine.FindAll(logs, -1) {
+			// A member that was removed serves for another second, and panics if a client asks for its status.
+			if !bytes.Contains(line, []byte("failed to find local ID")) || !hasRemovedItself(logs) {
+				t.fail(noCrash, "%s: %.300s", pod.name(), line)
+			}
 		}
 	}
+}
+
+var removalLine = regexp.MustCompile(`"local-member-id":"(\w+)","removed-remote-peer-id":"(\w+)"`)
+
+func hasRemovedItself(logs []byte) bool {
+	return slices.ContainsFunc(removalLine.FindAllSubmatch(logs, -1), func(ids [][]byte) bool { return bytes.Equal(ids[1], ids[2]) })
 }

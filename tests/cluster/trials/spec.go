@@ -113,10 +113,10 @@ func (t *trial) applyManifests() {
 		t.manifests[etcd.name()] = manifest.set("spec.replicas", t.awake[etcd.name()])
 	}
 	if etcds.named(t.namespace, "main").is("SourcesLeft") {
-		delete(t.manifests, "source")
-		source := etcds.named(t.namespace, "source")
-		if source != nil && !source.isTerminating() && send("DELETE", etcds.path(t.namespace, "source"), nil) == nil {
-			t.note("etcds/source: delete, since its members have left")
+		delete(t.manifests, t.source)
+		source := etcds.named(t.namespace, t.source)
+		if source != nil && !source.isTerminating() && send("DELETE", etcds.path(t.namespace, t.source), nil) == nil {
+			t.note("etcds/%s: delete, since its members have left", t.source)
 		}
 	}
 	for name, manifest := range t.manifests {

@@ -13,6 +13,7 @@ import (
 type trial struct {
 	*report
 	namespace string
+	source    string // the name of the Etcd that `main` may join
 	ledger    *ledger
 	copies    copies
 	faults    sync.WaitGroup // freezes that haven't ended yet
@@ -34,6 +35,8 @@ type trial struct {
 
 func newTrial(r *report, namespace string) *trial {
 	t := &trial{report: r, namespace: namespace, ledger: newLedger(), manifests: map[string]object{}, awake: map[string]int{}}
+	// Kubernetes deletes and Velero restores in the order of names.
+	t.source = pick(dice(r.seed, -1), "base", "source")
 	t.relabelled = map[string]bool{}
 	t.logs = map[string][]byte{}
 	t.copies.touched = map[string]moment{}
