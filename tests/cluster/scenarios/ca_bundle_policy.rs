@@ -61,13 +61,13 @@ fn fields<'a>(document: &'a Value, name: &str) -> BTreeSet<&'a String> {
 
 fn every_other_field_is_rejected(api: &Api, kind: &str) {
     let document = api.get(&format!("/openapi/v3/{GROUP}")).ok();
-    let path = format!("/{GROUP}/{}webhookconfigurations/etcd-warden", kind.to_lowercase());
-    let stored = api.get(&path).ok();
+    let address = format!("/{GROUP}/{}webhookconfigurations/etcd-warden", kind.to_lowercase());
+    let stored = api.get(&address).ok();
     // RBAC would reject the verb, and so hide the policy.
     let server =
         json!({"username": "system:serviceaccount:etcd-warden:etcd-warden", "groups": ["system:masters"]});
     let put = |object: &Value, user: &Value| {
-        api.request("PUT", &format!("{path}?dryRun=All"), Some((object, Content::Object)), user)
+        api.request("PUT", &format!("{address}?dryRun=All"), Some((object, Content::Object)), user)
     };
     let changes = changes();
     for (parent, schema) in [
@@ -88,10 +88,10 @@ fn every_other_field_is_rejected(api: &Api, kind: &str) {
                 json_patch::merge(object.pointer_mut(parent).unwrap(), patch);
                 object
             });
-            let changed = objects.find(|object| *object != stored).unwrap();
-            put(&changed, &Value::Null).ok();
+            let edited = objects.find(|object| *object != stored).unwrap();
+            put(&edited, &Value::Null).ok();
             eventually(Duration::from_secs(10), &format!("{parent}/{field} is rejected"), || {
-                let answer = put(&changed, &server);
+                let answer = put(&edited, &server);
                 if answer.message().contains("changes only clientConfig.caBundle") {
                     Ok(())
                 } else {

@@ -26,6 +26,7 @@ mod departing;
 mod discovery;
 mod downgrade;
 mod emergencies;
+mod evidence;
 mod faults;
 mod fixtures;
 mod forming;
