@@ -24,7 +24,7 @@ pub(super) fn keep_protection(new: &mut Etcd<'_>, old: &Etcd<'_>) -> Option<(Pat
         return None;
     }
     let operation = annotate(new, DELETION_PROTECTION, Some(stored.to_owned()))?;
-    let sentence = phrase!("{} is kept; to lift it, remove it without other changes", DELETION_PROTECTION);
+    let sentence = phrase!("{} is kept; to lift the protection, set it to \"false\"", DELETION_PROTECTION);
     Some((operation, warning("metadata.annotations", sentence).without_fix().with_id("deletion-protected")))
 }
 

@@ -10,6 +10,7 @@ since they keep the CAs that they find. All this needs `lookup`.
 Adds `trust` to the context of "etcd-warden.objects":
 
   source       self-managed, cert-manager or files
+  isChanged    whether this upgrade changes the source
   isOverlap    whether servers with the former certificate may still run
   isTracked    whether the source has ever changed. The chart then always renders caBundle: Helm would remove an omitted field
   newBundle    the CAs of the source, if the chart knows them
@@ -43,6 +44,7 @@ Adds `trust` to the context of "etcd-warden.objects":
   {{- /* An upgrade that was interrupted may have changed only the Deployment. */ -}}
   {{- $isUntrusted := not (contains $trust.newBundle ((first $configuration.webhooks).clientConfig.caBundle | default "" | b64dec)) -}}
   {{- $goesOn := and (or $isUntrusted (hasKey $annotations "etcd-warden.dev/ca-overlap")) (include "etcd-warden.isRollingOut" $deployment) -}}
+  {{- $_ := set $trust "isChanged" $isChanged -}}
   {{- $_ := set $trust "isTracked" (or $isChanged $wasTracked $goesOn) -}}
   {{- $_ := set $trust "isOverlap" (and (ne $source "self-managed") (or $isChanged $goesOn)) -}}
 
