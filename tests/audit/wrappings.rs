@@ -70,6 +70,8 @@ fn unreadable_record_never_passes_as_none() {
     for broken in [
         line.replace("\"time\"", "\"when\""),
         json!({"message": line[..200]}).to_string(),
+        json!({"row": ["validate", "rejected", "CREATE"]}).to_string(),
+        json!({"data": BASE64_STANDARD.encode(format!("pod {line}"))}).to_string(),
         json!({"log.stage": "validate", "log.decision": "rejected"}).to_string(),
     ] {
         for export in [format!("{SERVER}\n{broken}\n"), format!(r#"{{"hits":[{SERVER},{broken}]}}"#)] {

@@ -84,10 +84,15 @@ pub(super) fn key_of_line(object: &Map<String, Value>) -> Option<&'static str> {
     TEXTS.into_iter().find(|key| object.get(*key).is_some_and(Value::is_string))
 }
 
-/// Whether a text has the keys of a record, however they are escaped or renamed.
+/// Whether a text has the words of a record, however they are escaped or arranged.
 pub(super) fn resembles_record(text: &[u8]) -> bool {
+    /// `decision` in Base64, at each of its three offsets.
+    const ENCODED: [&str; 3] = ["ZGVjaXNpb2", "RlY2lzaW9u", "kZWNpc2lvb"];
     let has = |word: &str| memmem::find(text, word.as_bytes()).is_some();
-    has("durationMicros") || has("decision") && has("stage") && (has("validate") || has("mutate"))
+    let has_any = |words: &[&str]| words.iter().any(|word| has(word));
+    let has_keys = has("decision") && has("stage");
+    let has_values = has_any(&["rejected", "warned"]) && has_any(&["CREATE", "UPDATE", "DELETE"]);
+    has("durationMicros") || has_any(&ENCODED) || (has_keys || has_values) && has_any(&["validate", "mutate"])
 }
 
 /// Whether a key may be that of a record's field with a user's text, which could pose as another record.
