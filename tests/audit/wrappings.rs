@@ -72,7 +72,7 @@ fn unreadable_record_never_passes_as_none() {
         json!({"message": line[..200]}).to_string(),
         json!({"row": ["validate", "rejected", "CREATE"]}).to_string(),
         json!({"data": BASE64_STANDARD.encode(format!("pod {line}"))}).to_string(),
-        json!({"log.stage": "validate", "log.decision": "rejected"}).to_string(),
+        json!({"message": "", "log.stage": "validate", "log.decision": "rejected"}).to_string(),
     ] {
         for export in [format!("{SERVER}\n{broken}\n"), format!(r#"{{"hits":[{SERVER},{broken}]}}"#)] {
             for command in [&["list"][..], &["summary"], &["report", "--html=-"]] {

@@ -137,6 +137,8 @@ impl Collected {
                 }
                 is_understood || self.report_if_reshaped(value)
             }
+            // It mustn't account for the fields next to it.
+            Value::String(text) if text.is_empty() && self.begun.is_empty() => false,
             Value::String(text) if wrapping.is_line || text.contains('{') || text.starts_with("eyJ") => {
                 self.search_text(text.trim_end_matches(['\r', '\n']).as_bytes(), wrapping).is_ok()
             }
