@@ -146,9 +146,9 @@ async fn a_body_that_comes_too_slowly_gets_408() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn slow_first_request_has_until_its_own_deadline() {
-    let server = start(|config| config.limits.first_request = Duration::from_secs(1));
+    let server = start(|config| config.limits.first_request = Duration::from_secs(3));
     let mut client = connect(server.addresses.https, &server.ca).await;
-    client.send(b"POST /validate?timeout=5s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{").await.unwrap();
+    client.send(b"POST /validate?timeout=7s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{").await.unwrap();
     check(&client.answer().await.unwrap(), 408, "timeout");
 }
 
