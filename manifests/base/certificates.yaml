@@ -84,7 +84,7 @@ subjects:
   name: etcd-warden
   namespace: etcd-warden
 ---
-# Whoever may patch a webhook configuration decides where the API server sends objects: these two, by name, and
+# A webhook configuration decides where the API server sends objects. So the server may patch only its own two, and
 # ca-bundle.yaml limits the patches. A watch is allowed by name where it selects that name (`metadata.name=etcd-warden`).
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -5,7 +5,7 @@
 # - one that etcd-warden's controller runs goes once its members have left the cluster that they joined.
 #
 # The API server evaluates this itself, also while no server of ours runs. Failures are ignored: without the CRD of Etcds,
-# nobody could delete what they have left behind.
+# the policy would reject every deletion of their leftover objects.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

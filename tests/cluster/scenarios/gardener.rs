@@ -166,7 +166,7 @@ fn life_of_a_shoot_and_its_seed_passes_quietly() {
         let webhooks = Webhooks::install(&bed);
         let shoot = bed.namespace();
         let gardenlet = Gardenlet { shoot: &shoot, clock: Cell::new(0) };
-        eventually(SOON, "the API server heeds webhooks and policies", || {
+        eventually(SOON, "the API server has loaded webhooks and policies", || {
             gardenlet.create(&["--dry-run=server", "--output=json"]).stdout.contains("gardener.cloud-fast")
                 && bed.kubectl(&["delete", CRD, "--dry-run=server"]).stderr.contains("delete every Etcd")
         });
