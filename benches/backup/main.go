@@ -36,6 +36,7 @@ var (
 	changes   = flag.Int("changes", 1_000_000, "changes after the full snapshot")
 	writers   = flag.Int("writers", 32, "clients that write at the same time")
 	scaling   = flag.Bool("scaling", false, "measure how the cost grows instead")
+	salvage   = flag.Bool("salvage", false, "measure the replay of a dead member's WAL instead")
 	files     = flag.Bool("files", false, "measure the reading of snapshot files instead")
 	others    = flag.Bool("others", true, "also recover as etcd-backup-restore does, which takes longest")
 	valueSize = flag.Int("value", large, "size of the database's values in bytes")
@@ -64,6 +65,10 @@ func main() {
 	defer os.RemoveAll(directory)
 	if *files {
 		measureFiles()
+		return
+	}
+	if *salvage {
+		measureSalvage()
 		return
 	}
 	if *scaling {

@@ -10,13 +10,14 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{MemfdFlags, memfd_create};
 
 use self::data_dir::database::{self, Change};
-use self::data_dir::salvage::Salvage;
+use self::data_dir::salvage::{Alarms, Salvage, Suspects};
 
 /// The reader is private to the library, and needs nothing else of it.
 #[allow(dead_code, unused_imports)]
 #[path = "../../src/data_dir"]
 mod data_dir {
     pub mod database;
+    mod leaf;
     mod page;
     pub mod salvage;
 }
@@ -45,12 +46,12 @@ fn read_strictly(path: &Path) -> Option<Changes> {
 libfuzzer_sys::fuzz_target!(|content: &[u8]| {
     let ((file, path), (copy, copy_path)) = (in_memory(), in_memory());
     file.write_all_at(content, 0).unwrap();
-    let salvage = Salvage::read(&path).unwrap();
+    let salvage = Salvage::read(&path, Suspects::Dropped).unwrap();
     let mut saved = Changes::new();
     salvage.visit_changes(0, add_to(&mut saved)).unwrap();
     if let Some(all) = read_strictly(&path).filter(|_| salvage.loss.is_empty()) {
         assert!(all == saved, "a loss isn't announced");
     }
-    salvage.write(&copy).unwrap();
+    salvage.write(&copy, Alarms::Cleared).unwrap();
     assert!(read_strictly(&copy_path) == Some(saved), "the new database has other changes");
 });

@@ -40,7 +40,7 @@ pub(crate) async fn import(
     progress: &dyn Fn(u64, u64),
 ) -> Result<ClusterId, ImportError> {
     let checksum = file.checksum()?;
-    file.visit(0, |_| Ok(())).map_err(FileError::from)?;
+    file.visit(0, |change| change.decode().map(drop)).map_err(FileError::from)?;
     let id = ClusterId(checksum.as_ref().first_chunk().copied().map_or(0, u64::from_be_bytes));
     let catalog = Catalog::read(store).await?;
     if catalog.find(id).is_some_and(|history| !history.timeline.fulls.is_empty()) {

@@ -29,6 +29,7 @@
 //! | `interval` | reads the databases of two moments | |
 //! | `activity` | counts writes and deletions over time | |
 //! | `salvage` | recovers from a member's data directory instead of a store | |
+//! | `rescue` | does so if that directory is damaged: chooses its best database, and says what is missing | |
 //! | `restore` | creates the data directory of the new cluster | |
 //! | `verified` | recovers everything, and compares it with the cluster's hashes | |
 //! | `compat`, `recover`, `verify` | released names, as adapters | |
@@ -60,6 +61,7 @@ pub mod replay;
 mod replica;
 pub mod report;
 pub mod request;
+pub(crate) mod rescue;
 pub(crate) mod restore;
 pub mod retention;
 pub(crate) mod salvage;

@@ -17,20 +17,15 @@ use super::request::is_replayed;
 use super::timeline::Period;
 use super::tools::Tools;
 use crate::data_dir::database;
-use crate::data_dir::follower::{FollowError, Follower};
 use crate::data_dir::wal;
+use crate::data_dir::witness::Reach;
 use crate::pb::etcdserverpb::{AlarmMember, AlarmType};
-
-/// How much of the log is in memory at once, in bytes.
-const AT_ONCE: usize = 4 << 20;
 
 /// Why a data directory can't be recovered.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SalvageError {
     #[error(transparent)]
     Replay(#[from] ReplayError),
-    #[error(transparent)]
-    Log(#[from] FollowError),
     #[error("its log is damaged after entry {read}, and goes on to entry {last}")]
     Damaged { read: u64, last: u64 },
     #[error("the alarm CORRUPT was raised about its data")]
@@ -50,21 +45,14 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
         return Err(SalvageError::Corrupt);
     }
     let applied = database::position(&file).map_err(ReplayError::from)?.index;
-    let (mut log, mut database) =
-        (Follower::new(data, applied + 1), Database::in_scratch(tools, scratch, file));
-    while let entries = log.entries(u64::MAX, AT_ONCE)?
-        && !entries.is_empty()
-    {
-        for entry in entries.into_iter().filter(is_replayed) {
-            database.apply(entry.data).await?;
-        }
+    let reach = Reach::read(&wal::directory(data), applied).map_err(ReplayError::from)?;
+    let read = reach.end();
+    // A torn last record is no such case: it was never acknowledged.
+    if read < reach.highest {
+        return Err(SalvageError::Damaged { read, last: reach.highest });
     }
-    // The last record may be torn, and was never acknowledged then.
-    let (read, end) = (log.next() - 1, wal::end(data).map_err(ReplayError::from)?.unwrap_or_default());
-    if read < end.committed.max(end.last.saturating_sub(1)) {
-        return Err(SalvageError::Damaged { read, last: end.last });
-    }
-    let (database, revision) = database.finish().await?;
+    let (database, revision) =
+        replay(Database::in_scratch(tools, scratch, file), &reach, &mut |_| ()).await?;
     let (recovered, now) = (Recovered { database, index: read, revision }, Timestamp::now());
     Ok(Outcome {
         recovered,
@@ -73,6 +61,22 @@ pub(crate) async fn salvage(data: &Path, tools: &Tools, scratch: &Path) -> Resul
         highest_revision: revision,
         lacks_v2: false,
     })
+}
+
+/// Has etcd apply the entries that a database lacks, and tells `applied` the index of each. Returns the file and its revision.
+pub(super) async fn replay(
+    mut database: Database<'_>,
+    reach: &Reach,
+    applied: &mut (dyn FnMut(u64) + Send),
+) -> Result<(PathBuf, i64), ReplayError> {
+    for entry in reach.later_entries() {
+        let entry = entry?;
+        if is_replayed(&entry) {
+            applied(entry.index);
+            database.apply(entry.data).await?;
+        }
+    }
+    database.finish().await
 }
 
 async fn copy(database: PathBuf, scratch: &Path) -> Result<PathBuf, ReplayError> {

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{FlockOperation, flock};
 
+use super::leaf::{self, Fields, Revision};
 use super::page::{self, BRANCH, Buffer, DEPTH, Entry, LEAF, PAGE_MAX, Root, Tree, bytes};
 
 /// How much is read before the length of a page is known, in bytes.
@@ -52,20 +53,33 @@ enum Fault {
     Damaged(&'static str),
     #[error("page {0} {1}")]
     Page(u64, &'static str),
+    #[error("changes before revision {0} are missing")]
+    Hole(i64),
 }
 
 /// Returns how far the database in a file goes.
 pub fn position(path: &Path) -> Result<Position, DatabaseError> {
-    read(path, |database| {
-        let index = database.bucket(b"meta")?.get(b"consistent_index")?;
-        Ok(Position {
-            // etcd 3.4 begins without an index.
-            index: index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default(),
-            // The first key of an empty store gets revision 2. A compaction can remove the last change, if that was a
-            // deletion.
-            revision: database.last_change()?.unwrap_or(1).max(database.compacted()?),
-        })
-    })
+    read(path, Database::position)
+}
+
+/// Whether the older meta page leads to later writes than the newer one. The disk has then lost a write, or etcd's last commit was interrupted.
+pub(super) fn is_behind_older_root(path: &Path) -> bool {
+    let compare = |newer: &Database| {
+        let Some(&root) = Root::read(&newer.file).get(1) else { return Ok(false) };
+        let older = Database { file: newer.file.try_clone()?, length: newer.length, root };
+        let position = newer.position()?;
+        // `etcdutl snapshot restore` sets the index back to the number of members.
+        let is_restored = members(path).is_ok_and(|members| position.index <= members.len() as u64);
+        let last = older.bucket(b"key").and_then(|keys| keys.last()).ok().flatten();
+        Ok(last.and_then(|key| Revision::parse(&key)).is_some_and(|last| last.main > position.revision)
+            || (older.index()? > position.index && !is_restored))
+    };
+    read(path, compare).unwrap_or(false)
+}
+
+/// Whether etcd gives this name to a database in `member/snap`: its own, a received one, or the copy of a defragmentation.
+pub(super) fn is_named_by_etcd(name: &str) -> bool {
+    name == "db" || name.ends_with(".snap.db") || name.starts_with("db.tmp")
 }
 
 /// Returns the revision that a database was last compacted at, or 0.
@@ -113,7 +127,12 @@ pub(crate) struct Change<'a> {
     pub(super) place: Option<Place<'a>>,
 }
 
-impl Change<'_> {
+impl<'a> Change<'a> {
+    pub(crate) fn decode(self) -> io::Result<Fields<'a>> {
+        let fields = Fields::decode(self.pair).filter(|fields| fields.fit(self.revision, self.is_deletion));
+        fields.ok_or_else(|| io::Error::other(format!("the key of revision {} is unreadable", self.revision)))
+    }
+
     /// Whether its value looks damaged. It may have been written so.
     pub(super) fn seems_overwritten(self) -> bool {
         self.place.is_some_and(|Place { entry, page, page_size }| entry.seems_overwritten(page, page_size))
@@ -140,29 +159,21 @@ pub(crate) struct Revisions {
 pub(crate) fn visit_changes(
     path: &Path,
     after: i64,
-    mut visit: impl FnMut(Change<'_>) -> io::Result<()>,
+    visit: impl FnMut(Change<'_>) -> io::Result<()>,
 ) -> Result<Option<Revisions>, DatabaseError> {
-    /// Length of a revision as a key. A deletion has one more byte.
-    const REVISION: usize = 17;
-    let mut previous = [u8::MAX; REVISION];
-    let mut visit_entry = |place @ Place { entry, .. }: Place<'_>| {
-        let is_in_order = |key: &[u8; REVISION]| *key < previous;
-        previous = bytes(entry.key, 0)
-            .filter(is_in_order)
-            .ok_or(Fault::Damaged("its revisions are out of order"))?;
-        let revision = bytes(&previous, 0).map(i64::from_be_bytes).filter(|revision| *revision > 0);
-        let revision = revision.ok_or(Fault::Damaged("a revision is impossible"))?;
-        // `etcdutl snapshot restore --bump-revision` adds an entry without a key.
-        if revision > after && !entry.value.is_empty() {
-            let is_deletion = entry.key.len() > REVISION;
-            visit(Change { revision, is_deletion, pair: entry.value, place: Some(place) })?;
-        }
-        Ok(revision > after)
-    };
+    visit_checked(path, after, false, visit)
+}
+
+/// Does the same. If `is_strict`, it also fails at all that a salvage would call damaged, apart from suspect values.
+pub(super) fn visit_checked(
+    path: &Path,
+    after: i64,
+    is_strict: bool,
+    visit: impl FnMut(Change<'_>) -> io::Result<()>,
+) -> Result<Option<Revisions>, DatabaseError> {
     read(path, |database| {
-        let visited = database.bucket(b"key").and_then(|bucket| {
-            database.visit(&bucket.first_page()?, DEPTH, &mut visit_entry)?;
-            let compacted = database.compacted()?;
+        let visited = database.compacted().and_then(|compacted| {
+            Walk { database, after, is_strict, compacted, oldest: None, visit }.run()?;
             Ok(Revisions { compacted, last: database.last_change()?.unwrap_or(1).max(compacted) })
         });
         let is_consistent = Database::open(File::open(path)?)?.root.transaction == database.root.transaction;
@@ -202,6 +213,20 @@ impl Database {
         Ok(Self { length: file.metadata()?.len(), file, root })
     }
 
+    fn position(&self) -> Result<Position, Fault> {
+        // The first key of an empty store gets revision 2. A compaction can remove the last change, if that was a deletion.
+        Ok(Position {
+            index: self.index()?,
+            revision: self.last_change()?.unwrap_or(1).max(self.compacted()?),
+        })
+    }
+
+    fn index(&self) -> Result<u64, Fault> {
+        let index = self.bucket(b"meta")?.get(b"consistent_index")?;
+        // etcd 3.4 begins without an index.
+        Ok(index.and_then(|value| bytes(&value, 0)).map(u64::from_be_bytes).unwrap_or_default())
+    }
+
     fn compacted(&self) -> Result<i64, Fault> {
         let revision = self.bucket(b"meta")?.get(b"scheduledCompactRev")?;
         Ok(revision.and_then(|value| bytes(&value, 0)).map(i64::from_be_bytes).unwrap_or_default())
@@ -238,27 +263,49 @@ impl Database {
         Ok(())
     }
 
-    /// Visits the entries in the leaves below a page, the last first, as long as `visit` returns `true`.
-    fn visit(
-        &self,
-        page: &[u8],
-        depth: usize,
-        visit: &mut impl FnMut(Place<'_>) -> Result<bool, Fault>,
-    ) -> Result<bool, Fault> {
+    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
+        let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
+        let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
+        let tree = Tree::of(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
+        Ok(Bucket { database: self, tree })
+    }
+}
+
+/// A visit of the changes, the newest first.
+struct Walk<'a, V> {
+    database: &'a Database,
+    after: i64,
+    is_strict: bool,
+    compacted: i64,
+    /// The last change that was seen.
+    oldest: Option<Revision>,
+    visit: V,
+}
+
+impl<V: FnMut(Change<'_>) -> io::Result<()>> Walk<'_, V> {
+    fn run(mut self) -> Result<(), Fault> {
+        let has_seen_all = self.enter(&self.database.bucket(b"key")?.first_page()?, None, DEPTH)?;
+        if has_seen_all { self.check_follows(Revision::MIN) } else { Ok(()) }
+    }
+
+    /// Visits the leaves below a page, whose parent says that it begins with `first`. Returns whether older changes are wanted.
+    fn enter(&mut self, page: &[u8], first: Option<&[u8]>, depth: usize) -> Result<bool, Fault> {
         let below = depth.checked_sub(1).ok_or(Fault::Damaged("its pages lead in a circle"))?;
         let entries = entries(page)?;
         // bbolt removes such a page. Through many paths to one, the visit would never end.
         if entries.is_empty() && depth < DEPTH {
             return Err(Fault::Damaged("a page is empty"));
         }
+        if self.is_strict && !is_well_formed(page, &entries, first) {
+            return Err(Fault::Page(page::number(page).unwrap_or_default(), "is damaged or outdated"));
+        }
         let mut buffer = Buffer::default();
-        for entry in entries.iter().rev() {
-            let goes_on = match entry.child {
-                Some(child) => {
-                    self.read_page(child, &mut buffer)?;
-                    self.visit(&buffer, below, visit)?
-                }
-                None => visit(Place { entry, page, page_size: self.root.page_size })?,
+        for (seen, entry) in entries.iter().rev().enumerate() {
+            let goes_on = if let Some(child) = entry.child {
+                self.database.read_page(child, &mut buffer)?;
+                self.enter(&buffer, Some(entry.key), below)?
+            } else {
+                self.take(Place { entry, page, page_size: self.database.root.page_size }, seen == 0)?
             };
             if !goes_on {
                 return Ok(false);
@@ -267,12 +314,49 @@ impl Database {
         Ok(true)
     }
 
-    fn bucket(&self, name: &[u8]) -> Result<Bucket<'_>, Fault> {
-        let value = Bucket { database: self, tree: Tree::Page(self.root.page) }.get(name)?;
-        let value = value.ok_or(Fault::Damaged("a bucket is missing"))?;
-        let tree = Tree::of(&value).ok_or(Fault::Damaged("a bucket is cut off"))?;
-        Ok(Bucket { database: self, tree })
+    fn take(&mut self, place @ Place { entry, .. }: Place<'_>, ends_leaf: bool) -> Result<bool, Fault> {
+        let Some(revision) = Revision::parse(entry.key).filter(|it| *it >= Revision::MIN && !entry.is_bucket)
+        else {
+            return Err(Fault::Damaged("a revision is impossible"));
+        };
+        if self.oldest.is_some_and(|oldest| oldest <= revision) {
+            return Err(Fault::Damaged("its revisions are out of order"));
+        }
+        if ends_leaf {
+            self.check_follows(revision.next())?;
+        }
+        self.oldest = Some(revision);
+        let is_wanted = revision.main > self.after;
+        if is_wanted && !leaf::is_bump(entry) {
+            let is_deletion = leaf::is_deletion(entry);
+            (self.visit)(Change {
+                revision: revision.main,
+                is_deletion,
+                pair: entry.value,
+                place: Some(place),
+            })?;
+        }
+        Ok(is_wanted)
     }
+
+    /// Fails if changes are missing between `due` and the leaf that was visited last.
+    fn check_follows(&self, due: Revision) -> Result<(), Fault> {
+        match self.oldest.and_then(|oldest| leaf::find_hole(due, oldest, self.compacted)) {
+            Some(hole) if self.is_strict && !self.database.root.is_salvaged() => {
+                Err(Fault::Hole(hole.end.main))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn is_well_formed(page: &[u8], entries: &[Entry<'_>], first: Option<&[u8]>) -> bool {
+    first.is_none_or(|first| entries.first().is_some_and(|entry| entry.key == first))
+        && match page::flags(page) {
+            BRANCH => page::is_start(page),
+            LEAF => page::is_packed(page, entries),
+            _ => false,
+        }
 }
 
 impl Bucket<'_> {

@@ -32,6 +32,8 @@ pub(super) enum Format {
     Gzip,
     Zlib,
     Zip,
+    /// After so many bytes of text, such as a message of kubectl.
+    BehindText(u32),
 }
 
 /// What a file is instead.
@@ -41,6 +43,7 @@ pub(super) enum Other {
     Foreign(&'static str),
     /// A file of a data directory that has no keys, with what it is.
     OfMember(&'static str),
+    Empty,
     Zeros,
     Unknown,
 }
@@ -57,8 +60,9 @@ pub(super) fn read_start(reader: impl Read) -> io::Result<Vec<u8>> {
 pub(super) fn recognize(start: &[u8]) -> Result<Format, Other> {
     let is_marked = |at: usize, mark: &[u8]| start.get(at..).is_some_and(|rest| rest.starts_with(mark));
     match start {
-        [] => Err(Other::Foreign("is empty: the snapshot was never written")),
+        [] => Err(Other::Empty),
         _ if page::has_magic(start) => Ok(Format::Plain),
+        _ if let Some(length) = measure_text(start) => Ok(Format::BehindText(length)),
         [0x1f, 0x8b, ..] => Ok(Format::Gzip),
         [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] => Ok(Format::Zlib),
         [b'P', b'K', ..] => Ok(Format::Zip),
@@ -79,6 +83,14 @@ pub(super) fn recognize(start: &[u8]) -> Result<Format, Other> {
         _ if start.get(..512).is_some_and(page::is_zero) => Err(Other::Zeros),
         _ => Err(Other::Unknown),
     }
+}
+
+/// Returns the length of the lines before a database, which may be compressed with gzip.
+fn measure_text(start: &[u8]) -> Option<u32> {
+    let text = start.utf8_chunks().next()?.valid().split('\0').next()?;
+    let length = text.rfind('\n')? + 1;
+    let rest = start.get(length..)?;
+    (page::has_magic(rest) || rest.starts_with(b"\x1f\x8b\x08")).then(|| u32::try_from(length).ok())?
 }
 
 /// Such a file is a protobuf message with two fields: a checksum, and the data.
@@ -121,6 +133,7 @@ fn decompress(
     let mut packed = BufReader::with_capacity(BUFFER, file);
     match format {
         Format::Plain => read(&mut packed),
+        Format::BehindText(length) => packed.seek_relative(length.into()).and_then(|()| read(&mut packed)),
         Format::Gzip => read(&mut MultiGzDecoder::new(packed)),
         Format::Zlib => read(&mut ZlibDecoder::new(packed)),
         Format::Zip => {

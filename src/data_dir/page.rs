@@ -89,6 +89,11 @@ impl Root {
         roots
     }
 
+    /// Whether a salvage has written the database, which may then lack revisions. etcd's first transaction has the number 2.
+    pub(super) const fn is_salvaged(self) -> bool {
+        self.transaction == 1
+    }
+
     pub(super) fn decode(page: &[u8]) -> Option<Self> {
         let meta = page.get(HEADER..)?;
         let is_whole = u64_at(meta, META)? == fnv(meta.get(..META)?) && has_magic(page);
@@ -199,6 +204,13 @@ pub(super) fn entries(page: &[u8]) -> Option<Vec<Entry<'_>>> {
     Some(entries)
 }
 
+/// Whether the entries of a leaf follow its table and each other without a gap, and only zeros follow them.
+pub(super) fn is_packed(page: &[u8], entries: &[Entry<'_>]) -> bool {
+    let table_end = HEADER + entries.len() * HEADER;
+    let end = entries.iter().try_fold(table_end, |end, it| (it.place.start == end).then_some(it.place.end));
+    end.and_then(|end| page.get(end..)).is_some_and(is_zero)
+}
+
 impl Entry<'_> {
     /// Whether its value looks as if a disk had lost a part of it: another page begins in it, or zeros begin with a sector.
     pub(super) fn seems_overwritten(&self, page: &[u8], page_size: usize) -> bool {
@@ -221,8 +233,8 @@ impl Entry<'_> {
 }
 
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
-    let (words, rest) = bytes.as_chunks::<16>();
-    words.iter().all(|word| *word == [0; 16]) && rest.iter().all(|byte| *byte == 0)
+    static ZEROS: [u8; 4096] = [0; 4096];
+    bytes.chunks(ZEROS.len()).all(|piece| ZEROS.starts_with(piece))
 }
 
 /// Where the tree of a bucket begins.

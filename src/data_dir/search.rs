@@ -4,7 +4,9 @@ use std::path::{Path, PathBuf};
 
 use walkdir::WalkDir;
 
+use super::database::is_named_by_etcd;
 use super::format::has_database;
+use super::wal;
 
 /// Where a data directory may have its database. The last two are the volumes of an Etcd and of k3s.
 const PLACES: [&str; 5] =
@@ -17,6 +19,43 @@ const FILES_MAX: usize = 2000;
 /// Returns the file at a path, or the database of the data directory there.
 pub(crate) fn locate(path: &Path) -> Option<PathBuf> {
     [path.to_owned()].into_iter().chain(PLACES.map(|place| path.join(place))).find(|path| path.is_file())
+}
+
+/// Returns where the data directory at a path should have its database, also if that is lost. The path may be that of `snap` or `wal`.
+pub(crate) fn locate_lost(path: &Path) -> Option<PathBuf> {
+    let beside_wal = path.ends_with("wal").then(|| path.with_file_name("snap").join("db"));
+    let mut places = PLACES
+        .map(|place| path.join(place))
+        .into_iter()
+        .chain(beside_wal)
+        .chain(path.ends_with("db").then(|| path.to_owned()));
+    places.find(|file| snap_directory_of(file).is_some_and(|snap| snap.is_dir() || has_wal_beside(&snap)))
+}
+
+/// Returns a member's directory `snap`, if a file is one of etcd's databases in it.
+pub(super) fn snap_directory_of(file: &Path) -> Option<PathBuf> {
+    if !is_named_by_etcd(file.file_name()?.to_str()?) {
+        return None;
+    }
+    let files = [Some(file.to_owned()), file.canonicalize().ok()];
+    let mut parents = files.iter().flatten().filter_map(|file| file.parent());
+    parents
+        .find(|it| it.ends_with("member/snap") || (it.ends_with("snap") && has_wal_beside(it)))
+        .map(Path::to_owned)
+}
+
+fn has_wal_beside(snap: &Path) -> bool {
+    snap.with_file_name("wal").is_dir()
+}
+
+/// Returns the directory with WAL files at a path, which may also be a data directory.
+pub(crate) fn locate_wal(path: &Path) -> PathBuf {
+    let has_files =
+        |place: &PathBuf| wal::files_in(place).is_ok_and(|files| files.is_some_and(|it| !it.is_empty()));
+    [path.to_owned(), wal::directory(path), path.join("wal")]
+        .into_iter()
+        .find(has_files)
+        .unwrap_or_else(|| path.to_owned())
 }
 
 /// Returns the snapshots and the members' databases in any other directory. It returns none if that contains a directory
@@ -37,7 +76,11 @@ pub(crate) fn search(directory: &Path, of_store: &[&str]) -> Vec<PathBuf> {
         }
         files.extend(entry.path().is_file().then(|| entry.into_path()));
     }
-    files.retain(|file| file.ends_with(PLACES[0]) || has_database(file));
+    // A member's other databases are witnesses of its own one.
+    let is_witness = |file: &Path| {
+        snap_directory_of(file).is_some() && file.with_file_name("db").is_file() && !file.ends_with("db")
+    };
+    files.retain(|file| file.ends_with(PLACES[0]) || (has_database(file) && !is_witness(file)));
     files
 }
 

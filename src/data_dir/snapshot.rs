@@ -5,29 +5,32 @@ use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, Read, Seek as _};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use aws_lc_rs::digest::{Context, Digest, SHA256, SHA256_OUTPUT_LEN};
 use rustix::fs::{FlockOperation, flock};
 
 use super::database::{self, Change, DatabaseError, Position, Revisions};
+use super::doubt::Doubt;
 use super::format::{BUFFER, Format, Other, read_start, recognize, unpack};
 use super::page::Root;
-use super::salvage::{Loss, Salvage};
-use super::search::data_directory_of;
+use super::salvage::{Buckets, Loss, Salvage, Suspects, read_buckets};
+use super::search::{data_directory_of, snap_directory_of};
 use crate::text::in_shell;
 
 /// The length of a database is a multiple of this many bytes, by which etcd recognizes a checksum, too.
 const SECTOR: u64 = 512;
 const CHECKSUM: u64 = SHA256_OUTPUT_LEN as u64;
+/// Up to this size in bytes, a checksum takes too little time to be skipped.
+const ALWAYS_VERIFIED: u64 = 64 << 20;
 
 /// Why a file can't be read as a snapshot.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FileError {
     #[error("{} {why}", .path.display())]
     Unusable { path: PathBuf, why: String },
+    #[error("{} is in use by etcd: take a snapshot with etcdctl snapshot save", .0.display())]
+    InUse(PathBuf),
     /// A part of it may be readable.
     #[error("{} {why}", .path.display())]
     Damaged { path: PathBuf, why: String },
@@ -77,8 +80,11 @@ pub(crate) struct SnapshotFile {
     has_checksum: bool,
     /// What is wrong with its length, although that may have cost no key.
     pub(crate) cut: Option<String>,
-    /// Whether a meta page is damaged. etcd then uses the other one, which may be older.
-    pub(crate) lacks_meta_page: bool,
+    /// Whether lines of text precede it in its file.
+    pub(crate) is_behind_text: bool,
+    pub(crate) buckets: Arc<Buckets>,
+    /// What speaks against it, apart from its [`Changes::loss`].
+    pub(crate) doubts: Vec<Doubt>,
     pub(crate) salvage: Option<Salvage>,
     /// The revisions of the inspected values that seem overwritten.
     suspects: Mutex<BTreeSet<i64>>,
@@ -95,31 +101,83 @@ impl SnapshotFile {
         let (mut file, _) = Self::prepare(path, scratch, false)?;
         // The last pages may be free ones.
         if let Some(cut) = &file.cut
-            && !Salvage::read(&file.database).is_ok_and(|salvage| salvage.loss.is_empty())
+            && !Salvage::read(&file.database, Suspects::Kept)
+                .is_ok_and(|salvage| salvage.loss.has_all_changes())
         {
             return Err(file.damaged(cut));
         }
         file.position = database::position(&file.database).map_err(|error| error.of_original(path))?;
+        if database::is_behind_older_root(&file.database) {
+            return Err(file.damaged("lacks writes that its older meta page leads to"));
+        }
+        let suspects = if file.has_checksum { Suspects::Proven } else { Suspects::Dropped };
+        let buckets = read_buckets(&file.database, suspects).map_err(|cause| unreadable(path, &cause))?;
+        file.buckets = buckets.map_err(|page| file.damaged(&format!("is damaged at page {page}")))?.into();
+        if file.has_checksum && file.size <= ALWAYS_VERIFIED {
+            file.checksum()?;
+        }
         Ok(file)
     }
 
     /// Opens what is left of a file. Its [`Changes::loss`] says what isn't.
-    pub(crate) fn salvage(path: &Path, scratch: &Path) -> Result<Self, FileError> {
-        let (mut file, is_garbled) = Self::prepare(path, scratch, true)?;
-        // Damage that was found explains a wrong checksum, which takes longer to compute.
-        let is_explained = AtomicBool::new(false);
-        let (salvage, is_wrong) = std::thread::scope(|scope| {
-            let checking = scope.spawn(|| file.has_checksum && file.checksum_unless(&is_explained).is_err());
-            let salvage = Salvage::read(&file.database);
-            is_explained.store(!salvage.as_ref().is_ok_and(|salvage| salvage.loss.is_empty()), Relaxed);
-            (salvage, checking.join().unwrap_or(true))
+    pub(crate) fn salvage(path: &Path, scratch: &Path, suspects: Suspects) -> Result<Self, FileError> {
+        let (file, is_garbled) = Self::prepare(path, scratch, true)?;
+        let read =
+            |suspects| Salvage::read(&file.database, suspects).map_err(|cause| unreadable(path, &cause));
+        let (salvage, is_proven) = std::thread::scope(|scope| {
+            let checking = scope.spawn(|| file.has_checksum && file.checksum().is_ok());
+            (read(suspects), checking.join().unwrap_or(false))
         });
-        let mut salvage = salvage.map_err(|cause| unreadable(path, &cause))?;
-        if is_garbled || (is_wrong && salvage.loss.is_empty()) {
+        let mut salvage = salvage?;
+        if is_proven && !salvage.loss.is_empty() {
+            salvage = read(Suspects::Proven)?;
+        }
+        // Damage that was found explains a wrong checksum. A suspect value doesn't, since it may be intact.
+        let is_explained = !salvage.loss.has_all_changes() && salvage.loss.suspects.is_empty();
+        if is_garbled || (file.has_checksum && !is_proven && !is_explained) {
             Arc::make_mut(&mut salvage.loss).is_unlocated = true;
         }
-        (file.position, file.salvage) = (salvage.position(), Some(salvage));
-        Ok(file)
+        Ok(file.with(salvage))
+    }
+
+    /// Returns the intact tree of each meta page of a salvaged `db`, as a database of its own.
+    pub(crate) fn each_root(&self) -> Vec<Self> {
+        match &self.salvage {
+            Some(salvage) if !self.has_checksum && !salvage.loss.is_unlocated => {
+                let trees = Salvage::read_each_root(&self.database, salvage.suspects());
+                trees.into_iter().flatten().map(|tree| self.with(tree)).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    fn with(&self, salvage: Salvage) -> Self {
+        Self {
+            original: self.original.clone(),
+            database: self.database.clone(),
+            position: salvage.position(),
+            cut: self.cut.clone(),
+            buckets: Arc::clone(&salvage.buckets),
+            doubts: Vec::new(),
+            salvage: Some(salvage),
+            suspects: Mutex::default(),
+            ..*self
+        }
+    }
+
+    /// Notes what speaks against it. A salvage counts that as lost.
+    pub(crate) fn add_doubts(&mut self, doubts: Vec<Doubt>) {
+        if let Some(salvage) = &mut self.salvage {
+            for doubt in &doubts {
+                doubt.add_to(Arc::make_mut(&mut salvage.loss), self.position.revision);
+            }
+        }
+        self.doubts.extend(doubts);
+    }
+
+    /// Whether damage has left no change of a key.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.salvage.as_ref().is_some_and(|salvage| salvage.is_empty() && !salvage.loss.is_empty())
     }
 
     /// Unpacks and measures a file. Also returns whether the compressed data was damaged, and not just cut off.
@@ -132,10 +190,18 @@ impl SnapshotFile {
         let (mut database, mut broken) = (path.to_owned(), None);
         let mut file = File::open(path).map_err(|cause| unreadable(path, &cause))?;
         if flock(&file, FlockOperation::NonBlockingLockShared) == Err(rustix::io::Errno::WOULDBLOCK) {
-            return Err(unusable("is in use by etcd: take a snapshot with etcdctl snapshot save"));
+            return Err(FileError::InUse(database));
         }
-        let format = identify(&file)?;
-        if format != Format::Plain {
+        let mut is_behind_text = false;
+        let mut is_compressed = false;
+        while let format = identify(&file)?
+            && format != Format::Plain
+        {
+            if matches!(format, Format::BehindText(_)) {
+                is_behind_text = true;
+            } else if std::mem::replace(&mut is_compressed, true) {
+                return Err(unusable("is compressed twice: unpack it once"));
+            }
             database = scratch.join(format!("unpacked-{:016x}.db", fastrand::u64(..)));
             let mut plain =
                 File::create_new(&database).map_err(|error| describe_unpacking(path, &error, scratch))?;
@@ -149,9 +215,6 @@ impl SnapshotFile {
                 }
             }
             file = File::open(&database).map_err(|cause| unreadable(path, &cause))?;
-            if identify(&file)? != Format::Plain {
-                return Err(unusable("is compressed twice: unpack it once"));
-            }
         }
         let (length, roots) = (file.metadata().map_err(|it| unreadable(path, &it))?.len(), Root::read(&file));
         let is_garbled = broken.as_ref().is_some_and(|(kind, _)| *kind != io::ErrorKind::UnexpectedEof);
@@ -163,17 +226,14 @@ impl SnapshotFile {
             position: Position { index: 0, revision: 0 },
             has_checksum: cut.is_none() && length % SECTOR == CHECKSUM,
             cut: cut.or_else(|| broken.map(|(_, why)| why)),
-            lacks_meta_page: roots.len() == 1,
+            is_behind_text,
+            buckets: Arc::default(),
+            // etcd then uses the other one, which may be older.
+            doubts: (roots.len() == 1).then(|| Doubt::MetaPage(path.to_owned())).into_iter().collect(),
             salvage: None,
             suspects: Mutex::default(),
         };
         Ok((file, is_garbled))
-    }
-
-    /// Whether it is in a data directory whose WAL has further entries.
-    pub(crate) fn is_behind_wal(&self) -> bool {
-        let data = self.original.ancestors().nth(3).filter(|_| self.original.ends_with("member/snap/db"));
-        data.and_then(|data| super::wal::end(data).ok()?).is_some_and(|end| end.last > self.position.index)
     }
 
     /// Whether an inspected value of a revision seems overwritten.
@@ -181,23 +241,23 @@ impl SnapshotFile {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner).contains(&revision)
     }
 
-    /// Compares the database with its checksum, if it has one. A salvage has done that already.
+    /// Compares the database with its checksum, if it has one, and opening it hasn't done that.
     pub(crate) fn verify(&self) -> Result<(), FileError> {
-        if self.has_checksum && self.salvage.is_none() { self.checksum().map(drop) } else { Ok(()) }
+        if self.has_checksum && self.salvage.is_none() && self.size > ALWAYS_VERIFIED {
+            self.checksum().map(drop)
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the SHA-256 of the database. Fails if the file states another one, or isn't complete.
     pub(crate) fn checksum(&self) -> Result<Digest, FileError> {
-        self.checksum_unless(&AtomicBool::new(false))
-    }
-
-    fn checksum_unless(&self, is_cancelled: &AtomicBool) -> Result<Digest, FileError> {
         if let Some(cut) = &self.cut {
             return Err(self.damaged(cut));
         }
         let compare = || {
             let file = File::open(&self.database)?;
-            let computed = hash(Cancellable { file: &file, is_cancelled }.take(self.size))?;
+            let computed = hash((&file).take(self.size))?;
             let mut stated = [0; SHA256_OUTPUT_LEN];
             if self.has_checksum {
                 file.read_exact_at(&mut stated, self.size)?;
@@ -226,7 +286,7 @@ impl Changes for SnapshotFile {
             let visited = salvage.visit_changes(after, visit).map(|()| Some(salvage.revisions));
             return visited.map_err(|cause| DatabaseError::unreadable(&self.original, cause));
         }
-        database::visit_changes(&self.database, after, visit)
+        database::visit_checked(&self.database, after, true, visit)
             .map_err(|error| error.of_original(&self.original))
     }
 
@@ -239,18 +299,6 @@ impl Changes for SnapshotFile {
 
     fn loss(&self) -> Arc<Loss> {
         self.salvage.as_ref().map(|salvage| Arc::clone(&salvage.loss)).unwrap_or_default()
-    }
-}
-
-/// A file that ends early once it is cancelled.
-struct Cancellable<'a> {
-    file: &'a File,
-    is_cancelled: &'a AtomicBool,
-}
-
-impl Read for Cancellable<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.is_cancelled.load(Relaxed) { Ok(0) } else { self.file.read(buffer) }
     }
 }
 
@@ -280,6 +328,8 @@ fn describe_length(length: u64, roots: &[Root]) -> Option<String> {
 
 fn describe_other(path: &Path, other: Other) -> FileError {
     let why = match other {
+        Other::Empty if snap_directory_of(path).is_some() => "is empty".to_owned(),
+        Other::Empty => "is empty: the snapshot was never written".to_owned(),
         Other::Foreign(why) => why.to_owned(),
         Other::OfMember(what) => match data_directory_of(path) {
             Some(data) => format!("{what}: give its data directory, {}", in_shell(&data.to_string_lossy())),

@@ -23,7 +23,7 @@ const RECORD_MAX: u64 = 1024;
 /// Maximum length of a record, in bytes. etcd accepts requests of 1.5 MiB, unless it is configured otherwise.
 pub const ENTRY_MAX: u64 = 1 << 30;
 
-const METADATA: i64 = 1;
+pub(super) const METADATA: i64 = 1;
 /// Type of a record with an entry.
 pub const ENTRY: i64 = 2;
 /// Type of a record with what the member has promised.
@@ -213,7 +213,8 @@ pub fn record(file: &mut impl Read, longest: u64) -> Result<Record, &'static str
     if length == 0 || length > longest {
         return Err("a record has an impossible length");
     }
-    let mut bytes = Vec::new();
+    // The length may be damaged.
+    let mut bytes = Vec::with_capacity(usize::try_from((length + padding).min(1 << 20)).unwrap_or_default());
     file.take(length + padding).read_to_end(&mut bytes).map_err(|_| SHORT)?;
     let whole = usize::try_from(length + padding).is_ok_and(|expected| bytes.len() == expected);
     let content = usize::try_from(length).ok().and_then(|length| bytes.get(..length)).filter(|_| whole);

@@ -48,7 +48,7 @@ pub(crate) fn compare(earlier: &State, later: &Keys, revision: i64) -> Result<bo
         }
     }
     // Wrong bytes hit a few keys, while another cluster differs in most.
-    let tolerated = if earlier.loss.is_unlocated { 1 + proofs / 10 } else { 0 };
+    let tolerated = if earlier.loss.affects_any_value() { 1 + proofs / 10 } else { 0 };
     match differing.first() {
         Some(key) if differing.len() > tolerated => Err(describe_difference(key, earlier.revision)),
         _ => Ok(proofs > 0),
@@ -121,7 +121,7 @@ impl Running {
         for (key, version, revision) in at_moment.take(SAMPLE).chain(deleted.take(SAMPLE)) {
             match self.remembers(key, version, revision).await {
                 Ok(true) => return Ok(()),
-                Err(Discontinuity::Other(_)) if from.loss.is_unlocated => {}
+                Err(Discontinuity::Other(_)) if from.loss.affects_any_value() => {}
                 found => _ = found?,
             }
         }

@@ -11,7 +11,8 @@ use super::plan::{Options, States, plan};
 use super::state::{Keys, Reader, State, Values};
 use super::trail::Trail;
 use super::usage::{Grouping, Tally};
-use crate::data_dir::snapshot::SnapshotFile;
+use crate::data_dir::salvage::Suspects;
+use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 
 /// `etcdctl snapshot save` of eleven objects that kube-apiserver has encoded. One is written twice, and one is deleted.
 const SNAPSHOT: &[u8] = include_bytes!("../../tests/backup/kubernetes.db.gz");
@@ -22,7 +23,12 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
     let scratch = tempfile::tempdir()?;
     let path = scratch.path().join("snapshot");
     fs::write(&path, content)?;
-    if let Ok(file) = SnapshotFile::salvage(&path, scratch.path()) {
+    let mut loss = None;
+    for file in [Suspects::Dropped, Suspects::Kept]
+        .into_iter()
+        .flat_map(|it| SnapshotFile::salvage(&path, scratch.path(), it))
+    {
+        loss = Some(file.loss());
         assert_eq!(
             Tally::read(&file, b"").err().map(|error| error.to_string()),
             None,
@@ -42,6 +48,8 @@ fn read(content: &[u8]) -> Result<(Keys, bool), Box<dyn std::error::Error>> {
         depth: 1,
     });
     let mut keys = reader.state(&file, None)?.keys;
+    let is_intact = loss.as_ref().is_some_and(|loss| loss.has_all_changes() && !loss.is_unlocated);
+    assert!(is_intact || !file.doubts.is_empty(), "only a salvage notices {loss:?}");
     Layout::apply(&mut [&mut keys], true);
     let mut trail = Trail::begin(&State::default());
     trail.read_on(reader, &file, None)?;
@@ -80,7 +88,12 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
     let mut rejected = 0;
     for seed in 0..cases {
         let mut random = Rng::with_seed(seed);
-        let mut content = if seed % 20 == 0 { SNAPSHOT.to_vec() } else { whole.clone() };
+        let mut content = match seed % 20 {
+            0 => SNAPSHOT.to_vec(),
+            1..4 => whole.clone(),
+            // The checksum would hide all other checks.
+            _ => whole[..whole.len() / PAGE * PAGE].to_vec(),
+        };
         (0..random.u8(1..6)).for_each(|_| damage(&mut content, &mut random));
         match read(&content) {
             Ok((keys, is_verified)) => {

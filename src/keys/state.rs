@@ -10,11 +10,8 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, LazyLock};
 
-use prost::encoding::decode_varint;
-
 use super::details::Details;
 use super::edit::intent;
-use super::encoding::take_field;
 use super::object::Object;
 use crate::data_dir::database::{Change, DatabaseError, Revisions};
 use crate::data_dir::salvage::Loss;
@@ -180,21 +177,14 @@ impl<'a> From<&'a KeyValue> for Pair<'a> {
 
 impl<'a> Pair<'a> {
     pub(super) fn decode(change: Change<'a>) -> io::Result<Self> {
-        let damaged = || io::Error::other(format!("the key of revision {} is unreadable", change.revision));
-        let (mut pair, mut rest) = (Self::default(), change.pair);
-        while !rest.is_empty() {
-            let (field, bytes) = take_field(&mut rest).ok_or_else(damaged)?;
-            let number = || decode_varint(&mut &*bytes).unwrap_or_default().cast_signed();
-            match field {
-                1 => pair.key = bytes,
-                2 => pair.create_revision = number(),
-                3 => pair.mod_revision = number(),
-                5 => pair.value = bytes,
-                6 => pair.lease = number(),
-                _ => {}
-            }
-        }
-        if change.is_deletion || pair.mod_revision == change.revision { Ok(pair) } else { Err(damaged()) }
+        let fields = change.decode()?;
+        Ok(Self {
+            key: fields.key,
+            value: fields.value,
+            create_revision: fields.created.cast_signed(),
+            mod_revision: fields.written.cast_signed(),
+            lease: fields.lease.cast_signed(),
+        })
     }
 }
 

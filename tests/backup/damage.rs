@@ -108,7 +108,7 @@ impl Record {
     }
 }
 
-fn word(file: &[u8], at: usize) -> usize {
+pub fn word(file: &[u8], at: usize) -> usize {
     usize::try_from(u64::from_le_bytes(file[at..at + 8].try_into().unwrap())).unwrap()
 }
 
@@ -161,11 +161,19 @@ fn damage(file: &mut Vec<u8>, dice: &mut Dice) -> String {
     format!("zeroed {} to {}", zeroed.start / PAGE, zeroed.end / PAGE - 1)
 }
 
-/// Saves a damaged file, has etcdutl check and restore the result, and starts etcd on that.
+/// Saves a damaged file, and starts etcd on the result.
 fn restore(cluster: &mut Cluster, name: &str) -> Output {
-    let directory = cluster.directory().join(format!("restored-{:08x}", fastrand::u32(..)));
-    let snapshot = directory.with_extension("db");
+    let snapshot = cluster.directory().join(format!("restored-{:08x}.db", fastrand::u32(..)));
     let output = alone(cluster.directory(), &format!("backup salvage {name} {}", snapshot.display()));
+    serve(cluster, &snapshot, &output);
+    output
+}
+
+/// Has etcdutl check a snapshot and restore it with the flags that `backup salvage` has printed, and starts etcd on that.
+pub fn serve(cluster: &mut Cluster, snapshot: &Path, output: &Output) {
+    cluster.kill(0);
+    let directory = cluster.directory().join("restored");
+    let _ = fs::remove_dir_all(&directory);
     let said = String::from_utf8_lossy(&output.stdout);
     let flags = said.lines().last().unwrap_or_else(|| panic!("{output:?}")).trim();
     let (own, peer) = (cluster.etcd.join("etcdutl"), cluster.peer_url(0));
@@ -176,12 +184,10 @@ fn restore(cluster: &mut Cluster, name: &str) -> Output {
     for line in ["status", &restore] {
         let mut etcdutl =
             Command::new(if own.exists() { own.clone() } else { cluster.tools.join("etcdutl") });
-        let done = etcdutl.arg("snapshot").args(line.split(' ')).arg(&snapshot).output().unwrap();
+        let done = etcdutl.arg("snapshot").args(line.split(' ')).arg(snapshot).output().unwrap();
         assert!(done.status.success(), "{line}: {}", String::from_utf8_lossy(&done.stderr));
     }
-    cluster.kill(0);
     cluster.inspect(&directory);
-    output
 }
 
 fn read(directory: &Path, file: &[u8], flags: &str) -> Output {
@@ -219,8 +225,11 @@ fn damage_invents_nothing_and_is_announced() {
             let case = format!("{minor}, case {case}: {steps:?}");
             let (found, _) = record.check(&read(directory, &file, "--salvage"), &case);
             let strict = read(directory, &file, "");
-            let is_announced = String::from_utf8_lossy(&strict.stderr).contains("--salvage");
-            assert!(is_announced || (strict.status.success() && pairs(&strict) == expected), "{case}");
+            if strict.status.success() {
+                assert!(pairs(&strict) == expected, "{case}");
+            } else {
+                assert_fails(&strict, "--salvage");
+            }
             if (1..fewest.0.len()).contains(&found.len()) {
                 fewest = (found, file);
             }
@@ -301,8 +310,15 @@ fn lost_root_meta_page_or_end_leaves_the_keys() {
     let mut file = database.clone();
     file[..PAGE].fill(0);
     let output = read(directory, &file, "");
-    assert!(output.status.success() && pairs(&output) == expected);
-    assert!(String::from_utf8_lossy(&output.stderr).contains("a meta page of bad.db is damaged"));
+    assert!(pairs(&output) == expected);
+    assert_fails(&output, "a meta page of bad.db is damaged");
+
+    let mut file = database.clone();
+    for branch in pages(&database, 1) {
+        file[branch.start + 10] -= 1;
+    }
+    assert_fails(&read(directory, &file, ""), "--salvage");
+    assert!(pairs(&read(directory, &file, "--salvage")) == expected);
 
     for packed in [gzip(&snapshot), zip(&[&snapshot])] {
         let cut = &packed[..packed.len() * 2 / 3];

@@ -168,7 +168,18 @@ fn each_form_gives_the_same_keys_or_names_its_fault() {
     cluster.terminate(0);
     assert_eq!(get(directory, "./data-0"), expected);
     let bare = &whole[..whole.len() - 32];
-    for content in [whole.clone(), bare.to_vec(), gzip(&whole), gzip(bare), zip(&[b"{}", &whole])] {
+    let behind_text =
+        |content: &[u8]| [b"Defaulted container \"etcd\" out of: etcd, backup\n", content].concat();
+    for content in [
+        whole.clone(),
+        bare.to_vec(),
+        gzip(&whole),
+        gzip(bare),
+        zip(&[b"{}", &whole]),
+        behind_text(&whole),
+        behind_text(&gzip(&whole)),
+        gzip(&behind_text(&whole)),
+    ] {
         fs::write(directory.join("on-demand-1"), &content).unwrap();
         assert_eq!(get(directory, "on-demand-1"), expected);
         assert!(fs::read(directory.join("on-demand-1")).unwrap() == content);
@@ -285,6 +296,5 @@ fn imports_keep_their_order_and_block_no_backup() {
 
     put(&mut client, b"only in the WAL", b"");
     cluster.kill(0);
-    let said = String::from_utf8(alone(cluster.directory(), "backup import data-0 ./").stderr).unwrap();
-    assert!(said.contains("the last writes can be missing"), "{said}");
+    assert_fails(&alone(cluster.directory(), "backup import data-0 ./"), "the last writes can be missing");
 }

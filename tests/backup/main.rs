@@ -12,6 +12,8 @@ mod cluster;
 #[cfg(test)]
 mod damage;
 #[cfg(test)]
+mod dead_member;
+#[cfg(test)]
 #[path = "../cluster/harness/dice.rs"]
 mod dice;
 #[cfg(test)]
@@ -45,6 +47,8 @@ mod members;
 mod pem;
 #[cfg(test)]
 mod places;
+#[cfg(test)]
+mod power_cut;
 #[cfg(test)]
 mod processes;
 #[cfg(test)]

@@ -11,7 +11,7 @@ use super::druid::etcdctl;
 use super::files::{alone, get, gzip, save};
 use super::undo::{assert_fails, contents, delete, empty, put};
 
-fn said(output: &Output) -> String {
+pub fn said(output: &Output) -> String {
     String::from_utf8_lossy(&[&output.stdout[..], &output.stderr].concat()).into_owned()
 }
 
@@ -113,6 +113,13 @@ fn salvage_without_the_last_writes_of_the_wal_fails() {
     cluster.kill(0);
     assert_fails(&alone(directory, "backup salvage ./data-0 new.db"), "lacks what only the WAL");
     assert!(get(directory, "new.db").len() < 3);
+    assert_fails(
+        &alone(directory, "backup salvage ./data-0 other.db"),
+        "give their directory with --etcd-dir",
+    );
+    let line = format!("backup salvage ./data-0 whole.db --etcd-dir {}", cluster.tools.display());
+    assert!(alone(directory, &line).status.success());
+    assert_eq!(get(directory, "whole.db").len(), 3);
 }
 
 #[test]
@@ -162,4 +169,29 @@ fn zeroed_middle_of_a_value_is_noticed_and_not_written() {
     etcdctl(&cluster, &["compact", &put(&mut client, b"/later", b"").to_string()]);
     assert_fails(&undo(), "Nothing was written");
     assert_eq!(get(directory, "./db --salvage").into_keys().collect::<Vec<_>>(), [b"/stays"]);
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn intact_values_with_zeros_can_be_kept() {
+    let cluster = Cluster::start("3.6", 1);
+    let (mut client, directory) = (empty(&cluster), cluster.directory());
+    fill(&mut client, 20);
+    // Wherever it lies in its page, one of its blocks of zeros begins with a sector.
+    put(&mut client, b"/archive", &[&[b'x'; 4][..], &[0; 1024]].concat().repeat(130));
+    let expected = contents(&mut client);
+    let file = fs::read(save(&cluster, "file.db")).unwrap();
+    assert!(alone(directory, "backup salvage file.db proven.db").status.success());
+    assert!(get(directory, "proven.db") == expected);
+
+    fs::write(directory.join("db"), &file[..file.len() - 32]).unwrap();
+    assert_fails(&alone(directory, "backup get ./db"), "--salvage --keep-suspect");
+    assert!(get(directory, "./db --salvage --keep-suspect") == expected);
+    assert_fails(&alone(directory, "backup salvage ./db without.db"), "add --keep-suspect");
+    assert_eq!(get(directory, "without.db").len(), 20);
+    assert_fails(
+        &alone(directory, "backup salvage ./db kept.db --keep-suspect"),
+        "the value of /archive at revision",
+    );
+    assert!(get(directory, "kept.db") == expected);
 }

@@ -1,38 +1,88 @@
 //! Says what is wrong with a file, what is missing because of that, and how to go on.
 
 use std::ops::RangeInclusive;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 
 use super::{failed, warn};
 use crate::cli::Failure;
-use crate::data_dir::salvage::{Loss, Salvage};
+use crate::data_dir::doubt::Doubt;
+use crate::data_dir::salvage::{Loss, Suspects};
+use crate::data_dir::search::locate_wal;
 use crate::data_dir::snapshot::{Changes as _, FileError, SnapshotFile};
+use crate::data_dir::witness::Witnesses;
 use crate::keys::state::KeysError;
 use crate::text::{counted, escaped, in_shell, printable};
 
 /// Number of pages or gaps that a message lists. JSON has all.
 const LISTED_MAX: usize = 8;
 
-/// The flag for a damaged file.
+pub(super) const DAMAGED: &str = "Damaged files";
+
+/// The flags for a damaged file.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub(super) struct SalvageArgs {
     /// Reads what is left of a damaged file. If something is missing, it says what, and exits with status 1
-    #[arg(long, help_heading = "Damaged files")]
+    #[arg(long, help_heading = DAMAGED)]
     pub(super) salvage: bool,
+    /// With --salvage, keeps the values that look overwritten, and lists them
+    #[arg(long, requires = "salvage", help_heading = DAMAGED)]
+    pub(super) keep_suspect: bool,
 }
 
-/// Returns the failure to open or verify a file.
-pub(super) fn unusable(path: &Path, error: &FileError) -> Failure {
-    if matches!(error, FileError::Unusable { .. }) {
-        return Failure::Failed(escaped(&error.to_string()));
+pub(super) const fn suspects(are_kept: bool) -> Suspects {
+    if are_kept { Suspects::Kept } else { Suspects::Dropped }
+}
+
+/// The flag for a WAL outside of its data directory.
+#[derive(Debug, Default, clap::Args)]
+pub(super) struct WalArgs {
+    /// Directory of the member's WAL, as in etcd's --wal-dir [default: member/wal in the data directory]
+    #[arg(long, value_name = "DIRECTORY", help_heading = DAMAGED, value_parser = wal_directory)]
+    pub(super) wal_dir: Option<PathBuf>,
+}
+
+fn wal_directory(text: &str) -> Result<PathBuf, &'static str> {
+    let path = Path::new(text);
+    path.is_dir().then(|| locate_wal(path)).ok_or("it is no directory: give the one with the .wal files")
+}
+
+impl WalArgs {
+    pub(super) fn witnesses(&self, database: &Path) -> Witnesses {
+        Witnesses::of(database, self.wal_dir.clone())
     }
-    Failure::Failed(escaped(&format!(
-        "{error}. Use another copy, or read what is left: add --salvage to get, top or undo, or run etcd-warden backup \
-         salvage {} salvaged.db",
-        in_shell(&path.to_string_lossy())
-    )))
+
+    /// Returns the command that saves the most.
+    pub(super) fn salvage_command(&self, source: &Path) -> String {
+        let word = |path: &Path| escaped(&in_shell(&path.to_string_lossy()));
+        let flag = self.wal_dir.as_deref().map(|it| format!(" --wal-dir {}", word(it))).unwrap_or_default();
+        format!("etcd-warden backup salvage {} salvaged.db{flag}", word(source))
+    }
+
+    /// Returns the failure to open or verify a file.
+    pub(super) fn unusable(&self, path: &Path, error: &FileError) -> Failure {
+        let why = escaped(&error.to_string());
+        let command = self.salvage_command(path);
+        Failure::Failed(match error {
+            FileError::Unusable { .. } if self.witnesses(path).wal.is_some() => {
+                format!("{why}. {USE_THE_REST} {command}")
+            }
+            FileError::Unusable { .. } | FileError::InUse(_) => why,
+            FileError::Damaged { .. } | FileError::Database(_) => {
+                format!(
+                    "{why}. Use another copy, or read what is left: add --salvage to get, top or undo, or run {command}"
+                )
+            }
+        })
+    }
+}
+
+pub(super) const USE_THE_REST: &str = "To use the WAL and the member's other files too, run";
+
+/// Returns the failure to verify a file.
+pub(super) fn unusable(path: &Path, error: &FileError) -> Failure {
+    WalArgs::default().unusable(path, error)
 }
 
 /// Returns the failure to read a file's keys.
@@ -47,48 +97,70 @@ pub(super) fn verify(file: &SnapshotFile) -> Result<(), Failure> {
     file.verify().map_err(|error| unusable(&file.original, &error))
 }
 
-/// Warns of all that is wrong with an opened file. Fails if it has nothing left.
-pub(super) fn announce(file: &SnapshotFile) -> Result<(), Failure> {
-    let (name, loss) = (name(file), file.loss());
-    if let Some(cut) = &file.cut {
-        let cost =
-            if loss.is_empty() { ". That has cost no key, but no checksum shows other damage" } else { "" };
-        warn(&format!("{name} {cut}{cost}"));
-    }
-    if !loss.is_empty() && file.salvage.as_ref().is_some_and(Salvage::is_empty) {
-        return Err(Failure::Failed(format!(
-            "{name} has no key that can be read{}. Use the data directory of another member, or a backup",
-            describe_pages(&loss).map(|pages| format!(": {pages}")).unwrap_or_default()
-        )));
-    }
-    for line in describe(&loss) {
-        warn(&format!("{name}: {line}"));
-    }
-    if file.lacks_meta_page && file.salvage.is_none() {
+/// Warns of what is wrong with a file, and of what is missing in the result.
+pub(super) fn announce(file: &SnapshotFile, loss: &Loss) {
+    let name = name(file);
+    if file.is_behind_text {
         warn(&format!(
-            "a meta page of {name} is damaged, so its last writes can be missing: --salvage searches for them"
+            "{name} begins with text, such as a message of kubectl: the snapshot after it is read"
         ));
     }
-    if file.is_behind_wal() {
-        let remedy =
-            if loss.is_empty() { ": to get them, start etcd on a copy, and save its snapshot" } else { "" };
-        warn(&format!("the WAL goes further than {name}, so the last writes can be missing{remedy}"));
+    if let Some(cut) = &file.cut {
+        let cost = if file.loss().is_empty() {
+            ". That has cost no key, but no checksum shows other damage"
+        } else {
+            ""
+        };
+        warn(&format!("{name} {cut}{cost}"));
     }
-    Ok(())
+    for line in describe(loss) {
+        warn(&format!("{name}: {line}"));
+    }
 }
+
+pub(super) fn announce_doubts(doubts: &[Doubt]) {
+    for doubt in doubts {
+        warn(&escaped(&doubt.to_string()));
+    }
+}
+
+/// Says that a file has nothing left.
+pub(super) fn describe_lost(file: &SnapshotFile) -> String {
+    let loss = file.loss();
+    let pages = describe_pages(&loss).map(|pages| format!(": {pages}")).unwrap_or_default();
+    let suspects: String = describe_suspects(&loss).iter().flat_map(|line| ["; ", line]).collect();
+    format!("{} has no key that can be read{pages}{suspects}", name(file))
+}
+
+pub(super) const USE_ANOTHER: &str = "Use the data directory of another member, or a backup";
 
 /// Ends a command that has read a file.
 pub(super) fn conclude(file: Option<&SnapshotFile>) -> Result<(), Failure> {
-    let why = match file {
-        Some(file) if !file.loss().is_empty() => {
-            format!("{} is damaged: the result has only what could be read", name(file))
+    file.map_or(Ok(()), |file| conclude_with(&name(file), &file.loss(), &file.doubts))
+}
+
+/// Fails unless nothing speaks against a result.
+pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result<(), Failure> {
+    let doubts: Vec<_> = doubts.iter().filter(|doubt| doubt.concerns_result()).collect();
+    Err(Failure::Failed(match doubts.as_slice() {
+        [] if loss.is_empty() => return Ok(()),
+        [] if loss.has_all_changes() => format!("values in {name} may be wrong"),
+        [] => format!("{name} is damaged: the result has only what could be read"),
+        [Doubt::Unreplayed(_)] if loss.pages.is_empty() => {
+            format!("the result lacks what only the WAL next to {name} has")
         }
-        Some(file) if file.salvage.is_some() && file.is_behind_wal() => {
-            format!("the result lacks what only the WAL next to {} has", name(file))
-        }
-        _ => return Ok(()),
-    };
-    Err(Failure::Failed(why))
+        _ => format!("the result may differ from what the member of {name} had: see the warnings"),
+    }))
+}
+
+/// Fails if values may be wrong because of the alarm CORRUPT, unless the person has accepted damage.
+pub(super) fn refuse_corrupt(file: &SnapshotFile) -> Result<(), Failure> {
+    if file.salvage.is_none() && file.doubts.iter().any(Doubt::is_about_values) {
+        return Err(failed(
+            "nothing was written, because of the alarm CORRUPT: to use these values anyway, add --salvage",
+        ));
+    }
+    Ok(())
 }
 
 /// Describes the first of these keys whose value seems overwritten. Each comes with the revision of its write.
@@ -100,13 +172,13 @@ pub(super) fn describe_suspect<'k>(
     let (key, _) = keys.find(|(_, revision)| file.is_suspect(*revision))?;
     Some(format!(
         "the value of {} in {} has a block of zeros or of another page, as a damaged disk leaves it: --salvage leaves such \
-         values out",
+         values out, and --salvage --keep-suspect keeps them",
         printable(key),
         name(file)
     ))
 }
 
-fn name(file: &SnapshotFile) -> String {
+pub(super) fn name(file: &SnapshotFile) -> String {
     escaped(&file.original.to_string_lossy())
 }
 
@@ -116,7 +188,7 @@ fn list(items: impl ExactSizeIterator<Item = String>) -> String {
     if more == 0 { listed } else { format!("{listed} and {more} more") }
 }
 
-fn describe_pages(loss: &Loss) -> Option<String> {
+pub(super) fn describe_pages(loss: &Loss) -> Option<String> {
     match loss.pages.as_slice() {
         [] => None,
         [page] => Some(format!("page {page} is damaged or missing")),
@@ -139,7 +211,23 @@ fn describe_gaps(gaps: &[RangeInclusive<i64>]) -> String {
     }
 }
 
-fn describe(loss: &Loss) -> Vec<String> {
+/// Lists all suspect values that were kept, or the first ones that were dropped.
+fn describe_suspects(loss: &Loss) -> Vec<String> {
+    let values =
+        loss.suspects.iter().map(|(key, revision)| format!("{} at revision {revision}", printable(key)));
+    if loss.keeps_suspects || loss.suspects.is_empty() {
+        return values.map(|value| format!("the value of {value} looks overwritten, and is kept")).collect();
+    }
+    vec![format!(
+        "these values look overwritten, and are left out: {}. If they may be right, add --keep-suspect",
+        list(values)
+    )]
+}
+
+pub(super) fn describe(loss: &Loss) -> Vec<String> {
+    let roots = loss.is_behind_older_root.then(|| {
+        "its older meta page leads to later writes: a page write was lost, or etcd's last commit was interrupted".to_owned()
+    });
     let gaps = (!loss.gaps.is_empty()).then(|| {
         format!(
             "writes and deletions can be missing at revision {}. A key that was written then may be missing or \
@@ -158,8 +246,11 @@ fn describe(loss: &Loss) -> Vec<String> {
         ("authRoles", "roles"),
         ("auth", "settings of authentication"),
     ];
-    let parts: Vec<_> =
-        parts.iter().filter(|(bucket, _)| loss.buckets.contains(bucket)).map(|it| it.1).collect();
+    let parts: Vec<_> = parts
+        .iter()
+        .filter(|(bucket, _)| loss.lacks_end() || loss.buckets.contains(bucket))
+        .map(|it| it.1)
+        .collect();
     let parts =
         (!parts.is_empty()).then(|| format!("these may be missing or outdated: {}", parts.join(", ")));
     let unlocated = loss.is_unlocated.then(|| {
@@ -169,16 +260,22 @@ fn describe(loss: &Loss) -> Vec<String> {
         0 => pages,
         found => format!("{pages}. A search of the file has saved {}", counted(found, "change")),
     });
-    [pages, gaps, leftovers, parts, unlocated].into_iter().flatten().collect()
+    [roots, pages, gaps, leftovers, parts, unlocated]
+        .into_iter()
+        .flatten()
+        .chain(describe_suspects(loss))
+        .collect()
 }
 
 /// Adds `damage` to the fields of a document, if there is any.
 pub(super) fn add_to_json(mut document: Value, loss: &Loss) -> Value {
     if let Some(fields) = document.as_object_mut().filter(|_| !loss.is_empty()) {
         let gap = |gap: &RangeInclusive<i64>| json!({"first": gap.start(), "last": Some(gap.end()).filter(|it| **it < i64::MAX)});
+        let suspect = |(key, revision): &(Vec<u8>, i64)| json!({"key": printable(key), "revision": revision});
         let damage = json!({
             "pages": loss.pages, "revisions": loss.gaps.iter().map(gap).collect::<Value>(), "foundChanges": loss.found,
-            "buckets": loss.buckets, "anyValue": loss.is_unlocated,
+            "buckets": loss.buckets, "anyValue": loss.affects_any_value(),
+            "suspectValues": loss.suspects.iter().map(suspect).collect::<Value>(),
         });
         fields.insert("damage".to_owned(), damage);
     }

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::damage::{SalvageArgs, unusable};
+use super::damage::{SalvageArgs, WalArgs, conclude, unusable};
 use super::source::open_file;
 use super::{STORE, StoreArgs, StoreName, failed};
 use crate::backup;
@@ -30,6 +30,8 @@ pub(super) struct Args {
     /// Directory in which a compressed file is unpacked [default: the working directory]
     #[arg(long, value_name = "DIRECTORY", help_heading = STORE)]
     scratch_dir: Option<PathBuf>,
+    #[command(flatten)]
+    wal: WalArgs,
 }
 
 pub(super) async fn import(args: Args) -> Result<(), Failure> {
@@ -39,7 +41,7 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
         ));
     }
     let scratch = Scratch::create_in(args.scratch_dir.as_deref()).map_err(failed)?;
-    let file = open_file(&args.file, &scratch, SalvageArgs::default())?;
+    let file = open_file(&args.file, &scratch, SalvageArgs::default(), &args.wal)?;
     let store = args.store.open().await?;
     let id =
         backup::import::import(&file, &store, &|done, all| show_bytes("uploading the snapshot", done, all))
@@ -69,5 +71,6 @@ pub(super) async fn import(args: Args) -> Result<(), Failure> {
         file.position.revision,
         words.iter().map(|word| in_shell(word)).collect::<Vec<_>>().join(" "),
     );
-    print_as_is(text.as_bytes())
+    print_as_is(text.as_bytes())?;
+    conclude(Some(&file))
 }

@@ -75,7 +75,7 @@ enum Command {
     Save(save::Args),
     /// Put a snapshot file into a store, so that an Etcd can be restored from it
     Import(import::Args),
-    /// Write what is left of a damaged snapshot or database to a new snapshot file
+    /// Write what is left of a damaged snapshot or data directory to a new snapshot file
     Salvage(salvage::Args),
     /// List what can be restored
     List(list::Args),

@@ -48,7 +48,7 @@ pub(super) struct SourceArgs {
 pub(super) struct ToolsArgs {
     /// Directory with etcd and etcdutl, of the release that wrote the backup or a later one [default: PATH]
     #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
-    etcd_dir: Option<PathBuf>,
+    pub(super) etcd_dir: Option<PathBuf>,
 }
 
 impl ToolsArgs {

@@ -1,22 +1,31 @@
-//! `backup salvage`: writes what is left of a damaged database to a new snapshot.
+//! `backup salvage`: writes what is left of a damaged database or data directory to a new snapshot.
 
+use std::fmt::Write as _;
 use std::fs::{self, File};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::damage::{SalvageArgs, conclude};
-use super::recover::{describe_bump, must_be_new, unwritten};
-use super::source::open_file;
-use super::{failed, warn};
-use crate::backup::replay::append_checksum;
+use super::damage::{
+    DAMAGED, USE_ANOTHER, WalArgs, announce, announce_doubts, conclude_with, describe, describe_lost,
+    describe_pages, name, suspects,
+};
+use super::recover::{ToolsArgs, describe_bump, must_be_new, unwritten};
+use super::source::find_file;
+use super::{end_progress, failed, show_progress, warn};
+use crate::backup::replay::{ReplayError, append_checksum};
+use crate::backup::rescue::{Base, Rescue, Rescued, doubts_without_database, find_bases, needed_minor};
 use crate::backup::restore::next_revision;
 use crate::backup::scratch::{Scratch, parent};
+use crate::backup::tools::Tools;
 use crate::cli::Failure;
 use crate::cli::output::print_as_is;
 use crate::data_dir::database;
+use crate::data_dir::doubt::Doubt;
 use crate::data_dir::salvage::{LEASE_SECONDS, Repairs};
-use crate::text::counted;
+use crate::data_dir::snapshot::{FileError, SnapshotFile};
+use crate::text::{counted, escaped};
 
 /// The flags of `backup salvage`.
 #[derive(Debug, clap::Args)]
@@ -24,9 +33,10 @@ use crate::text::counted;
 Examples:
   etcd-warden backup salvage /var/lib/etcd salvaged.db
   etcd-warden backup salvage snapshot.db.gz salvaged.db
+  etcd-warden backup salvage /var/lib/etcd salvaged.db --wal-dir /mnt/wal
 
-It never changes the source. If something is missing, it says what, writes the rest, and exits
-with status 1.")]
+It has etcd replay the member's WAL on the best database that it finds, and never changes the
+source. If something may be missing, it says what, writes the rest, and exits with status 1.")]
 pub(super) struct Args {
     /// A snapshot file, or a data directory
     #[arg(value_name = "SOURCE")]
@@ -34,32 +44,163 @@ pub(super) struct Args {
     /// The snapshot to create
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    /// Keeps the values that look overwritten, and lists them
+    #[arg(long, help_heading = DAMAGED)]
+    keep_suspect: bool,
+    #[command(flatten)]
+    wal: WalArgs,
+    #[command(flatten)]
+    tools: ToolsArgs,
 }
 
-pub(super) async fn salvage(Args { source, file }: Args) -> Result<(), Failure> {
-    must_be_new(&file)?;
-    let scratch = Scratch::create(parent(&file)).map_err(failed)?;
-    let damaged = open_file(&source, &scratch, SalvageArgs { salvage: true })?;
-    let path = scratch.path.join("snapshot.db");
-    // In a thread of its own, so that a signal ends the command and removes the scratch directory.
-    let writing = tokio::task::spawn_blocking(move || {
-        let write = || {
-            let repairs = damaged.salvage.as_ref().map(|salvage| salvage.write(&File::create_new(&path)?));
-            let repairs = repairs.transpose()?.unwrap_or_default();
-            append_checksum(&path).map(|()| repairs)
-        };
-        (write(), damaged, path)
-    });
-    let (repairs, damaged, path) = writing.await.map_err(failed)?;
-    let Repairs { leased_keys, disables_authentication } =
-        repairs.map_err(|error| unwritten(&file, &error))?;
+pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
+    must_be_new(&args.file)?;
+    let source = find_file(&args.source)?;
+    let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
+    let witnesses = args.wal.witnesses(&source);
+    let suspects = suspects(args.keep_suspect);
+    let given = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
+        Err(error) if witnesses.wal.is_none() || matches!(error, FileError::InUse(_)) => {
+            return Err(failed(escaped(&error.to_string())));
+        }
+        opened => opened.map(Arc::new).map_err(|error| escaped(&error.to_string())),
+    };
+    let bases = find_bases(given.clone().ok(), &witnesses, &scratch.path, suspects).map_err(failed)?;
+    let tools = if bases.iter().any(|base| base.wal().is_some()) {
+        Some(args.find_tools(&bases).await?)
+    } else {
+        None
+    };
+    let rescue = Rescue {
+        bases: &bases,
+        tools: tools.as_ref().and_then(|found| found.as_ref().ok()),
+        scratch: &scratch.path,
+        progress: &show_progress,
+        failed: &warn_of_failed_replay,
+    };
+    let rescued = rescue.run().await;
+    end_progress();
+    let without_etcd = tools.as_ref().and_then(|found| found.as_ref().err());
+    let Some(rescued) = rescued.map_err(failed)? else {
+        announce_doubts(&doubts_without_database(&bases));
+        let why = given.map_or_else(|why| why, |file| describe_lost(&file));
+        let advice = without_etcd
+            .map_or_else(|| USE_ANOTHER.to_owned(), |why| format!("The WAL can be replayed, but {why}"));
+        return Err(Failure::Failed(format!("{why}. {advice}")));
+    };
+
+    let bump = save(&rescued, &args.file).await?;
+    match (given, bases.first()) {
+        (Err(why), _) => warn(&why),
+        (Ok(_), Some(given)) if !std::ptr::eq(given, rescued.base) => warn_of_unused(given),
+        _ => {}
+    }
+    warn_of_losses(&rescued, &bases);
+    let concluded = conclude_with(&escaped(&source.to_string_lossy()), &rescued.loss, &rescued.doubts);
+    if let (Some(why), Err(_)) = (without_etcd, &concluded) {
+        warn(&format!("the WAL wasn't replayed, because {why}"));
+    }
+    print_as_is((describe_result(&rescued, &source) + &describe_bump(&args.file, bump)).as_bytes())?;
+    concluded
+}
+
+impl Args {
+    /// The inner error says why there is no replay. Only programs that the person has named must work.
+    async fn find_tools(&self, bases: &[Base]) -> Result<Result<Tools, Failure>, Failure> {
+        let found = self.tools.find().await.and_then(|tools| match needed_minor(bases) {
+            Some(needed) if tools.release.minor < needed => Err(Failure::Failed(format!(
+                "etcd {} is older than the member's: give the directory of etcd {needed} or later with --etcd-dir",
+                tools.release
+            ))),
+            _ => Ok(tools),
+        });
+        if self.tools.etcd_dir.is_some() { found.map(Ok) } else { Ok(found) }
+    }
+}
+
+/// Turns the database into the snapshot `file`. Returns what etcdutl must add to its revision.
+async fn save(rescued: &Rescued<'_>, file: &Path) -> Result<u64, Failure> {
+    let last_change = database::last_change(&rescued.database).map_err(failed)?;
+    let path = rescued.database.clone();
+    let appended = tokio::task::spawn_blocking(move || append_checksum(&path)).await.map_err(failed)?;
+    appended.map_err(|error| unwritten(file, &error))?;
+    must_be_new(file)?;
+    let moved = fs::rename(&rescued.database, file).and_then(|()| File::open(parent(file))?.sync_all());
+    moved.map_err(|error| unwritten(file, &error))?;
     // The lost revisions can be later than all that were read.
-    let revision = damaged.position.revision;
-    let bump =
-        next_revision(revision, Timestamp::now()).abs_diff(database::last_change(&path).map_err(failed)?);
-    must_be_new(&file)?;
-    let moved = fs::rename(&path, &file).and_then(|()| File::open(parent(&file))?.sync_all());
-    moved.map_err(|error| unwritten(&file, &error))?;
+    Ok(next_revision(rescued.revision, Timestamp::now()).abs_diff(last_change))
+}
+
+fn describe_base(base: &Base) -> String {
+    match &base.file {
+        Some(file) => format!("revision {} of {}", base.revision(), name(file)),
+        None => "an empty database".to_owned(),
+    }
+}
+
+/// Writing to a string can't fail.
+fn describe_result(rescued: &Rescued<'_>, source: &Path) -> String {
+    let mut text = format!("Saved revision {}.\n", rescued.revision);
+    let base = describe_base(rescued.base);
+    if rescued.replayed > 0 {
+        let _ = writeln!(
+            text,
+            "etcd has replayed {} of the WAL on {base}.",
+            counted(rescued.replayed, "request")
+        );
+    } else if rescued.base.file.as_ref().is_some_and(|file| file.original != source) {
+        let _ = writeln!(text, "It is {base}.");
+    }
+    if rescued.uncommitted > 0 {
+        let _ = writeln!(
+            text,
+            "That includes {} at the end that this member didn't know to be committed, but that clients may have seen succeed.",
+            counted(rescued.uncommitted, "request")
+        );
+    }
+    if let Some(revision) = rescued.loss.exact_until() {
+        let _ = writeln!(text, "The keys are exact up to revision {revision}.");
+    }
+    text
+}
+
+fn warn_of_failed_replay(base: &Base, error: &ReplayError) {
+    end_progress();
+    warn(&format!("the replay on {} has failed: {}", describe_base(base), escaped(&error.to_string())));
+}
+
+/// Names the damage of a database that the result doesn't come from.
+fn warn_of_unused(given: &Base) {
+    let Some(file) = given.file.as_ref().filter(|_| !given.is_exact()) else { return };
+    let (loss, doubts) = given.faults();
+    let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
+    let why = describe_pages(&loss).or(lost_write).or_else(|| describe(&loss).into_iter().next());
+    let why = why.unwrap_or_else(|| "its values may be wrong".to_owned());
+    warn(&format!("{}: {why}. The result doesn't rely on that part", name(file)));
+}
+
+fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
+    announce_doubts(&rescued.doubts);
+    match &rescued.base.file {
+        Some(file) => announce(file, &rescued.loss),
+        None => describe(&rescued.loss).iter().for_each(|line| warn(line)),
+    }
+    if rescued.may_diverge() {
+        warn(
+            "the WAL was replayed on damaged data, so a request with a condition can have had another result than its client got",
+        );
+    }
+    if let Some(used) = rescued.base.file.as_ref().filter(|_| !rescued.base.is_exact()) {
+        let intact = bases.iter().filter(|base| base.is_exact()).filter_map(|base| base.file.as_ref());
+        for file in intact.filter(|file| file.original != used.original) {
+            warn(&format!(
+                "{} is intact, but has only revision {}: to use it, salvage a copy of it",
+                name(file),
+                file.position.revision
+            ));
+        }
+    }
+    let Repairs { leased_keys, disables_authentication } = rescued.repairs;
     if leased_keys > 0 {
         warn(&format!(
             "the leases of {} are lost: the snapshot has new ones with the same ids, for {} minutes",
@@ -73,6 +214,4 @@ pub(super) async fn salvage(Args { source, file }: Args) -> Result<(), Failure> 
              auth enable before clients can reach it",
         );
     }
-    print_as_is(format!("Saved revision {revision}.\n{}", describe_bump(&file, bump)).as_bytes())?;
-    conclude(Some(&damaged))
 }

@@ -4,7 +4,10 @@ use std::path::{Path, PathBuf};
 
 use jiff::Timestamp;
 
-use super::damage::{SalvageArgs, announce, unusable};
+use super::damage::{
+    SalvageArgs, USE_ANOTHER, USE_THE_REST, WalArgs, announce, announce_doubts, conclude, describe_lost,
+    suspects,
+};
 use super::recover::ToolsArgs;
 use super::{ETCD, StoreArgs, StoreName, failed, warn};
 use crate::backup::error::RecoveryError;
@@ -14,14 +17,13 @@ use crate::backup::prepared::Prepared;
 use crate::backup::scratch::Scratch;
 use crate::backup::store::{Location, Provider, Store};
 use crate::backup::timeline::Target;
-use crate::cli::{Failure, usage};
-use crate::data_dir::search::{locate, search};
-use crate::data_dir::snapshot::SnapshotFile;
+use crate::cli::Failure;
+use crate::data_dir::search::{locate, locate_lost, search};
+use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::text::{escaped, in_shell};
 
 /// The file that `-` stands for.
 pub(super) const STDIN: &str = "/dev/stdin";
-pub(super) const ONLY_FILES: &str = "--salvage is for a snapshot file or a data directory: leave it out";
 
 /// The flags.
 #[derive(Debug, clap::Args)]
@@ -33,6 +35,8 @@ pub(super) struct KeysSource {
     /// Directory with three times the space of the database [default: the working directory]
     #[arg(long, value_name = "DIRECTORY", help_heading = ETCD)]
     scratch_dir: Option<PathBuf>,
+    #[command(flatten)]
+    wal: WalArgs,
 }
 
 /// Describes the first argument of such a command.
@@ -68,7 +72,8 @@ impl KeysSource {
     }
 
     pub(super) async fn open(&self, scratch: &Scratch, damage: SalvageArgs) -> Result<Source, Failure> {
-        let open = |path: &Path| open_file(path, scratch, damage).map(|file| Source::File(file.into()));
+        let open =
+            |path: &Path| open_file(path, scratch, damage, &self.wal).map(|file| Source::File(file.into()));
         match &self.store.store {
             _ if let Some(file) = self.store.file() => {
                 if self.store.may_be_etcd() {
@@ -85,27 +90,68 @@ impl KeysSource {
             {
                 Err(Failure::Failed(describe_missing(path.as_ref())))
             }
+            StoreName::At(Location { provider: Provider::Directory, container, .. })
+                if locate_lost(container.as_ref()).is_some() =>
+            {
+                open(container.as_ref())
+            }
             _ if let files @ [_, ..] = self.store.files().as_slice() => open(choose(files)?),
-            _ if damage.salvage => Err(usage(ONLY_FILES)),
-            _ => self.store.open().await.map(Source::Store),
+            _ => {
+                self.refuse_flags_for_files(damage)?;
+                self.store.open().await.map(Source::Store)
+            }
         }
+    }
+
+    pub(super) fn refuse_flags_for_files(&self, damage: SalvageArgs) -> Result<(), Failure> {
+        let flag = match self.wal.wal_dir {
+            _ if damage.salvage => "--salvage",
+            Some(_) => "--wal-dir",
+            None => return Ok(()),
+        };
+        Err(Failure::Usage(format!("{flag} is for a snapshot file or a data directory: leave it out")))
     }
 }
 
+/// Returns the database that a path stands for. That of a member may be lost.
+pub(super) fn find_file(path: &Path) -> Result<PathBuf, Failure> {
+    let path = if path == "-" { Path::new(STDIN) } else { path };
+    match locate(path).or_else(|| locate_lost(path)) {
+        Some(file) => Ok(file),
+        None if let files @ [_, ..] = search_files(path).as_slice() => choose(files).map(Path::to_owned),
+        None => Err(Failure::Failed(describe_missing(path))),
+    }
+}
+
+/// Opens a database, holds it against its member's other files, and warns of all that is wrong.
 pub(super) fn open_file(
     path: &Path,
     scratch: &Scratch,
     damage: SalvageArgs,
+    wal: &WalArgs,
 ) -> Result<SnapshotFile, Failure> {
-    let path = if path == "-" { Path::new(STDIN) } else { path };
-    let file = match locate(path) {
-        Some(file) => file,
-        None if let files @ [_, ..] = search_files(path).as_slice() => choose(files)?.to_owned(),
-        None => return Err(Failure::Failed(describe_missing(path))),
+    let path = find_file(path)?;
+    let opened = if damage.salvage {
+        SnapshotFile::salvage(&path, &scratch.path, suspects(damage.keep_suspect))
+    } else {
+        SnapshotFile::open(&path, &scratch.path)
     };
-    let open = if damage.salvage { SnapshotFile::salvage } else { SnapshotFile::open };
-    let opened = open(&file, &scratch.path).map_err(|error| unusable(&file, &error))?;
-    announce(&opened).map(|()| opened)
+    let mut file = opened.map_err(|error| wal.unusable(&path, &error))?;
+    let witnesses = wal.witnesses(&path);
+    let testimony = witnesses.examine(Some(&file)).map_err(|error| wal.unusable(&path, &error.into()))?;
+    let has_more = testimony.reach.is_some() || !witnesses.databases.is_empty();
+    let command = wal.salvage_command(&path);
+    if file.is_lost() {
+        let advice = if has_more { &format!("{USE_THE_REST} {command}") } else { USE_ANOTHER };
+        return Err(Failure::Failed(format!("{}. {advice}", describe_lost(&file))));
+    }
+    file.add_doubts(testimony.doubts(false));
+    announce_doubts(&file.doubts);
+    announce(&file, &file.loss());
+    if has_more && conclude(Some(&file)).is_err() {
+        warn(&format!("this command reads only the database. {USE_THE_REST} {command}"));
+    }
+    Ok(file)
 }
 
 /// Returns the snapshots and databases in a directory, unless it has a store.

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::damage::{SalvageArgs, add_to_json, conclude, failed_in};
 use super::keys::print::{print_line, print_table};
-use super::source::{KeysSource, ONLY_FILES, Source, describe_source, prepare};
+use super::source::{KeysSource, Source, describe_source, prepare};
 use super::until_signal;
 use super::{ClusterArgs, end_progress, failed, save, show_progress, shown, warn};
 use crate::backup::activity::visit_writes;
@@ -150,9 +150,7 @@ impl Args {
         let newest = Moment { target: Target::Latest, cluster: self.cluster.id() };
         let access = &self.source.store.cluster;
         if let Some(name) = self.source.etcd() {
-            if self.damage.salvage {
-                return Err(usage(ONLY_FILES));
-            }
+            self.source.refuse_flags_for_files(self.damage)?;
             let (named, etcd) = self.source.store.find_etcd(name).await?;
             let (file, _) = save::fetch((access, &named, &etcd), None, scratch).await?;
             let mut found = self.tally(&file, Some(file.size)).map_err(failed)?;

@@ -9,9 +9,9 @@ use std::ops::Range;
 
 use foldhash::fast::FixedState;
 
-use super::leaf::{self, Revision};
 use super::pages::{Extent, Pages, Run};
 use super::tree::{Buckets, Survey, read_inline};
+use crate::data_dir::leaf::Revision;
 use crate::data_dir::page::{self, BRANCH, DEPTH, LEAF, Tree};
 
 /// What was found.
@@ -98,8 +98,10 @@ impl Coverage {
 
     /// Returns what can be missing between the change that is due and the next one that was found.
     fn hole(&self, due: Revision, next: Revision) -> Option<Range<Revision>> {
-        let has_ended = due < next && due.sub > 0 && self.at(due) > 0;
-        let start = if has_ended { Revision::begin(due.main + 1).min(next) } else { due };
+        let end = Revision::begin(due.main + 1).min(next);
+        // After a compaction, a run can span `due` although the transaction goes on in a lost leaf.
+        let has_ended = due < next && due.sub > 0 && self.at(Revision { sub: end.sub - 1, ..end }) > 0;
+        let start = if has_ended { end } else { due };
         (start < next).then_some(start..next)
     }
 }
@@ -125,7 +127,7 @@ impl Search<'_> {
     }
 
     fn add_leaf(&mut self, extent: Extent, page: &[u8], number: Option<u64>) {
-        let revisions: Vec<_> = leaf::check(page, self.pages.size).into_iter().enumerate().collect();
+        let revisions: Vec<_> = self.pages.check_leaf(page).into_iter().enumerate().collect();
         for run in revisions.split(|(_, revision)| revision.is_none()) {
             let (Some((_, Some(first))), Some((_, Some(last)))) = (run.first(), run.last()) else { continue };
             self.spans.push((*first..last.next(), number.filter(|_| run.len() == page::count(page))));

@@ -1,5 +1,6 @@
 //! What is missing in a damaged database, and which keys that can affect.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 /// What couldn't be read. The default is that of an intact database.
@@ -15,6 +16,14 @@ pub(crate) struct Loss {
     pub(crate) buckets: Vec<&'static str>,
     /// Whether only a checksum shows the damage, so that it can be in any value.
     pub(crate) is_unlocated: bool,
+    /// Whether the alarm CORRUPT may be about this database, so that any value can be wrong.
+    pub(crate) is_corrupt: bool,
+    /// Whether the older meta page leads to later writes than the newer one.
+    pub(crate) is_behind_older_root: bool,
+    /// The key and the revision of each value that seems overwritten.
+    pub(crate) suspects: BTreeSet<(Vec<u8>, i64)>,
+    /// Whether the result has those values.
+    pub(crate) keeps_suspects: bool,
     /// The revision of the last finished compaction. Up to it, no key has two versions.
     pub(super) compacted: i64,
     /// The revision of the last compaction that has begun.
@@ -24,8 +33,36 @@ pub(crate) struct Loss {
 }
 
 impl Loss {
-    pub(crate) const fn is_empty(&self) -> bool {
-        self.pages.is_empty() && self.gaps.is_empty() && self.buckets.is_empty() && !self.is_unlocated
+    pub(crate) fn is_empty(&self) -> bool {
+        self.has_all_changes() && self.has_right_values()
+    }
+
+    fn has_right_values(&self) -> bool {
+        self.suspects.is_empty() && !self.affects_any_value()
+    }
+
+    pub(crate) const fn affects_any_value(&self) -> bool {
+        self.is_unlocated || self.is_corrupt
+    }
+
+    /// Whether nothing is missing, although values may be wrong.
+    pub(crate) const fn has_all_changes(&self) -> bool {
+        self.pages.is_empty() && self.gaps.is_empty() && self.buckets.is_empty()
+    }
+
+    /// Adds all revisions from one on.
+    pub(crate) fn lose_end(&mut self, mut first: i64) {
+        while let Some(gap) = self.gaps.pop_if(|gap| *gap.end() >= first - 1) {
+            first = first.min(*gap.start());
+        }
+        self.gaps.push(first..=i64::MAX);
+    }
+
+    /// Returns the revision up to which the keys are exact, if only later ones are lost.
+    pub(crate) fn exact_until(&self) -> Option<i64> {
+        let [gap] = self.gaps.as_slice() else { return None };
+        let is_sure = self.has_right_values() && !self.may_have_leftovers();
+        (is_sure && self.lacks_end() && *gap.start() > self.scheduled).then(|| gap.start() - 1)
     }
 
     /// Whether the database went further than its last readable revision, or may have.

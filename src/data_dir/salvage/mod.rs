@@ -3,31 +3,32 @@
 //! | file | contents |
 //! |---|---|
 //! | `pages` | reads a page as far as it can be trusted |
-//! | `leaf` | checks the changes in a leaf |
 //! | `tree` | follows a root, and notes the gaps |
 //! | `detached` | searches all other pages for the changes in those gaps |
 //! | `loss` | what is missing, and which keys that can affect |
 //! | `write` | writes a new database |
 
 mod detached;
-mod leaf;
 mod loss;
 mod pages;
 mod tree;
 mod write;
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Read as _};
 use std::ops::{Range, RangeInclusive};
 use std::path::Path;
 use std::sync::Arc;
 
-use self::leaf::Revision;
 pub(crate) use self::loss::Loss;
+pub(crate) use self::pages::Suspects;
 use self::pages::{Pages, Run};
-use self::tree::{BUCKETS, Buckets, Survey};
-pub(crate) use self::write::{LEASE_SECONDS, Repairs};
-use super::database::{Change, Position, Revisions};
+pub(crate) use self::tree::Buckets;
+use self::tree::{BUCKETS, Survey};
+pub(crate) use self::write::{Alarms, LEASE_SECONDS, Repairs, mark_as_salvaged, write_empty};
+use super::database::{self, Change, Position, Revisions};
+use super::leaf::{self, Fields, Revision};
 use super::page::{self, Buffer, Entry, PAGE_SIZES, Root, SEARCHED};
 
 /// The readable part of a database.
@@ -36,21 +37,40 @@ pub(crate) struct Salvage {
     pages: Pages,
     /// In their order.
     runs: Vec<Run>,
-    buckets: Buckets,
+    pub(super) buckets: Arc<Buckets>,
     pub(super) revisions: Revisions,
     pub(crate) loss: Arc<Loss>,
 }
 
 impl Salvage {
-    pub(crate) fn read(path: &Path) -> io::Result<Self> {
-        let file = File::open(path)?;
-        let roots = Root::read(&file);
-        let size = roots.first().map_or_else(|| guess_page_size(&file), |root| root.page_size);
-        let pages = Pages { length: file.metadata()?.len(), size, file };
-        let mut survey = survey(&pages, &roots);
+    pub(crate) fn read(path: &Path, suspects: Suspects) -> io::Result<Self> {
+        let (pages, roots) = open(path, suspects)?;
+        let is_behind_older_root = database::is_behind_older_root(path);
+        let survey = survey(&pages, &roots, is_behind_older_root);
+        let mut salvage = Self::complete(pages, survey)?;
+        Arc::make_mut(&mut salvage.loss).is_behind_older_root = is_behind_older_root;
+        Ok(salvage)
+    }
+
+    /// Reads the intact tree of each meta page by itself. Only the WAL can tell whether such a tree is a state that the member had.
+    pub(super) fn read_each_root(path: &Path, suspects: Suspects) -> io::Result<Vec<Self>> {
+        let mut found = Vec::new();
+        for root in open(path, suspects)?.1 {
+            let (pages, _) = open(path, suspects)?;
+            let survey = Survey::of(&pages, Some(root));
+            if survey.is_intact() {
+                found.push(Self::complete(pages, survey)?);
+            }
+        }
+        Ok(found)
+    }
+
+    /// Searches for what a survey lacks, and notes what stays lost.
+    fn complete(pages: Pages, mut survey: Survey) -> io::Result<Self> {
         let mut loss = Loss {
             buckets: survey.buckets.incomplete.clone(),
             compacted: survey.buckets.number("finishedCompactRev").unwrap_or_default(),
+            keeps_suspects: pages.suspects == Suspects::Kept,
             ..Loss::default()
         };
         if !survey.gaps.is_empty() {
@@ -74,7 +94,7 @@ impl Salvage {
         let Survey { runs, gaps, buckets, mut lost, .. } = survey;
         let compacted = buckets.compacted().unwrap_or_default();
         let revisions = Revisions { compacted, last: compacted.max(1) };
-        let mut salvage = Self { pages, runs, buckets, revisions, loss: Arc::default() };
+        let mut salvage = Self { pages, runs, buckets: buckets.into(), revisions, loss: Arc::default() };
         let mut last = revisions.last;
         salvage.visit_runs(salvage.runs.last(), |_, revision| {
             last = last.max(revision.main);
@@ -83,8 +103,41 @@ impl Salvage {
         lost.sort_unstable();
         lost.dedup();
         salvage.revisions.last = last;
-        salvage.loss = Arc::new(Loss { pages: lost, gaps: join(gaps), scheduled: compacted, last, ..loss });
+        let loss = Loss { pages: lost, gaps: join(gaps), scheduled: compacted, last, ..loss };
+        salvage.loss = Arc::new(Loss { suspects: salvage.find_suspects(&loss)?, ..loss });
         Ok(salvage)
+    }
+
+    /// Returns the values that seem overwritten: those that were kept, or else those that were dropped.
+    fn find_suspects(&self, loss: &Loss) -> io::Result<BTreeSet<(Vec<u8>, i64)>> {
+        let mut found = BTreeSet::new();
+        let mut inspect = |page: &[u8], number: usize| {
+            let (entry, revision) = entry_again(page, number)?;
+            if self.pages.is_suspect(&entry, page) {
+                found.insert((Fields::decode(entry.value).unwrap_or_default().key.to_vec(), revision.main));
+            }
+            io::Result::Ok(())
+        };
+        if loss.keeps_suspects {
+            let mut page = Buffer::default();
+            for run in &self.runs {
+                self.pages.read_again(run.leaf, &mut page)?;
+                run.entries.clone().try_for_each(|number| inspect(&page, number))?;
+            }
+            return Ok(found);
+        }
+        for (_, page) in loss.pages.iter().filter_map(|number| self.pages.read(*number)) {
+            for (number, revision) in leaf::check(&page, |_| false).into_iter().enumerate() {
+                if revision.is_some_and(|it| loss.touches(it.main..=it.main)) {
+                    inspect(&page, number)?;
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) const fn suspects(&self) -> Suspects {
+        self.pages.suspects
     }
 
     /// Whether no change was found.
@@ -138,6 +191,19 @@ impl Salvage {
     }
 }
 
+/// Reads the buckets apart from `key`. The inner error is the number of a damaged page.
+pub(super) fn read_buckets(path: &Path, suspects: Suspects) -> io::Result<Result<Buckets, u64>> {
+    let (pages, roots) = open(path, suspects)?;
+    Ok(roots.first().map_or(Err(0), |root| Buckets::of(&pages, *root)))
+}
+
+fn open(path: &Path, suspects: Suspects) -> io::Result<(Pages, Vec<Root>)> {
+    let file = File::open(path)?;
+    let roots = Root::read(&file);
+    let size = roots.first().map_or_else(|| guess_page_size(&file), |root| root.page_size);
+    Ok((Pages { length: file.metadata()?.len(), size, file, suspects }, roots))
+}
+
 fn entry_again(page: &[u8], number: usize) -> io::Result<(Entry<'_>, Revision)> {
     let found = page::entry(page, number).and_then(|entry| Revision::parse(entry.key).map(|it| (entry, it)));
     found.ok_or_else(|| io::Error::other("it has changed while it was read"))
@@ -151,13 +217,13 @@ fn guess_page_size(file: &File) -> usize {
 }
 
 /// Follows the newer root. If that leads nowhere, it follows the older one, which lacks only the last transaction.
-fn survey(pages: &Pages, roots: &[Root]) -> Survey {
-    let mut survey = Survey::of(pages, roots.first().map(|root| root.page));
-    let mut is_newest = roots.len() == 2;
+fn survey(pages: &Pages, roots: &[Root], is_behind_older_root: bool) -> Survey {
+    let mut survey = Survey::of(pages, roots.first().copied());
+    let mut is_newest = roots.len() == 2 && !is_behind_older_root;
     if let [newer, older] = roots
         && survey.is_rootless()
         && older.page != newer.page
-        && let mut earlier = Survey::of(pages, Some(older.page))
+        && let mut earlier = Survey::of(pages, Some(*older))
         && !earlier.is_rootless()
     {
         earlier.lost.append(&mut survey.lost);

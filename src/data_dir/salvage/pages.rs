@@ -5,8 +5,18 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt as _;
 
-use super::leaf::Revision;
-use crate::data_dir::page::{self, Buffer, PAGE_MAX};
+use crate::data_dir::leaf::{self, Revision};
+use crate::data_dir::page::{self, Buffer, Entry, PAGE_MAX};
+
+/// What becomes of a value that seems overwritten. A client may have written it so.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Suspects {
+    Dropped,
+    /// It is kept, and listed.
+    Kept,
+    /// A checksum shows that the file is as etcd has served it, so no value is suspect.
+    Proven,
+}
 
 #[derive(Debug)]
 pub(super) struct Pages {
@@ -15,6 +25,7 @@ pub(super) struct Pages {
     pub(super) length: u64,
     /// Size of a page, in bytes.
     pub(super) size: usize,
+    pub(super) suspects: Suspects,
 }
 
 /// Intact changes that follow each other in one leaf.
@@ -53,9 +64,15 @@ impl Pages {
             // In steps, since the stated length may be damaged.
             page.resize(length.min(read.saturating_mul(8)));
             let rest = page.get_mut(read..)?;
+            let is_other_page = |(piece, number): (&[u8], u64)| {
+                page::is_start(piece)
+                    && (self.suspects == Suspects::Dropped || page::number(piece) == Some(number))
+            };
             let own = match self.file.read_exact_at(rest, at + read as u64) {
                 // bbolt reuses the parts of a free page one by one.
-                Ok(()) => rest.chunks(self.size).position(page::is_start),
+                Ok(()) => {
+                    rest.chunks(self.size).zip(position + (read / self.size) as u64..).position(is_other_page)
+                }
                 Err(_) => Some(0),
             };
             if let Some(own) = own {
@@ -64,6 +81,15 @@ impl Pages {
             }
         }
         Some((Extent { at, length: page.len() }, page))
+    }
+
+    pub(super) fn is_suspect(&self, entry: &Entry<'_>, page: &[u8]) -> bool {
+        self.suspects != Suspects::Proven && entry.seems_overwritten(page, self.size)
+    }
+
+    /// Returns the revision of each change in a leaf, or `None` for one that is damaged or dropped.
+    pub(super) fn check_leaf(&self, page: &[u8]) -> Vec<Option<Revision>> {
+        leaf::check(page, |entry| self.suspects == Suspects::Dropped && self.is_suspect(entry, page))
     }
 
     pub(super) fn read_again(&self, extent: Extent, page: &mut Buffer) -> io::Result<()> {

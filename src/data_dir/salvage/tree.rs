@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use super::leaf::{self, Revision};
 use super::pages::{Extent, Pages, Run};
-use crate::data_dir::page::{self, BRANCH, DEPTH, Entry, HEADER, LEAF, Tree, bytes};
+use crate::data_dir::leaf::{self, Revision};
+use crate::data_dir::page::{self, BRANCH, DEPTH, Entry, HEADER, LEAF, Root, Tree, bytes};
 
 /// The buckets that etcd creates, apart from `key`.
 pub(super) const BUCKETS: [&str; 9] =
@@ -14,21 +14,40 @@ pub(super) const BUCKETS: [&str; 9] =
 pub(super) type Bucket = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// The buckets apart from `key`, which are small.
-#[derive(Debug, Default)]
-pub(super) struct Buckets {
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Buckets {
     pub(super) entries: BTreeMap<&'static str, Bucket>,
     pub(super) incomplete: Vec<&'static str>,
 }
 
 impl Buckets {
+    /// Reads them alone. The error is the number of a damaged page.
+    pub(super) fn of(pages: &Pages, root: Root) -> Result<Self, u64> {
+        let (mut walker, names) = Walker::begin(pages, Some(root));
+        let buckets = walker.read_buckets(&names);
+        walker.lost.first().map_or(Ok(buckets), |page| Err(*page))
+    }
+
+    pub(crate) fn get(&self, bucket: &str, key: &[u8]) -> Option<&[u8]> {
+        self.entries.get(bucket)?.get(key).map(Vec::as_slice)
+    }
+
+    pub(crate) fn keys(&self, bucket: &str) -> impl Iterator<Item = &[u8]> {
+        self.entries.get(bucket).into_iter().flat_map(Bucket::keys).map(Vec::as_slice)
+    }
+
+    pub(crate) fn has_authentication(&self) -> bool {
+        self.get("auth", b"authEnabled") == Some(&[1])
+    }
+
     /// Returns a number of the bucket `meta`. A revision begins with its main part.
-    pub(super) fn number(&self, key: &str) -> Option<i64> {
-        let value = self.entries.get("meta")?.get(key.as_bytes())?;
+    pub(crate) fn number(&self, key: &str) -> Option<i64> {
+        let value = self.get("meta", key.as_bytes())?;
         bytes(value, 0).map(i64::from_be_bytes).filter(|number| (0..1 << 62).contains(number))
     }
 
     /// Returns the revision of the last compaction, unless that is lost.
-    pub(super) fn compacted(&self) -> Option<i64> {
+    pub(crate) fn compacted(&self) -> Option<i64> {
         self.number("scheduledCompactRev").or_else(|| (!self.incomplete.contains(&"meta")).then_some(0))
     }
 }
@@ -90,18 +109,12 @@ struct Walker<'a> {
 
 impl Survey {
     /// Without a root, everything is a gap.
-    pub(super) fn of(pages: &Pages, root: Option<u64>) -> Self {
-        let reached = vec![false; usize::try_from(pages.count()).unwrap_or_default()];
-        let mut walker = Walker { pages, lost: Vec::new(), reached };
-        let mut names =
-            Names { page_size: pages.size, starts: BTreeMap::new(), is_incomplete: root.is_none() };
-        if let Some(root) = root {
-            walker.descend(root, Bounds::default(), DEPTH, &mut names);
-        }
+    pub(super) fn of(pages: &Pages, root: Option<Root>) -> Self {
+        let (mut walker, names) = Walker::begin(pages, root);
         let buckets = walker.read_buckets(&names);
         let mut changes = Changes {
-            page_size: pages.size,
-            complete_after: buckets.compacted().map(|compacted| compacted.max(1)),
+            pages,
+            complete_after: if root.is_some_and(Root::is_salvaged) { None } else { buckets.compacted() },
             next: Revision::MIN,
             survey: Self::default(),
         };
@@ -112,6 +125,10 @@ impl Survey {
         Self { buckets, lost: walker.lost, reached: walker.reached, ..changes.survey }
     }
 
+    pub(super) const fn is_intact(&self) -> bool {
+        self.gaps.is_empty() && self.lost.is_empty()
+    }
+
     /// Whether the bucket `key` is lost from its top.
     pub(super) fn is_rootless(&self) -> bool {
         self.gaps.first() == Some(&(Revision::MIN..Revision::MAX))
@@ -120,7 +137,7 @@ impl Survey {
 
 /// Reads the buckets that lie within a detached leaf of a root. Returns where it has the bucket `key`, too.
 pub(super) fn read_inline(pages: &Pages, extent: Extent, page: &[u8]) -> Option<(Buckets, Option<Start>)> {
-    let mut names = Names { page_size: pages.size, starts: BTreeMap::new(), is_incomplete: true };
+    let mut names = Names { pages, starts: BTreeMap::new(), is_incomplete: true };
     names.take(extent, page, &page::entries(page)?).then_some(())?;
     // The pages that it points to may have been reused.
     names.starts.retain(|_, (tree, _)| matches!(tree, Tree::Inline(_)));
@@ -128,11 +145,22 @@ pub(super) fn read_inline(pages: &Pages, extent: Extent, page: &[u8]) -> Option<
     Some((buckets, names.starts.remove(&b"key"[..])))
 }
 
-impl Walker<'_> {
-    fn read_buckets(&mut self, names: &Names) -> Buckets {
+impl<'a> Walker<'a> {
+    /// Reads which buckets a root has.
+    fn begin(pages: &'a Pages, root: Option<Root>) -> (Self, Names<'a>) {
+        let reached = vec![false; usize::try_from(pages.count()).unwrap_or_default()];
+        let mut walker = Self { pages, lost: Vec::new(), reached };
+        let mut names = Names { pages, starts: BTreeMap::new(), is_incomplete: root.is_none() };
+        if let Some(root) = root {
+            walker.descend(root.page, Bounds::default(), DEPTH, &mut names);
+        }
+        (walker, names)
+    }
+
+    fn read_buckets(&mut self, names: &Names<'_>) -> Buckets {
         let mut buckets = Buckets::default();
         for name in BUCKETS {
-            let mut copy = Copier { page_size: self.pages.size, bucket: Bucket::new(), is_incomplete: false };
+            let mut copy = Copier { pages: self.pages, bucket: Bucket::new(), is_incomplete: false };
             match names.starts.get(name.as_bytes()) {
                 Some(start) => self.walk(start, &mut copy),
                 None => copy.is_incomplete = names.is_incomplete,
@@ -198,20 +226,19 @@ impl Walker<'_> {
 }
 
 /// Collects the buckets of a root.
-struct Names {
-    page_size: usize,
+struct Names<'a> {
+    pages: &'a Pages,
     starts: BTreeMap<Vec<u8>, Start>,
     is_incomplete: bool,
 }
 
-impl Visitor for Names {
+impl Visitor for Names<'_> {
     fn take(&mut self, extent: Extent, page: &[u8], entries: &[Entry<'_>]) -> bool {
         let start = |entry: &Entry<'_>| {
             let length = entry.value.len().checked_sub(HEADER)?;
             let inline = Extent { at: extent.at + (entry.place.end - length) as u64, length };
             // The header of an empty bucket has many zeros, but never a sector of them.
-            let is_intact =
-                entry.is_bucket && (length <= HEADER || !entry.seems_overwritten(page, self.page_size));
+            let is_intact = entry.is_bucket && (length <= HEADER || !self.pages.is_suspect(entry, page));
             Some((entry.key.to_vec(), (Tree::of(entry.value).filter(|_| is_intact)?, inline)))
         };
         let starts: Option<Vec<_>> = entries.iter().map(start).collect();
@@ -224,19 +251,19 @@ impl Visitor for Names {
 }
 
 /// Copies a small bucket.
-struct Copier {
-    page_size: usize,
+struct Copier<'a> {
+    pages: &'a Pages,
     bucket: Bucket,
     is_incomplete: bool,
 }
 
-impl Visitor for Copier {
+impl Visitor for Copier<'_> {
     fn take(&mut self, _: Extent, page: &[u8], entries: &[Entry<'_>]) -> bool {
         let is_foreign = |entry: &Entry<'_>| {
             entry.is_bucket
                 || page::is_zero(entry.key)
                 || Revision::parse(entry.key).is_some()
-                || entry.seems_overwritten(page, self.page_size)
+                || self.pages.is_suspect(entry, page)
         };
         let is_intact = !entries.iter().any(is_foreign);
         self.bucket
@@ -250,8 +277,8 @@ impl Visitor for Copier {
 }
 
 /// Lists the leaves of the bucket `key`.
-struct Changes {
-    page_size: usize,
+struct Changes<'a> {
+    pages: &'a Pages,
     /// Each revision after this one must have a change.
     complete_after: Option<i64>,
     /// The earliest revision that is neither in a run nor in a gap.
@@ -259,9 +286,9 @@ struct Changes {
     survey: Survey,
 }
 
-impl Visitor for Changes {
+impl Visitor for Changes<'_> {
     fn take(&mut self, leaf: Extent, page: &[u8], entries: &[Entry<'_>]) -> bool {
-        let revisions = leaf::check(page, self.page_size);
+        let revisions = self.pages.check_leaf(page);
         if revisions.contains(&None) {
             return false;
         }
@@ -273,10 +300,7 @@ impl Visitor for Changes {
         }
         let survey = &mut self.survey;
         // If a disk drops a write, an intact page of an earlier time is in its place.
-        let known = self.complete_after.map(|after| after.max(self.next.main));
-        if let Some(known) = known.filter(|known| first.main - 1 > *known) {
-            survey.gaps.push(Revision::begin(known + 1)..first);
-        }
+        survey.gaps.extend(self.complete_after.and_then(|after| leaf::find_hole(self.next, first, after)));
         self.next = last.next();
         survey.runs.push(Run { leaf, entries: 0..entries.len(), first });
         survey.last = last.main;

@@ -8,8 +8,8 @@ use std::os::unix::fs::FileExt as _;
 use prost::encoding::uint64;
 
 use super::Salvage;
-use super::leaf::Fields;
-use super::tree::Bucket;
+use super::tree::{BUCKETS, Bucket};
+use crate::data_dir::leaf::Fields;
 use crate::data_dir::page::{self, BRANCH, HEADER, LEAF, PAGE_SIZES, Root};
 
 const PAGE: usize = PAGE_SIZES[0];
@@ -27,11 +27,18 @@ pub(crate) struct Repairs {
     pub(crate) disables_authentication: bool,
 }
 
+/// What becomes of the alarms.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Alarms {
+    Cleared,
+    /// For a replay, in which they must reject the same requests again.
+    Kept,
+}
+
 impl Salvage {
     /// Writes to an empty file.
-    pub(crate) fn write(&self, file: &File) -> io::Result<Repairs> {
-        let mut out = Output { file: BufWriter::with_capacity(1 << 20, file), pages: 2 };
-        out.file.write_all(&[0; 2 * PAGE])?;
+    pub(crate) fn write(&self, file: &File, alarms: Alarms) -> io::Result<Repairs> {
+        let mut out = Output::begin(file)?;
         let mut buckets = self.buckets.entries.clone();
         let leases = buckets.entry("lease").or_default();
         let (mut keys, mut orphans) = (Builder::default(), HashMap::new());
@@ -52,8 +59,7 @@ impl Salvage {
             leases.insert(lease.to_be_bytes().into(), encoded);
         }
         // With half of its users, a cluster could lock its administrator out.
-        let is_off =
-            self.buckets.entries.get("auth").and_then(|it| it.get(&b"authEnabled"[..])) != Some(&vec![1]);
+        let is_off = !self.buckets.has_authentication();
         let is_lost = |name| self.buckets.incomplete.contains(&name);
         // An earlier copy of the root may be from before authentication was enabled.
         let disables_authentication = if is_off {
@@ -65,34 +71,68 @@ impl Salvage {
             buckets.insert("auth", Bucket::new());
         }
         // They are about members that the restored cluster doesn't have.
-        for name in ["alarm", "members", "members_removed"] {
+        for name in ["members", "members_removed"] {
             buckets.insert(name, Bucket::new());
         }
-
-        let mut roots = BTreeMap::from([("key", keys.finish(&mut out)?)]);
-        for (name, bucket) in buckets {
-            let mut builder = Builder::default();
-            bucket.iter().try_for_each(|(key, value)| builder.add(&mut out, key, value))?;
-            roots.insert(name, builder.finish(&mut out)?);
+        if alarms == Alarms::Cleared {
+            buckets.insert("alarm", Bucket::new());
         }
-        let mut names = Builder { has_buckets: true, ..Builder::default() };
-        for (name, root) in roots {
-            names.add(&mut out, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
-        }
-        let page = names.finish(&mut out)?;
-        out.file.flush()?;
-        for number in [0, 1] {
-            let root = Root { pages: out.pages, page_size: PAGE, page, transaction: number };
-            file.write_all_at(&root.encode(number), number * PAGE as u64)?;
-        }
+        out.finish(keys, buckets)?;
         Ok(Repairs { leased_keys: orphans.len(), disables_authentication })
     }
+}
+
+/// Writes the database of a member that has applied nothing to an empty file.
+pub(crate) fn write_empty(file: &File) -> io::Result<()> {
+    Output::begin(file)?.finish(Builder::default(), BUCKETS.map(|name| (name, Bucket::new())).into())
+}
+
+/// Gives a database that etcd has written to the meta pages of a salvaged one, and drops the space that etcd has reserved.
+pub(crate) fn mark_as_salvaged(file: &File) -> io::Result<()> {
+    let root = *Root::read(file).first().ok_or_else(|| io::Error::other("it has no meta page"))?;
+    file.set_len(root.pages * root.page_size as u64)?;
+    write_meta_pages(file, root)
+}
+
+fn write_meta_pages(file: &File, root: Root) -> io::Result<()> {
+    (0..2).try_for_each(|number| {
+        file.write_all_at(
+            &Root { transaction: number, ..root }.encode(number),
+            number * root.page_size as u64,
+        )
+    })
 }
 
 struct Output<'a> {
     file: BufWriter<&'a File>,
     /// Number of written pages.
     pages: u64,
+}
+
+impl<'a> Output<'a> {
+    fn begin(file: &'a File) -> io::Result<Self> {
+        let mut file = BufWriter::with_capacity(1 << 20, file);
+        file.write_all(&[0; 2 * PAGE]).map(|()| Self { file, pages: 2 })
+    }
+
+    fn finish(mut self, keys: Builder, buckets: BTreeMap<&str, Bucket>) -> io::Result<()> {
+        let mut roots = BTreeMap::from([("key", keys.finish(&mut self)?)]);
+        for (name, bucket) in buckets {
+            let mut builder = Builder::default();
+            bucket.iter().try_for_each(|(key, value)| builder.add(&mut self, key, value))?;
+            roots.insert(name, builder.finish(&mut self)?);
+        }
+        let mut names = Builder { has_buckets: true, ..Builder::default() };
+        for (name, root) in roots {
+            names.add(&mut self, name.as_bytes(), &[root, 0].map(u64::to_le_bytes).concat())?;
+        }
+        let page = names.finish(&mut self)?;
+        self.file.flush()?;
+        write_meta_pages(
+            self.file.get_ref(),
+            Root { pages: self.pages, page_size: PAGE, page, transaction: 0 },
+        )
+    }
 }
 
 /// The entries of a page that isn't written yet.

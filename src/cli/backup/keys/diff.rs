@@ -10,12 +10,13 @@ use super::read::{Read, Seen};
 use super::{Common, OUTPUT, Opened, RunningArgs};
 use crate::backup::moment::Moment;
 use crate::backup::timeline::Target;
-use crate::cli::backup::damage::{SalvageArgs, describe_suspect, verify};
+use crate::cli::backup::damage::{SalvageArgs, WalArgs, conclude, describe_suspect, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, open_file, prepare};
 use crate::cli::backup::{failed, warn};
 use crate::cli::format::Output;
 use crate::cli::{Failure, usage};
+use crate::data_dir::snapshot::SnapshotFile;
 use crate::keys::continuity;
 use crate::keys::filter::Filter;
 use crate::keys::state::{Reader, Version};
@@ -49,8 +50,20 @@ pub(in crate::cli::backup) struct Args {
 
 pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
     let opened = args.common.open(Some(&args.running), SalvageArgs::default()).await?;
+    let other = match (&opened.source, &args.other) {
+        (Source::File(_), Some(path)) => {
+            Some(open_file(path, &opened.scratch, SalvageArgs::default(), &WalArgs::default())?)
+        }
+        _ => None,
+    };
+    print_changes(&args, &opened, other.as_ref()).await?;
+    conclude(opened.source.file())?;
+    conclude(other.as_ref())
+}
+
+async fn print_changes(args: &Args, opened: &Opened, other: Option<&SnapshotFile>) -> Result<(), Failure> {
     let (filter, values) = (args.common.filter(), &opened.values);
-    let mut read = args.read(&opened, &filter).await?;
+    let mut read = args.read(opened, other, &filter).await?;
     let filter = read.resolve(&filter, None)?;
     let (earlier, later) = (&read.earlier, read.later.as_ref().unwrap_or(&read.earlier));
     let changes = filter.compare(&earlier.state.keys, &later.state.keys);
@@ -94,7 +107,12 @@ pub(in crate::cli::backup) async fn diff(args: Args) -> Result<(), Failure> {
 }
 
 impl Args {
-    async fn read(&self, opened: &Opened, filter: &Filter) -> Result<Read, Failure> {
+    async fn read(
+        &self,
+        opened: &Opened,
+        other: Option<&SnapshotFile>,
+        filter: &Filter,
+    ) -> Result<Read, Failure> {
         let Opened { source, values, scratch } = opened;
         let reader = Reader {
             values,
@@ -123,16 +141,14 @@ impl Args {
                 return Ok(read);
             }
         };
-        let other =
-            self.other.as_ref().map(|path| open_file(path, scratch, SalvageArgs::default())).transpose()?;
-        [&**file].into_iter().chain(&other).try_for_each(verify)?;
+        [&**file].into_iter().chain(other).try_for_each(verify)?;
         let mut read = Read::from_file(file, (from, to.filter(|_| other.is_none())), reader, false)?;
         let later = match (other, to) {
             (None, Some(_)) => return Ok(read),
             (Some(other), _) => {
-                let later = Seen::in_file(&other, to.unwrap_or(Target::Latest), reader)?;
+                let later = Seen::in_file(other, to.unwrap_or(Target::Latest), reader)?;
                 let written = later.state.keys.iter().map(|(key, it)| (key.as_slice(), it.mod_revision));
-                if let Some(suspect) = describe_suspect(Some(&other), written) {
+                if let Some(suspect) = describe_suspect(Some(other), written) {
                     warn(&suspect);
                 }
                 later

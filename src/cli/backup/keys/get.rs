@@ -75,10 +75,10 @@ pub(in crate::cli::backup) async fn get(args: Args) -> Result<(), Failure> {
     let found: Vec<_> =
         read.earlier.state.keys.iter().filter(|(key, version)| filter.takes(key, version)).collect();
     let written = found.iter().map(|(key, version)| (key.as_slice(), version.mod_revision));
-    if let Some(suspect) = describe_suspect(source.file(), written) {
-        warn(&suspect);
-    }
     print(&args, &found, &read, values)?;
+    if let Some(suspect) = describe_suspect(source.file(), written) {
+        return Err(Failure::Failed(suspect));
+    }
     conclude(source.file())
 }
 

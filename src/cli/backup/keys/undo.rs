@@ -16,7 +16,7 @@ use crate::backup::prepared::Prepared;
 use crate::backup::replay::create_private;
 use crate::backup::store::Store;
 use crate::backup::timeline::Target;
-use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, verify};
+use crate::cli::backup::damage::{SalvageArgs, conclude, describe_suspect, refuse_corrupt, verify};
 use crate::cli::backup::moment::IntervalArgs;
 use crate::cli::backup::source::{Source, describe_source, prepare, unprepared};
 use crate::cli::backup::{failed, warn};
@@ -168,7 +168,7 @@ pub(in crate::cli::backup) async fn undo(args: Args) -> Result<(), Failure> {
 fn check_values(plan: &Plan<'_>, opened: &Opened) -> Result<(), Failure> {
     let written = plan.writes().filter_map(|step| Some((step.change.key, step.change.before?.mod_revision)));
     describe_suspect(opened.source.file(), written).map_or(Ok(()), |suspect| {
-        Err(Failure::Failed(format!("{suspect}, and backup get --raw prints them. Nothing was written")))
+        Err(Failure::Failed(format!("{suspect}. backup get --raw prints them. Nothing was written")))
     })
 }
 
@@ -225,6 +225,7 @@ impl Args {
             }
             Source::File(file) => {
                 verify(file)?;
+                refuse_corrupt(file)?;
                 return Read::from_file(file, (from, to), reader, true);
             }
         };

@@ -1,8 +1,10 @@
 //! Checks the entries of a leaf of etcd's bucket `key`. Each has a revision as its key, and an `mvccpb.KeyValue` as its value.
 
+use std::ops::Range;
+
 use prost::encoding::{WireType, decode_key, decode_varint};
 
-use crate::data_dir::page::{self, Entry, HEADER, bytes};
+use super::page::{self, Entry, HEADER, bytes};
 
 /// Identifies a change. A transaction has one `sub` for each key that it changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -31,18 +33,31 @@ impl Revision {
     }
 }
 
+/// Returns the changes that are missing between two leaves. The earlier one ends before `due`, and the later one begins with `found`.
+pub(super) fn find_hole(due: Revision, found: Revision, compacted: i64) -> Option<Range<Revision>> {
+    let due = due.max(Revision::begin(compacted.saturating_add(1)));
+    let is_next_transaction = due.sub > 0 && found.sub == 0 && found.main - 1 == due.main;
+    (due < found && !is_next_transaction).then_some(due..found)
+}
+
 pub(super) fn is_deletion(entry: &Entry<'_>) -> bool {
     entry.key.ends_with(b"t") && entry.key.len() == 18
 }
 
-/// The fields of an `mvccpb.KeyValue`, apart from its value.
+/// `etcdutl snapshot restore --bump-revision` adds an entry without a value.
+pub(super) fn is_bump(entry: &Entry<'_>) -> bool {
+    entry.value.is_empty() && !is_deletion(entry)
+}
+
+/// The fields of an `mvccpb.KeyValue`.
 #[derive(Default, PartialEq, Eq)]
-pub(super) struct Fields<'a> {
-    pub(super) key: &'a [u8],
-    created: u64,
-    written: u64,
-    version: u64,
-    pub(super) lease: u64,
+pub(crate) struct Fields<'a> {
+    pub(crate) key: &'a [u8],
+    pub(crate) value: &'a [u8],
+    pub(crate) created: u64,
+    pub(crate) written: u64,
+    pub(super) version: u64,
+    pub(crate) lease: u64,
 }
 
 impl<'a> Fields<'a> {
@@ -57,7 +72,9 @@ impl<'a> Fields<'a> {
                 (2, WireType::Varint) => fields.created = number,
                 (3, WireType::Varint) => fields.written = number,
                 (4, WireType::Varint) => fields.version = number,
-                (5, WireType::LengthDelimited) => _ = rest.split_off(..usize::try_from(number).ok()?)?,
+                (5, WireType::LengthDelimited) => {
+                    fields.value = rest.split_off(..usize::try_from(number).ok()?)?
+                }
                 (6, WireType::Varint) => fields.lease = number,
                 _ => return None,
             }
@@ -65,25 +82,23 @@ impl<'a> Fields<'a> {
         }
         Some(fields)
     }
+
+    /// Whether etcd can have written them at a revision.
+    pub(super) fn fit(&self, revision: i64, is_deletion: bool) -> bool {
+        let is_write = self.written == revision.unsigned_abs() && (1..=self.written).contains(&self.created);
+        !self.key.is_empty() && if is_deletion { self.version == 0 } else { is_write }
+    }
 }
 
 /// Returns the revision of an entry that etcd can have written.
 fn parse(entry: &Entry<'_>) -> Option<Revision> {
     let (revision, fields) = (Revision::parse(entry.key)?, Fields::decode(entry.value)?);
-    let is_plausible = if is_deletion(entry) {
-        !fields.key.is_empty() && fields.version == 0
-    } else {
-        // `etcdutl snapshot restore --bump-revision` adds an entry without a value.
-        entry.value.is_empty()
-            || (!fields.key.is_empty()
-                && fields.written == revision.main.unsigned_abs()
-                && (1..=fields.written).contains(&fields.created))
-    };
+    let is_plausible = is_bump(entry) || fields.fit(revision.main, is_deletion(entry));
     (is_plausible && !entry.is_bucket).then_some(revision)
 }
 
 /// Returns the revision of each entry, or `None` for a damaged one. The page may be cut off.
-pub(super) fn check(page: &[u8], page_size: usize) -> Vec<Option<Revision>> {
+pub(super) fn check(page: &[u8], is_dropped: impl Fn(&Entry<'_>) -> bool) -> Vec<Option<Revision>> {
     let count = page::count(page).min(page.len() / HEADER);
     let (mut found, mut newest) = (Vec::with_capacity(count), None);
     let mut end = Some(HEADER + page::count(page) * HEADER);
@@ -92,7 +107,7 @@ pub(super) fn check(page: &[u8], page_size: usize) -> Vec<Option<Revision>> {
     for number in 0..count {
         let entry = page::entry(page, number);
         let start = std::mem::replace(&mut end, entry.as_ref().map(|entry| entry.place.end));
-        let Some(entry) = entry.filter(|entry| !entry.seems_overwritten(page, page_size)) else {
+        let Some(entry) = entry.filter(|entry| !is_dropped(entry)) else {
             found.push(None);
             continue;
         };

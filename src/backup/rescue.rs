@@ -1,0 +1,273 @@
+//! Builds the best database that a damaged data directory still yields.
+//!
+//! A *base* is a state that the WAL can be replayed on: the database, the tree of one of its meta pages, another database next to it, or
+//! the empty state of a new member. The base that leads furthest wins, and of several such an exact one.
+
+use std::cmp::Reverse;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::base::check_space;
+use super::cursor::Database;
+use super::replay::{Progress, ReplayError, create_private};
+use super::salvage::replay;
+use super::tools::Tools;
+use crate::data_dir::database::DatabaseError;
+use crate::data_dir::doubt::Doubt;
+use crate::data_dir::salvage::{Alarms, Loss, Repairs, Suspects, mark_as_salvaged, write_empty};
+use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
+use crate::data_dir::witness::{Agreement, Reach, Testimony, Witnesses};
+use crate::etcd::Minor;
+
+/// A state to begin with.
+#[derive(Debug)]
+pub(crate) struct Base {
+    /// `None` for the empty state.
+    pub(crate) file: Option<Arc<SnapshotFile>>,
+    testimony: Testimony,
+}
+
+/// A base, with or without a replay.
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    base: &'a Base,
+    replay: Option<(&'a Reach, &'a Tools)>,
+}
+
+impl Attempt<'_> {
+    /// Returns the index that it leads to.
+    fn end(self) -> u64 {
+        self.base.testimony.end(self.replay.is_some())
+    }
+}
+
+/// A new database, and what is known about it.
+pub(crate) struct Rescued<'a> {
+    pub(crate) base: &'a Base,
+    pub(crate) database: PathBuf,
+    pub(crate) revision: i64,
+    pub(crate) repairs: Repairs,
+    /// Number of requests that were replayed.
+    pub(crate) replayed: usize,
+    /// Number of those that the member didn't know to be committed.
+    pub(crate) uncommitted: usize,
+    /// What the result lacks, also because of the doubts.
+    pub(crate) loss: Loss,
+    pub(crate) doubts: Vec<Doubt>,
+}
+
+impl Base {
+    fn examine(file: Option<Arc<SnapshotFile>>, witnesses: &Witnesses) -> Result<Self, DatabaseError> {
+        Ok(Self { testimony: witnesses.examine(file.as_deref())?, file })
+    }
+
+    fn index(&self) -> u64 {
+        self.file.as_ref().map_or(0, |file| file.position.index)
+    }
+
+    pub(crate) fn revision(&self) -> i64 {
+        self.file.as_ref().map_or(1, |file| file.position.revision)
+    }
+
+    /// Returns what its file has lost, and what the witnesses say against its content.
+    pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
+        let Some(file) = &self.file else { return Default::default() };
+        let mut doubts = self.testimony.doubts(true);
+        doubts.retain(|doubt| doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_)));
+        (Loss::clone(&file.loss()), doubts)
+    }
+
+    pub(crate) fn is_exact(&self) -> bool {
+        let (loss, doubts) = self.faults();
+        loss.is_empty() && doubts.is_empty()
+    }
+
+    /// Returns the WAL, if it has requests for this base, and it is known where they begin.
+    pub(crate) fn wal(&self) -> Option<&Reach> {
+        let has_index = self.index() > 0 || (self.revision() == 1 && self.is_exact());
+        if has_index && self.testimony.later > 0 { self.testimony.reach.as_ref() } else { None }
+    }
+}
+
+/// Returns the bases that are worth a try. `given` is the first one, if it could be opened.
+pub(crate) fn find_bases(
+    given: Option<Arc<SnapshotFile>>,
+    witnesses: &Witnesses,
+    scratch: &Path,
+    suspects: Suspects,
+) -> Result<Vec<Base>, DatabaseError> {
+    let given = given.map(|file| Base::examine(Some(file), witnesses)).transpose()?;
+    let mut others = Vec::new();
+    let is_enough = given.as_ref().is_some_and(|it| it.is_exact() && it.testimony.doubts(true).is_empty());
+    if !is_enough && witnesses.wal.is_some() {
+        for tree in given.iter().filter_map(|it| it.file.as_ref()).flat_map(|file| file.each_root()) {
+            let base = Base::examine(Some(tree.into()), witnesses)?;
+            others.extend((base.testimony.agreement == Agreement::Confirmed).then_some(base));
+        }
+        for file in witnesses.databases.iter().flat_map(|path| SnapshotFile::salvage(path, scratch, suspects))
+        {
+            let base = Base::examine(Some(file.into()), witnesses)?;
+            // A defragmentation copies the index last.
+            let is_usable = base.index() > 0 && base.testimony.agreement != Agreement::Foreign;
+            others.extend(is_usable.then_some(base));
+        }
+    }
+    let is_foreign = given.as_ref().is_some_and(|it| it.testimony.agreement == Agreement::Foreign);
+    if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file()) {
+        others.push(Base::examine(None, witnesses)?);
+    }
+    Ok(given.into_iter().chain(others).collect())
+}
+
+/// Returns what the WAL and the other files say if there is no database at all.
+pub(crate) fn doubts_without_database(bases: &[Base]) -> Vec<Doubt> {
+    bases.last().map(|base| base.testimony.doubts(false)).unwrap_or_default()
+}
+
+/// Returns the minor of etcd that a replay needs at least.
+pub(crate) fn needed_minor(bases: &[Base]) -> Option<Minor> {
+    let versions =
+        bases.iter().filter_map(|base| base.file.as_ref()?.buckets.get("cluster", b"clusterVersion"));
+    versions.filter_map(|version| Minor::of_version(&String::from_utf8_lossy(version))).max()
+}
+
+/// What a rescue works with.
+pub(crate) struct Rescue<'a> {
+    pub(crate) bases: &'a [Base],
+    pub(crate) tools: Option<&'a Tools>,
+    pub(crate) scratch: &'a Path,
+    pub(crate) progress: &'a (dyn Fn(Progress) + Sync),
+    /// Is told why a replay has failed. The next attempt follows.
+    pub(crate) failed: &'a (dyn Fn(&Base, &ReplayError) + Sync),
+}
+
+impl<'a> Rescue<'a> {
+    /// Returns `None` if no key is left.
+    pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, ReplayError> {
+        let found = self.bases.iter().map(Base::revision).max().unwrap_or_default();
+        let mut contradiction = None;
+        for (number, attempt) in self.attempts().into_iter().enumerate() {
+            let directory = self.scratch.join(format!("attempt-{number}"));
+            match self.build(attempt, &directory).await {
+                Ok(mut rescued) if (found..=self.highest_revision(attempt)).contains(&rescued.revision) => {
+                    rescued.doubts.extend(self.find_later_base(attempt));
+                    rescued.doubts.extend(contradiction);
+                    rescued.count_doubts();
+                    return Ok(Some(rescued));
+                }
+                Ok(rescued) if attempt.base.is_exact() && rescued.doubts.is_empty() => {
+                    contradiction = Some(Doubt::OtherRevision { replayed: rescued.revision, found });
+                }
+                Ok(_) => {}
+                Err(error) if attempt.replay.is_some() => (self.failed)(attempt.base, &error),
+                Err(error) => return Err(error),
+            }
+            // If it stays, it is deleted with the scratch directory.
+            let _ = fs::remove_dir_all(directory);
+        }
+        Ok(None)
+    }
+
+    /// Returns the highest revision at which a replay on the empty state fits the exact databases. A request adds at most one.
+    fn highest_revision(&self, attempt: Attempt<'_>) -> i64 {
+        if attempt.base.file.is_some() {
+            return i64::MAX;
+        }
+        let exact =
+            self.bases.iter().filter(|base| base.is_exact() && base.testimony.end(true) == attempt.end());
+        let limits = exact.map(|base| base.revision().saturating_add_unsigned(base.testimony.later as u64));
+        limits.min().unwrap_or(i64::MAX)
+    }
+
+    /// A database without a readable key can still show that the member went further.
+    fn find_later_base(&self, attempt: Attempt<'_>) -> Option<Doubt> {
+        let given = self.bases.first()?.file.as_ref()?;
+        let index = given.position.index;
+        (index > attempt.end()).then(|| Doubt::LaterFile {
+            file: given.original.clone(),
+            index,
+            last: attempt.end(),
+        })
+    }
+
+    /// Returns them with the best one first.
+    fn attempts(&self) -> Vec<Attempt<'a>> {
+        let mut attempts = Vec::new();
+        for base in self.bases {
+            attempts.extend(self.with_replay(base));
+            if base.file.as_ref().is_some_and(|file| !file.is_lost()) {
+                attempts.push(Attempt { base, replay: None });
+            }
+        }
+        attempts.sort_by_cached_key(|attempt| {
+            let base = attempt.base;
+            // Only the WAL has checksums, so it is the better source while a replay of all of it is quick.
+            let is_quick_rebuild = base.file.is_none() && base.wal().is_some_and(Reach::is_one_file);
+            Reverse((attempt.end(), base.is_exact(), is_quick_rebuild, base.index()))
+        });
+        attempts
+    }
+
+    fn with_replay(&self, base: &'a Base) -> Option<Attempt<'a>> {
+        Some(Attempt { base, replay: Some((base.wal()?, self.tools?)) })
+    }
+
+    async fn build(&self, attempt: Attempt<'a>, directory: &Path) -> Result<Rescued<'a>, ReplayError> {
+        let base = attempt.base;
+        let database = directory.join("db");
+        let unwritten = |cause| ReplayError::Write { path: database.clone(), cause };
+        let target = fs::create_dir(directory).and_then(|()| create_private(&database)).map_err(unwritten)?;
+        let alarms = if attempt.replay.is_some() { Alarms::Kept } else { Alarms::Cleared };
+        let source = base.file.clone();
+        // In a thread of its own, so that a signal ends the command and removes the scratch directory.
+        let writing =
+            tokio::task::spawn_blocking(move || match source.as_ref().and_then(|it| it.salvage.as_ref()) {
+                Some(salvage) => salvage.write(&target, alarms),
+                None => write_empty(&target).map(|()| Repairs::default()),
+            });
+        let mut rescued = Rescued {
+            base,
+            database: database.clone(),
+            revision: base.revision(),
+            repairs: writing.await?.map_err(unwritten)?,
+            replayed: 0,
+            uncommitted: 0,
+            loss: base.faults().0,
+            doubts: base.testimony.doubts(attempt.replay.is_some()),
+        };
+        let Some((reach, tools)) = attempt.replay else { return Ok(rescued) };
+        // One of the two copies exists already.
+        check_space(directory, database.metadata().map_err(unwritten)?.len() / 2)?;
+        // etcd applies only what is committed.
+        let committed = self.bases.iter().map(Base::index).fold(reach.committed, u64::max);
+        let mut count = |index| {
+            rescued.replayed += 1;
+            rescued.uncommitted += usize::from(index > committed);
+            (self.progress)(Progress::Log(index, reach.end()));
+        };
+        let (_, revision) =
+            replay(Database::in_scratch(tools, directory, database.clone()), reach, &mut count).await?;
+        let replayed = File::options().read(true).write(true).open(&database);
+        replayed.and_then(|file| mark_as_salvaged(&file)).map_err(unwritten)?;
+        Ok(Rescued { revision, ..rescued })
+    }
+}
+
+impl Rescued<'_> {
+    /// Whether requests were replayed on a base with damage. Their conditions can then have had other results.
+    pub(crate) fn may_diverge(&self) -> bool {
+        self.replayed > 0 && !self.base.is_exact()
+    }
+
+    fn count_doubts(&mut self) {
+        let mut exact = self.revision;
+        if self.may_diverge() {
+            exact = self.base.revision();
+            self.loss.lose_end(exact + 1);
+        }
+        for doubt in &self.doubts {
+            doubt.add_to(&mut self.loss, exact);
+        }
+    }
+}

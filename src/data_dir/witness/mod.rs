@@ -1,0 +1,233 @@
+//! Holds a database against the rest of its member's directory: the WAL, the `.snap` files, other databases and the alarms.
+//!
+//! | file | contents |
+//! |---|---|
+//! | `records` | reads WAL files that may be damaged |
+//! | `reach` | how far their entries continue a database |
+//! | `request` | decodes an entry |
+//! | `comparison` | whether a database has what the entries up to its own index have written |
+
+mod comparison;
+mod reach;
+mod records;
+mod request;
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+use prost::Message as _;
+
+pub(crate) use self::comparison::Agreement;
+use self::comparison::Comparison;
+pub(crate) use self::reach::Reach;
+use self::request::{Kind, RAISE, Request, changed_member};
+use super::database::{self, DatabaseError};
+use super::doubt::{Corrupt, Doubt};
+use super::search::snap_directory_of;
+use super::snapshot::{Changes as _, SnapshotFile};
+use super::wal::{self, WalError};
+use crate::member::MemberId;
+use crate::pb::etcdserverpb::{AlarmMember, AlarmType};
+
+/// The files around a database. A snapshot file has none.
+#[derive(Debug, Default)]
+pub(crate) struct Witnesses {
+    database: PathBuf,
+    /// The directory that should have the WAL.
+    pub(crate) wal: Option<PathBuf>,
+    /// The other databases that etcd has written: received snapshots, and the copies of a defragmentation.
+    pub(crate) databases: Vec<PathBuf>,
+    /// The highest index that one of those or a `.snap` file shows, with that file.
+    latest: Option<(u64, PathBuf)>,
+    unlisted: Option<Doubt>,
+}
+
+/// What they say about one database.
+#[derive(Debug, Default)]
+pub(crate) struct Testimony {
+    applied: u64,
+    /// The WAL, if it can be replayed on that database.
+    pub(crate) reach: Option<Reach>,
+    pub(crate) agreement: Agreement,
+    /// Number of requests in it that the database lacks.
+    pub(crate) later: usize,
+    /// The members with the alarm CORRUPT.
+    corrupt: BTreeSet<u64>,
+    /// Those that a replay doesn't remove.
+    doubts: Vec<Doubt>,
+    latest: Option<(u64, PathBuf)>,
+}
+
+impl Witnesses {
+    /// Finds those of a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
+    pub(crate) fn of(database: &Path, wal: Option<PathBuf>) -> Self {
+        let mut witnesses = Self { database: database.to_owned(), wal, ..Self::default() };
+        let Some(snap) = snap_directory_of(database) else { return witnesses };
+        witnesses.wal.get_or_insert_with(|| snap.with_file_name("wal"));
+        let listed = fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
+        let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
+            if error.kind() != io::ErrorKind::NotFound {
+                witnesses.unlisted =
+                    Some(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
+            }
+            BTreeSet::new()
+        });
+        for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
+            let name = file.file_name().unwrap_or_default().to_string_lossy();
+            let mut index = index_in_name(&name);
+            if database::is_named_by_etcd(&name) {
+                index = index.max(database::position(&file).ok().map(|position| position.index));
+                witnesses.databases.push(file.clone());
+            }
+            witnesses.latest = witnesses.latest.max(index.map(|index| (index, file)));
+        }
+        witnesses
+    }
+
+    /// Whether the WAL has never outgrown its first file.
+    pub(crate) fn has_only_first_wal_file(&self) -> bool {
+        let files = self.wal.as_deref().and_then(|directory| wal::files_in(directory).ok()?);
+        matches!(files.as_deref(), Some([file]) if wal::first_index(file) == 0)
+    }
+
+    /// Examines a database or, without one, the empty state before the first entry.
+    pub(crate) fn examine(&self, file: Option<&SnapshotFile>) -> Result<Testimony, DatabaseError> {
+        let alarms = file.iter().flat_map(|file| file.buckets.keys("alarm")).flat_map(AlarmMember::decode);
+        let mut testimony = Testimony {
+            applied: file.map_or(0, |file| file.position.index),
+            corrupt: alarms.filter(|it| it.alarm() == AlarmType::Corrupt).map(|it| it.member_id).collect(),
+            doubts: self.unlisted.iter().cloned().collect(),
+            latest: self.latest.clone(),
+            ..Testimony::default()
+        };
+        if let Some(directory) = &self.wal {
+            match Reach::read(directory, testimony.applied) {
+                Ok(reach) => testimony.hear(reach, directory, file)?,
+                Err(WalError::NoFile(_)) => testimony.doubts.push(Doubt::NoWal(directory.clone())),
+                Err(error) => testimony.doubts.push(Doubt::Unreadable(error.to_string())),
+            }
+        }
+        // A snapshot file may be of another member than the WAL.
+        let is_members = file.is_none_or(|file| snap_directory_of(&file.original).is_some());
+        let own = testimony.reach.as_ref().and_then(|reach| reach.member);
+        for id in testimony.corrupt.iter().copied().map(MemberId) {
+            let is_own = if is_members && id.0 != 0 { own.map(|own| own == id) } else { None };
+            let name = self.name_of(id, file);
+            testimony.doubts.push(Doubt::Corrupt(Corrupt { id, name, is_own }));
+        }
+        Ok(testimony)
+    }
+
+    fn name_of(&self, member: MemberId, file: Option<&SnapshotFile>) -> Option<String> {
+        #[derive(serde::Deserialize)]
+        struct Listed {
+            id: u64,
+            name: String,
+        }
+        let members = database::members(file.map_or(&self.database, |file| &file.database)).ok()?;
+        let mut members = members.iter().flat_map(|json| serde_json::from_slice::<Listed>(json));
+        members.find(|listed| listed.id == member.0).map(|listed| listed.name)
+    }
+}
+
+impl Testimony {
+    /// Adds what the WAL says.
+    fn hear(
+        &mut self,
+        reach: Reach,
+        directory: &Path,
+        file: Option<&SnapshotFile>,
+    ) -> Result<(), DatabaseError> {
+        // etcd 3.4 stores no term, and its index can be behind its leases and users.
+        let term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
+        let terms = term.zip(reach.term_of(self.applied));
+        let comparable = file.filter(|file| terms.is_some() && file.loss().has_all_changes());
+        let mut comparison = comparable.map(Comparison::begin).transpose()?;
+        let mut stranger = reach.member.filter(|member| file.is_some_and(|file| !knows(file, *member)));
+        let mut corrupt = self.corrupt.clone();
+        let mut later = 0;
+        for entry in reach.entries() {
+            let entry = match entry {
+                Ok(entry) => entry,
+                Err(error) => {
+                    self.doubts.push(Doubt::Unreadable(error.to_string()));
+                    return Ok(());
+                }
+            };
+            let is_later = entry.index > self.applied;
+            stranger.take_if(|member| is_later && changed_member(&entry) == Some(member.0));
+            let Some(request) = Request::of(entry) else { continue };
+            if let Kind::Alarm(alarm) = &request.kind
+                && alarm.alarm == AlarmType::Corrupt as i32
+            {
+                if alarm.action == RAISE {
+                    corrupt.insert(alarm.member_id);
+                } else if is_later || !self.corrupt.contains(&alarm.member_id) {
+                    corrupt.remove(&alarm.member_id);
+                }
+            }
+            later += usize::from(is_later);
+            if let Some(comparison) = &mut comparison {
+                comparison.relate(&request);
+                if !is_later {
+                    comparison.expect(request);
+                }
+            }
+        }
+        // An old database doesn't know a member that has joined in the missing part.
+        let is_stranger = stranger.is_some() && reach.highest <= reach.end();
+        if is_stranger || terms.is_some_and(|(stored, logged)| stored != logged) {
+            self.agreement = Agreement::Foreign;
+        } else if let Some(comparison) = comparison {
+            self.agreement = comparison.finish()?;
+        }
+        match self.agreement {
+            Agreement::Foreign => {
+                self.doubts.push(Doubt::ForeignWal(directory.to_owned()));
+                return Ok(());
+            }
+            Agreement::Differs(content) => self.doubts.push(Doubt::LostWrite(content)),
+            Agreement::Confirmed | Agreement::Unknown => {}
+        }
+        self.doubts.extend(reach.doubts());
+        self.corrupt = corrupt;
+        self.later = later;
+        self.reach = Some(reach);
+        Ok(())
+    }
+
+    /// Returns the index up to which the database has all requests, with or without a replay.
+    pub(crate) fn end(&self, is_replayed: bool) -> u64 {
+        match &self.reach {
+            Some(reach) if is_replayed || self.later == 0 => reach.end(),
+            _ => self.applied,
+        }
+    }
+
+    /// Returns what speaks against the database, with or without a replay.
+    pub(crate) fn doubts(&self, is_replayed: bool) -> Vec<Doubt> {
+        let mut doubts = self.doubts.clone();
+        if self.later > 0 && !is_replayed {
+            doubts.push(Doubt::Unreplayed(self.later));
+        }
+        if let Some((index, file)) = self.latest.clone().filter(|(index, _)| *index > self.end(true)) {
+            doubts.push(Doubt::LaterFile { file, index, last: self.end(is_replayed) });
+        }
+        doubts
+    }
+}
+
+/// Reads the index in `TERM-INDEX.snap`, `TERM-INDEX.snap.broken` and `INDEX.snap.db`.
+fn index_in_name(name: &str) -> Option<u64> {
+    let (stem, _) = name.split_once(".snap").filter(|(_, rest)| ["", ".broken", ".db"].contains(rest))?;
+    let digits = stem.rsplit('-').next().filter(|digits| digits.len() == 16)?;
+    u64::from_str_radix(digits, 16).ok()
+}
+
+/// Whether a member is or was in the database's cluster, or the database lists no members.
+fn knows(file: &SnapshotFile, member: MemberId) -> bool {
+    let key = format!("{:x}", member.0);
+    file.buckets.keys("members").next().is_none()
+        || ["members", "members_removed"].iter().any(|name| file.buckets.get(name, key.as_bytes()).is_some())
+}

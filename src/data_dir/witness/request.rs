@@ -1,0 +1,177 @@
+//! The parts of etcd's `InternalRaftRequest` that tell whether it must have changed the database.
+
+use bytes::Bytes;
+use prost::{Message, Oneof};
+
+use crate::pb::walpb::{Alarm, DeleteRange, Empty, Entry, LeaseGrant, LeaseRevoke, UserHeader};
+
+/// Actions of a request about an alarm.
+pub(super) const RAISE: i32 = 1;
+pub(super) const DISARM: i32 = 2;
+
+/// A client's request that can change the database.
+pub(super) struct Request {
+    pub(super) header: UserHeader,
+    pub(super) kind: Kind,
+}
+
+#[derive(Message)]
+struct Encoded {
+    #[prost(message, optional, tag = "100")]
+    header: Option<UserHeader>,
+    #[prost(
+        oneof = "Kind",
+        tags = "4, 5, 6, 7, 8, 9, 10, 1000, 1011, 1100, 1101, 1103, 1104, 1105, 1200, 1201, 1203, 1204"
+    )]
+    kind: Option<Kind>,
+}
+
+#[derive(Oneof)]
+pub(super) enum Kind {
+    #[prost(message, tag = "4")]
+    Put(Put),
+    #[prost(message, tag = "5")]
+    Delete(DeleteRange),
+    #[prost(message, tag = "6")]
+    Txn(Txn),
+    #[prost(message, tag = "7")]
+    Compact(Empty),
+    #[prost(message, tag = "8")]
+    GrantLease(LeaseGrant),
+    #[prost(message, tag = "9")]
+    RevokeLease(LeaseRevoke),
+    #[prost(message, tag = "10")]
+    Alarm(Alarm),
+    #[prost(message, tag = "1000")]
+    EnableAuthentication(Empty),
+    #[prost(message, tag = "1011")]
+    DisableAuthentication(Empty),
+    #[prost(message, tag = "1100")]
+    AddUser(User),
+    #[prost(message, tag = "1101")]
+    DeleteUser(User),
+    #[prost(message, tag = "1103")]
+    ChangePassword(Empty),
+    #[prost(message, tag = "1104")]
+    GrantRole(Empty),
+    #[prost(message, tag = "1105")]
+    RevokeRole(Empty),
+    #[prost(message, tag = "1200")]
+    AddRole(Empty),
+    #[prost(message, tag = "1201")]
+    DeleteRole(Empty),
+    #[prost(message, tag = "1203")]
+    GrantPermission(Empty),
+    #[prost(message, tag = "1204")]
+    RevokePermission(Empty),
+}
+
+#[derive(Message)]
+pub(super) struct User {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) name: Vec<u8>,
+}
+
+#[derive(Message)]
+pub(super) struct Put {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub(super) key: Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub(super) value: Bytes,
+    #[prost(int64, tag = "3")]
+    pub(super) lease: i64,
+    #[prost(bool, tag = "5")]
+    pub(super) ignore_value: bool,
+    #[prost(bool, tag = "6")]
+    pub(super) ignore_lease: bool,
+}
+
+#[derive(Message)]
+pub(super) struct Txn {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) compare: Vec<Compare>,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) success: Vec<Operation>,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) failure: Vec<Operation>,
+}
+
+#[derive(Message)]
+pub(super) struct Compare {
+    /// 0 is "equal".
+    #[prost(int32, tag = "1")]
+    pub(super) result: i32,
+    /// 0 is the version, 1 the revision of the creation, and 2 that of the last write.
+    #[prost(int32, tag = "2")]
+    pub(super) target: i32,
+    #[prost(bytes = "vec", tag = "3")]
+    pub(super) key: Vec<u8>,
+    #[prost(uint64, tag = "4")]
+    pub(super) version: u64,
+    #[prost(uint64, tag = "5")]
+    pub(super) created: u64,
+    #[prost(uint64, tag = "6")]
+    pub(super) written: u64,
+    #[prost(bytes = "vec", tag = "64")]
+    pub(super) range_end: Vec<u8>,
+}
+
+/// It has one of its fields.
+#[derive(Message)]
+pub(super) struct Operation {
+    #[prost(message, optional, tag = "1")]
+    pub(super) read: Option<Read>,
+    #[prost(message, optional, tag = "2")]
+    pub(super) put: Option<Put>,
+    #[prost(message, optional, tag = "3")]
+    pub(super) delete: Option<DeleteRange>,
+    #[prost(message, optional, tag = "4")]
+    pub(super) txn: Option<Txn>,
+}
+
+#[derive(Message)]
+pub(super) struct Read {
+    #[prost(int64, tag = "4")]
+    pub(super) revision: i64,
+}
+
+impl Request {
+    /// Returns `None` for an entry that only reads, logs in, extends a lease, or is about members.
+    pub(super) fn of(entry: Entry) -> Option<Self> {
+        if entry.r#type != 0 {
+            return None;
+        }
+        let Encoded { header, kind } = Encoded::decode(Bytes::from(entry.data)).ok()?;
+        let alone = |operation| Kind::Txn(Txn { success: vec![operation], ..Txn::default() });
+        let kind = match kind? {
+            Kind::Alarm(alarm) if ![RAISE, DISARM].contains(&alarm.action) => return None,
+            Kind::Put(put) => alone(Operation { put: Some(put), ..Operation::default() }),
+            Kind::Delete(range) => alone(Operation { delete: Some(range), ..Operation::default() }),
+            other => other,
+        };
+        Some(Self { header: header?, kind })
+    }
+}
+
+impl Txn {
+    /// Whether any of its branches can have written this value.
+    pub(super) fn may_write(&self, key: &[u8], value: &[u8]) -> bool {
+        self.success.iter().chain(&self.failure).any(|operation| {
+            operation
+                .put
+                .as_ref()
+                .is_some_and(|put| put.key == key && (put.ignore_value || put.value == value))
+                || operation.txn.as_ref().is_some_and(|txn| txn.may_write(key, value))
+        })
+    }
+}
+
+/// Returns the member that an entry adds, changes or removes.
+pub(super) fn changed_member(entry: &Entry) -> Option<u64> {
+    #[derive(Message)]
+    struct ConfChange {
+        #[prost(uint64, tag = "3")]
+        node_id: u64,
+    }
+    (entry.r#type == 1).then(|| ConfChange::decode(entry.data.as_slice()).ok())?.map(|change| change.node_id)
+}
