@@ -85,8 +85,7 @@ pub(super) fn decide(inputs: Inputs) -> Outcome {
     // An adoption fails if the ConfigMap has changed.
     let record = if first.is_empty() { record_status(&observed, &status) } else { None };
     if !first.is_empty() {
-        plan = Plan::default();
-        plan.write(first);
+        plan = plan.replaced_by(first);
     }
     let (events, again) = (events(&observed, &status, &plan), again(&observed, &plan, &status));
     let stops_pods = observed.held_pods() == Some(0) && !observed.pods.is_empty();

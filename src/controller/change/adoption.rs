@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::controller::kind::Resource;
+use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::{Inputs, LiveObject};
 use crate::controller::plan::{MergePatch, Write};
 use crate::controller::render::{BELONGS_TO, MANAGER};
@@ -18,7 +18,15 @@ pub(in crate::controller) fn adoptions(inputs: &Inputs) -> Vec<Write> {
         }
         Write::Adopt(live.kind, MergePatch::of(Resource::Object(live.kind), &live.object, patch))
     };
-    inputs.objects.iter().filter(|live| !live.belongs_to(uid) && inputs.owns(live)).map(adopt).collect()
+    // The API server rejects each change of a RoleBinding whose Role is missing, and no Role is applied while an adoption is open.
+    let is_writable =
+        |live: &LiveObject| live.kind != Kind::RoleBinding || inputs.object(Kind::Role, &live.name).is_some();
+    inputs
+        .objects
+        .iter()
+        .filter(|live| !live.belongs_to(uid) && inputs.owns(live) && is_writable(live))
+        .map(adopt)
+        .collect()
 }
 
 /// Returns `metadata.managedFields` as if the controller had applied what the restoring tool has written. No apply could remove

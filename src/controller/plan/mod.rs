@@ -80,6 +80,13 @@ pub(super) enum DeletionStage {
 }
 
 impl Plan {
+    /// Returns a plan with only these writes, which must precede all others. The deadlines go on, since the writes may never succeed.
+    pub(super) fn replaced_by(self, first: Vec<Write>) -> Self {
+        let mut plan = Self { waits: self.waits, ..Self::default() };
+        plan.write(first);
+        plan
+    }
+
     pub(super) fn new(inputs: &Inputs) -> Self {
         let problems =
             inputs.failures.iter().filter(|problem| !problem.code.is_shown_elsewhere()).cloned().collect();

@@ -40,6 +40,23 @@ fn only_a_new_milestone_renews_the_deadline() {
 }
 
 #[test]
+fn open_adoption_does_not_stop_the_deadline() {
+    let mut world = at_rest(&three());
+    world.pods[1].is_ready = false;
+    let metadata = &mut world.objects[0].object["metadata"];
+    metadata["annotations"][crate::controller::render::BELONGS_TO] = "earlier".into();
+    metadata["labels"] = json!(crate::controller::render::common_labels("main"));
+    for seconds in [0, 0, 600] {
+        world.pass(seconds);
+        let outcome = world.decide();
+        assert!(matches!(outcome.writes[..], [Write::Adopt(..)]), "{:?}", outcome.writes);
+        world.etcd.status = outcome.status;
+        world.waits = outcome.waits;
+    }
+    assert_eq!(world.etcd.status.condition("Stalled").unwrap().reason, "DeadlineExceeded");
+}
+
+#[test]
 fn restore_of_a_backup_may_take_hours() {
     let (mut world, _) = World::with_the_word();
     of(&mut world.pods[0]).waiting = waits(WaitReason::Restoring);

@@ -467,3 +467,15 @@ fn objects_of_an_earlier_etcd_are_adopted_only_if_they_fit() {
     let errors: Vec<&str> = status.last_errors.iter().map(|error| error.description.as_str()).collect();
     assert!(errors[0].contains(r#"which had spec.volumeClaimTemplate "main""#), "{errors:?}");
 }
+
+#[test]
+fn restored_role_binding_gets_its_missing_role_first() {
+    let mut world = World::running(&three());
+    world.record("9");
+    world.objects.retain(|object| object.kind != Kind::Role);
+    let binding = world.objects.iter_mut().find(|object| object.kind == Kind::RoleBinding).unwrap();
+    binding.object["metadata"]["annotations"][crate::controller::render::BELONGS_TO] = "earlier".into();
+    binding.object["metadata"]["labels"] = json!(crate::controller::render::common_labels("main"));
+    let writes = world.decide().writes;
+    assert!(matches!(writes[0], Write::Apply { kind: Kind::Role, .. }), "{writes:?}");
+}

@@ -88,9 +88,13 @@ fn comes_back(members: u32) {
     command(&main, "compact", &[]).ok();
     let (written, _) = writer.nothing_is_lost_by(&main, 0);
     let formed = main.members(0);
-    let backup = eventually(SOON, "the task is marked", || {
+    let mut backup = eventually(SOON, "the task is marked", || {
         Some(back_up(&shop)).filter(|all| json!(all).to_string().contains("task-uid")).ok_or_else(String::new)
     });
+    if members == 1 {
+        // A backup leaves out an object that is being deleted.
+        backup.retain(|object| object["kind"] != "Role");
+    }
 
     lose_namespace(&shop, &backup);
     restore(&shop, &backup);
