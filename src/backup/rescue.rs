@@ -74,8 +74,19 @@ impl Base {
     pub(crate) fn faults(&self) -> (Loss, Vec<Doubt>) {
         let Some(file) = &self.file else { return Default::default() };
         let mut doubts = self.testimony.doubts(true);
-        doubts.retain(|doubt| doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_)));
+        doubts.retain(|doubt| {
+            doubt.is_about_values() || matches!(doubt, Doubt::LostWrite(_) | Doubt::RecentBreak(_))
+        });
         (Loss::clone(&file.loss()), doubts)
+    }
+
+    fn has_keys(&self) -> bool {
+        self.file.as_ref().is_some_and(|file| !file.is_lost())
+    }
+
+    /// Returns the index that a replay on it leads to.
+    pub(crate) fn end(&self) -> u64 {
+        self.testimony.end(true)
     }
 
     pub(crate) fn is_exact(&self) -> bool {
@@ -110,10 +121,13 @@ pub(crate) fn find_bases(
             let base = Base::examine(Some(file.into()), witnesses)?;
             // A defragmentation copies the index last.
             let is_usable = base.index() > 0 && base.testimony.agreement != Agreement::Foreign;
-            others.extend(is_usable.then_some(base));
+            let is_worth_it = base.is_exact() || !given.as_ref().is_some_and(Base::has_keys);
+            others.extend((is_usable && is_worth_it).then_some(base));
         }
     }
-    let is_foreign = given.as_ref().is_some_and(|it| it.testimony.agreement == Agreement::Foreign);
+    let is_foreign = given
+        .as_ref()
+        .is_some_and(|it| it.testimony.agreement == Agreement::Foreign || it.testimony.has_two_histories);
     if witnesses.wal.is_some() && !is_foreign && (!is_enough || witnesses.has_only_first_wal_file()) {
         others.push(Base::examine(None, witnesses)?);
     }
@@ -145,7 +159,8 @@ pub(crate) struct Rescue<'a> {
 impl<'a> Rescue<'a> {
     /// Returns `None` if no key is left.
     pub(crate) async fn run(&self) -> Result<Option<Rescued<'a>>, ReplayError> {
-        let found = self.bases.iter().map(Base::revision).max().unwrap_or_default();
+        let found =
+            self.bases.iter().filter(|base| base.has_keys()).map(Base::revision).max().unwrap_or_default();
         let mut contradiction = None;
         for (number, attempt) in self.attempts().into_iter().enumerate() {
             let directory = self.scratch.join(format!("attempt-{number}"));
@@ -174,8 +189,7 @@ impl<'a> Rescue<'a> {
         if attempt.base.file.is_some() {
             return i64::MAX;
         }
-        let exact =
-            self.bases.iter().filter(|base| base.is_exact() && base.testimony.end(true) == attempt.end());
+        let exact = self.bases.iter().filter(|base| base.is_exact() && base.end() == attempt.end());
         let limits = exact.map(|base| base.revision().saturating_add_unsigned(base.testimony.later as u64));
         limits.min().unwrap_or(i64::MAX)
     }
@@ -196,7 +210,7 @@ impl<'a> Rescue<'a> {
         let mut attempts = Vec::new();
         for base in self.bases {
             attempts.extend(self.with_replay(base));
-            if base.file.as_ref().is_some_and(|file| !file.is_lost()) {
+            if base.has_keys() {
                 attempts.push(Attempt { base, replay: None });
             }
         }

@@ -16,12 +16,21 @@ pub(crate) enum Doubt {
         .0.display()
     )]
     NoWal(PathBuf),
+    #[error("{} has a WAL too, which isn't used: if that is the member's, leave out --wal-dir", .0.display())]
+    SecondWal(PathBuf),
+    #[error(
+        "the WAL can't be replayed: it doesn't have the cluster's whole history, and no database shows where to begin. If you \
+         have a recent snapshot, salvage that, with --wal-dir"
+    )]
+    NoStart,
     #[error("{0}, so the last writes can be missing")]
     Unreadable(String),
     #[error("{0}, so the last writes can be missing")]
     BrokenWal(Break),
     #[error("{0}. The database already has the entries that were there")]
     EarlierBreak(Break),
+    #[error("{0}. The database's last entries were there, so a lost page write wouldn't show")]
+    RecentBreak(Break),
     #[error("the WAL lacks entry {next}, although the member had reached entry {highest}")]
     MissingEntries { next: u64, highest: u64 },
     #[error(
@@ -29,7 +38,7 @@ pub(crate) enum Doubt {
     )]
     ShortWal { last: u64, applied: u64 },
     #[error(
-        "the WAL in {} doesn't continue the database, and isn't used: check that both are of the same cluster",
+        "the WAL in {} doesn't continue the database, and isn't used: check that both are of the same cluster, with no restore in between",
         .0.display()
     )]
     ForeignWal(PathBuf),
@@ -54,8 +63,7 @@ impl Doubt {
         match self {
             Self::EarlierBreak(_) => {}
             Self::Corrupt(_) => loss.is_corrupt |= self.is_about_values(),
-            // The last transaction may have gone on in a lost page.
-            Self::LostWrite(Content::Keys) => loss.lose_end(revision),
+            Self::LostWrite(Content::Keys { since }) => loss.lose_end(*since),
             _ => loss.lose_end(revision + 1),
         }
     }
@@ -74,7 +82,10 @@ impl Doubt {
 /// What a database is compared with the WAL by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Content {
-    Keys,
+    /// From this revision on.
+    Keys {
+        since: i64,
+    },
     Leases,
     Users,
 }
@@ -82,7 +93,7 @@ pub(crate) enum Content {
 impl Content {
     const fn name(self) -> &'static str {
         match self {
-            Self::Keys => "keys",
+            Self::Keys { .. } => "keys",
             Self::Leases => "leases",
             Self::Users => "users",
         }

@@ -73,7 +73,7 @@ impl<'a> Fields<'a> {
                 (3, WireType::Varint) => fields.written = number,
                 (4, WireType::Varint) => fields.version = number,
                 (5, WireType::LengthDelimited) => {
-                    fields.value = rest.split_off(..usize::try_from(number).ok()?)?
+                    fields.value = rest.split_off(..usize::try_from(number).ok()?)?;
                 }
                 (6, WireType::Varint) => fields.lease = number,
                 _ => return None,

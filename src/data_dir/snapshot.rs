@@ -77,7 +77,7 @@ pub(crate) struct SnapshotFile {
     /// Length of the database in bytes, without a checksum.
     pub(crate) size: u64,
     pub(crate) position: Position,
-    has_checksum: bool,
+    pub(crate) has_checksum: bool,
     /// What is wrong with its length, although that may have cost no key.
     pub(crate) cut: Option<String>,
     /// Whether lines of text precede it in its file.

@@ -149,18 +149,21 @@ impl Cluster {
     /// Replaces the data of all members by a snapshot, as etcd's manual says. The cluster keeps its id.
     pub fn rewind(&mut self, snapshot: &Path) {
         self.members.iter_mut().for_each(end);
-        for member in 0..self.count() {
-            std::fs::remove_dir_all(self.data(member)).unwrap();
-            let own = self.etcd.join("etcdutl");
-            let mut command = Command::new(if own.exists() { own } else { self.tools.join("etcdutl") });
-            command.args(["snapshot", "restore"]).arg(snapshot).arg("--data-dir").arg(self.data(member));
-            command.args(["--name", &format!("m{member}"), "--initial-cluster", &self.initial_cluster()]);
-            command.args(["--initial-cluster-token", &self.token()]);
-            let output =
-                command.args(["--initial-advertise-peer-urls", &self.peer_url(member)]).output().unwrap();
-            assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        }
+        (0..self.count()).for_each(|member| self.restore_data(member, snapshot));
         (0..self.count()).for_each(|member| self.start_member(member));
+    }
+
+    /// Replaces the data of a member that doesn't run.
+    pub fn restore_data(&self, member: usize, snapshot: &Path) {
+        std::fs::remove_dir_all(self.data(member)).unwrap();
+        let own = self.etcd.join("etcdutl");
+        let mut command = Command::new(if own.exists() { own } else { self.tools.join("etcdutl") });
+        command.args(["snapshot", "restore"]).arg(snapshot).arg("--data-dir").arg(self.data(member));
+        command.args(["--name", &format!("m{member}"), "--initial-cluster", &self.initial_cluster()]);
+        command.args(["--initial-cluster-token", &self.token()]);
+        let output =
+            command.args(["--initial-advertise-peer-urls", &self.peer_url(member)]).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
 
     /// Ends all members, and makes the first one a cluster of its own with the data that it has. It keeps the id.

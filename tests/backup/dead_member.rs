@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::client::{Client, PASSWORD};
 use super::cluster::Cluster;
-use super::damage::{PAGE, fill, serve, word, zero_leaves};
+use super::damage::{PAGE, fill, pages, serve, word, zero_leaves};
 use super::druid::etcdctl;
 use super::etcds::etcd;
 use super::files::{alone, get, save};
@@ -184,13 +184,42 @@ fn other_database_of_the_member_is_used() {
     zero_leaves(&mut damaged, b"/k/010");
     fs::write(member.join("snap/db"), damaged).unwrap();
     shell(&member, "cp ../../older.db snap/db.tmp.1; rm -r wal");
-    assert_fails(&salvage(&cluster, "./etcd").0, "to use it, salvage a copy of it");
-    assert_succeeds(&salvage(&cluster, "older.db"), "Saved revision");
+    assert_fails(
+        &salvage(&cluster, "./etcd").0,
+        "salvage a copy of the directory without ./etcd/member/snap/db",
+    );
+    shell(&member, "mv snap/db ../../damaged.db");
+    assert_fails(&salvage(&cluster, "./etcd").0, "has no WAL");
+    assert!(get(directory, "salvaged.db") == get(directory, "older.db"));
+
+    // A later database with damage doesn't replace an intact one.
+    shell(&member, "mv snap/db.tmp.1 snap/db; mv ../../damaged.db snap/db.tmp.2");
+    assert_fails(&salvage(&cluster, "./etcd").0, "db.tmp.2 shows");
+    assert!(get(directory, "salvaged.db") == get(directory, "older.db"));
+    assert_fails(&alone(directory, "backup salvage ./etcd etcd/member/snap/new.db"), "give a file elsewhere");
 
     // The WAL of a restored member begins with entry 1, too.
     shell(&copy_member(&cluster, 0), ": > snap/db");
     let (output, snapshot) = salvage(&cluster, "./etcd");
     assert_fails(&output, "Use the data directory of another member");
+    assert!(!snapshot.exists());
+    assert_fails(&output, "If you have a recent snapshot, salvage that, with --wal-dir");
+    assert_succeeds(&salvage(&cluster, "older.db --wal-dir ./etcd/member/wal"), "etcd has replayed");
+    assert!(get(directory, "salvaged.db") == expected);
+
+    assert_fails(&salvage(&cluster, "aged.db --wal-dir ./etcd/member/wal").0, "with no restore in between");
+    cluster.restore_data(0, &directory.join("aged.db"));
+    assert_fails(&salvage(&cluster, "./data-0 --wal-dir ./etcd/member/wal").0, "has a WAL too");
+    shell(directory, "cp data-0/member/snap/db etcd/member/snap/db");
+    assert_succeeds(&salvage(&cluster, "./etcd"), "etcd has replayed");
+    assert!(get(directory, "salvaged.db") == expected);
+
+    let mut other = Cluster::start("3.6", 1);
+    fill(&mut empty(&other), 90);
+    other.kill(0);
+    shell(&copy_member(&cluster, 0), "rm -r snap/db wal");
+    let (output, snapshot) = salvage(&cluster, &format!("./etcd --wal-dir {}", other.data(0).display()));
+    assert_fails(&output, "of the same cluster");
     assert!(!snapshot.exists());
 }
 
@@ -233,6 +262,38 @@ fn wal_of_several_files_in_another_directory_is_replayed() {
     cluster.kill(0);
     assert_fails(&salvage(&cluster, "snapshot.db --wal-dir wal").0, "doesn't continue the database");
     assert_eq!(get(directory, "salvaged.db").len(), 5);
+    replace(&directory.join("snapshot.db"), b"\x0a\x06/k/001", b"\xff\xff");
+    assert_fails(&salvage(&cluster, "snapshot.db --wal-dir wal").0, "doesn't continue the database");
+}
+
+#[test]
+#[ignore = "needs etcd: tests/run backup"]
+fn outdated_last_leaf_shows_although_its_last_put_repeats() {
+    let mut cluster = Cluster::start_with("3.6", 1, &["--backend-batch-limit=1"]);
+    age(&mut cluster);
+    let (mut client, directory) = (Client::new(cluster.client(0)), &cluster.directory().to_owned());
+    // These split the last leaf, so that it has room for the rest.
+    fill(&mut client, 2);
+    let mut databases = Vec::new();
+    for job in [b"/job/1", b"/job/2"] {
+        put(&mut client, job, b"");
+        put(&mut client, b"/state", b"idle");
+        // After these commits, both meta pages lead to the same leaf.
+        (0..2).for_each(|_| _ = client.insist("/v3/lease/grant", &json!({"TTL": 600})));
+        databases.push(read_database(&cluster));
+    }
+    cluster.kill(0);
+    let last_leaf = |file: &[u8]| {
+        let count =
+            |leaf: &std::ops::Range<usize>| memchr::memmem::find_iter(&file[leaf.clone()], b"idle").count();
+        pages(file, 2).into_iter().max_by_key(count).unwrap().start
+    };
+    let mut file = databases[1].clone();
+    let (from, to) = (last_leaf(&databases[0]), last_leaf(&file));
+    file[to + 8..to + PAGE].copy_from_slice(&databases[0][from + 8..from + PAGE]);
+    fs::write(copy_member(&cluster, 0).join("snap/db"), file).unwrap();
+    assert_fails(&alone(directory, "backup get ./etcd"), "as after a lost page write");
+    assert_fails(&salvage(&cluster, "./etcd").0, "as after a lost page write");
 }
 
 #[test]

@@ -147,9 +147,12 @@ pub(super) fn conclude_with(name: &str, loss: &Loss, doubts: &[Doubt]) -> Result
         [] if loss.has_all_changes() => format!("values in {name} may be wrong"),
         [] => format!("{name} is damaged: the result has only what could be read"),
         [Doubt::Unreplayed(_)] if loss.pages.is_empty() => {
-            format!("the result lacks what only the WAL next to {name} has")
+            "the result lacks what only the WAL has, unless those requests changed nothing".to_owned()
         }
-        _ => format!("the result may differ from what the member of {name} had: see the warnings"),
+        [Doubt::EarlierBreak(_)] if loss.is_empty() => {
+            "the WAL is damaged, although no write is known to be missing".to_owned()
+        }
+        _ => "the result may differ from what the member had: see the warnings".to_owned(),
     }))
 }
 

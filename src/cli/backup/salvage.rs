@@ -54,10 +54,16 @@ pub(super) struct Args {
 }
 
 pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
-    must_be_new(&args.file)?;
     let source = find_file(&args.source)?;
-    let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
+    must_be_new(&args.file)?;
     let witnesses = args.wal.witnesses(&source);
+    if witnesses.contain(parent(&args.file)) {
+        return Err(Failure::Usage(format!(
+            "{} is among the member's own files: give a file elsewhere",
+            args.file.display()
+        )));
+    }
+    let scratch = Scratch::create(parent(&args.file)).map_err(failed)?;
     let suspects = suspects(args.keep_suspect);
     let given = match SnapshotFile::salvage(&source, &scratch.path, suspects) {
         Err(error) if witnesses.wal.is_none() || matches!(error, FileError::InUse(_)) => {
@@ -93,6 +99,12 @@ pub(super) async fn salvage(args: Args) -> Result<(), Failure> {
     match (given, bases.first()) {
         (Err(why), _) => warn(&why),
         (Ok(_), Some(given)) if !std::ptr::eq(given, rescued.base) => warn_of_unused(given),
+        (Ok(file), _) if witnesses.wal.is_none() && !file.has_checksum && file.cut.is_none() => {
+            warn(&format!(
+                "{} has no checksum, so wrong bytes in it don't show. If its member's WAL is left, add --wal-dir",
+                name(&file)
+            ));
+        }
         _ => {}
     }
     warn_of_losses(&rescued, &bases);
@@ -174,8 +186,8 @@ fn warn_of_unused(given: &Base) {
     let Some(file) = given.file.as_ref().filter(|_| !given.is_exact()) else { return };
     let (loss, doubts) = given.faults();
     let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
-    let why = describe_pages(&loss).or(lost_write).or_else(|| describe(&loss).into_iter().next());
-    let why = why.unwrap_or_else(|| "its values may be wrong".to_owned());
+    let why =
+        describe_pages(&loss).or(lost_write).unwrap_or_else(|| "it may be incomplete or wrong".to_owned());
     warn(&format!("{}: {why}. The result doesn't rely on that part", name(file)));
 }
 
@@ -187,16 +199,22 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
     }
     if rescued.may_diverge() {
         warn(
-            "the WAL was replayed on damaged data, so a request with a condition can have had another result than its client got",
+            "the WAL was replayed on data that may be damaged, so a request with a condition can have had another result than its client got",
         );
     }
     if let Some(used) = rescued.base.file.as_ref().filter(|_| !rescued.base.is_exact()) {
-        let intact = bases.iter().filter(|base| base.is_exact()).filter_map(|base| base.file.as_ref());
-        for file in intact.filter(|file| file.original != used.original) {
+        let is_other = |base: &&Base| {
+            base.file.as_ref().map_or_else(|| base.wal().is_some(), |it| it.original != used.original)
+        };
+        let exact =
+            bases.iter().filter(is_other).filter(|base| base.is_exact()).max_by_key(|base| base.end());
+        if let Some(exact) = exact.filter(|exact| exact.end() < rescued.base.end()) {
             warn(&format!(
-                "{} is intact, but has only revision {}: to use it, salvage a copy of it",
-                name(file),
-                file.position.revision
+                "starting from {} gives exact data, but only up to entry {} of {}: for that, salvage a copy of the directory without {}",
+                describe_base(exact),
+                exact.end(),
+                rescued.base.end(),
+                name(used)
             ));
         }
     }

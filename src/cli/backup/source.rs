@@ -109,7 +109,11 @@ impl KeysSource {
             Some(_) => "--wal-dir",
             None => return Ok(()),
         };
-        Err(Failure::Usage(format!("{flag} is for a snapshot file or a data directory: leave it out")))
+        let fix = match self.etcd() {
+            Some(name) if Path::new(name).is_dir() => format!("for the directory, write ./{name}"),
+            _ => "leave it out".to_owned(),
+        };
+        Err(Failure::Usage(format!("{flag} is for a snapshot file or a data directory: {fix}")))
     }
 }
 

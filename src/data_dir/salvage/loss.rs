@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 
 /// What couldn't be read. The default is that of an intact database.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent findings")]
 pub(crate) struct Loss {
     /// The pages that are damaged, or beyond the end of the file.
     pub(crate) pages: Vec<u64>,

@@ -160,7 +160,7 @@ impl<'a> Walker<'a> {
     fn read_buckets(&mut self, names: &Names<'_>) -> Buckets {
         let mut buckets = Buckets::default();
         for name in BUCKETS {
-            let mut copy = Copier { pages: self.pages, bucket: Bucket::new(), is_incomplete: false };
+            let mut copy = Copier { pages: self.pages, name, bucket: Bucket::new(), is_incomplete: false };
             match names.starts.get(name.as_bytes()) {
                 Some(start) => self.walk(start, &mut copy),
                 None => copy.is_incomplete = names.is_incomplete,
@@ -253,6 +253,7 @@ impl Visitor for Names<'_> {
 /// Copies a small bucket.
 struct Copier<'a> {
     pages: &'a Pages,
+    name: &'static str,
     bucket: Bucket,
     is_incomplete: bool,
 }
@@ -261,6 +262,7 @@ impl Visitor for Copier<'_> {
     fn take(&mut self, _: Extent, page: &[u8], entries: &[Entry<'_>]) -> bool {
         let is_foreign = |entry: &Entry<'_>| {
             entry.is_bucket
+                || !can_be_in(self.name, entry)
                 || page::is_zero(entry.key)
                 || Revision::parse(entry.key).is_some()
                 || self.pages.is_suspect(entry, page)
@@ -273,6 +275,20 @@ impl Visitor for Copier<'_> {
 
     fn miss(&mut self, _: Bounds<'_>) {
         self.is_incomplete = true;
+    }
+}
+
+/// After a lost write, a page can still have the entries of another bucket, at which etcd would panic.
+fn can_be_in(bucket: &str, entry: &Entry<'_>) -> bool {
+    match (bucket, entry.value) {
+        // Each value begins with its id or its name.
+        ("lease", [0x08, ..]) => entry.key.len() == 8,
+        ("authUsers" | "authRoles", [0x0a, rest @ ..]) => {
+            let mut rest = rest;
+            prost::decode_length_delimiter(&mut rest) == Ok(entry.key.len()) && rest.starts_with(entry.key)
+        }
+        ("lease" | "authUsers" | "authRoles", _) => false,
+        _ => true,
     }
 }
 

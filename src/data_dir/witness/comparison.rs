@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, HashSet, VecDeque};
 use std::hash::{BuildHasher as _, RandomState};
 
+use super::puts::{Print, Puts};
 use super::request::{Compare, DISARM, Kind, Operation, Request, Txn};
 use crate::data_dir::database::DatabaseError;
 use crate::data_dir::doubt::Content;
@@ -12,8 +13,6 @@ use crate::data_dir::leaf::Fields;
 use crate::data_dir::snapshot::{Changes as _, SnapshotFile};
 use crate::pb::walpb::{DeleteRange, UserHeader};
 
-/// Number of the database's newest puts that are searched in the WAL.
-const PUTS_MAX: usize = 8;
 /// Number of requests after the newest put that are checked. Each is held against every key.
 const ATTEMPTS_MAX: usize = 64;
 /// etcd rejects a lease with a longer time to live, in seconds.
@@ -35,14 +34,9 @@ pub(crate) enum Agreement {
 /// What the requests so far demand of the database.
 pub(super) struct Comparison<'a> {
     file: &'a SnapshotFile,
-    /// Keys and values of the newest puts since the last compaction, the newest first.
-    puts: Vec<(Vec<u8>, Vec<u8>)>,
-    /// After this revision, the database has only deletions.
-    anchor: i64,
-    /// Whether the WAL has the request of that revision.
+    puts: Puts,
+    /// Whether the WAL has the request of the anchor, after which the database has only deletions.
     is_anchored: bool,
-    /// Whether the WAL has any of those puts.
-    is_related: bool,
     /// The requests since the anchor. None of them may have anything left to change.
     attempts: VecDeque<Attempt>,
     /// Whether each lease and user must exist.
@@ -70,30 +64,11 @@ struct Effect {
 
 impl<'a> Comparison<'a> {
     pub(super) fn begin(file: &'a SnapshotFile) -> Result<Self, DatabaseError> {
-        /// Number of revisions that usually have a put.
-        const RECENT: i64 = 64;
-        let compacted = file.buckets.compacted().unwrap_or_default();
-        let mut puts = Vec::new();
-        let mut anchor = compacted;
-        for after in [file.position.revision.saturating_sub(RECENT).max(compacted), compacted] {
-            file.visit(after, |change| {
-                if !change.is_deletion && puts.len() < PUTS_MAX {
-                    let fields = change.decode()?;
-                    puts.push((fields.key.to_vec(), fields.value.to_vec()));
-                    anchor = anchor.max(change.revision);
-                }
-                Ok(())
-            })?;
-            if !puts.is_empty() {
-                break;
-            }
-        }
+        let puts = Puts::read(file)?;
         Ok(Self {
             file,
-            is_related: puts.is_empty(),
+            is_anchored: puts.anchor() == 0,
             puts,
-            anchor,
-            is_anchored: anchor == 0,
             attempts: VecDeque::new(),
             leases: BTreeMap::new(),
             users: BTreeMap::new(),
@@ -101,22 +76,24 @@ impl<'a> Comparison<'a> {
     }
 
     /// Adds a request, whether or not the database has applied it.
-    pub(super) fn relate(&mut self, request: &Request) {
-        if let Kind::Txn(txn) = &request.kind {
-            self.is_related =
-                self.is_related || self.puts.iter().any(|(key, value)| txn.may_write(key, value));
+    pub(super) fn relate(&mut self, request: &Request, is_applied: bool) {
+        let Kind::Txn(txn) = &request.kind else { return };
+        for put in txn.puts() {
+            // Without its index, the database may have applied any of them.
+            self.puts.relate(Print::of(put), is_applied || self.file.position.index == 0);
         }
+    }
+
+    pub(super) fn is_unrelated(&self) -> bool {
+        self.puts.are_unrelated()
     }
 
     /// Adds a request that the database has applied.
     pub(super) fn expect(&mut self, Request { header, kind }: Request) {
         let is_permitted = self.is_permitted(&header);
         match kind {
-            Kind::Txn(txn) if self.puts.first().is_some_and(|(key, value)| txn.may_write(key, value)) => {
-                self.set_anchor();
-            }
-            Kind::Compact(_) if self.puts.is_empty() => self.set_anchor(),
-            Kind::Txn(txn) if is_permitted => self.add_transaction(txn),
+            Kind::Txn(txn) => self.add_transaction(txn, is_permitted),
+            Kind::Compact(_) if self.puts.is_anchored_by_compaction() => self.set_anchor(),
             Kind::GrantLease(lease) => {
                 note(&mut self.leases, lease.id, (is_permitted && lease.ttl <= TTL_MAX).then_some(true));
             }
@@ -161,21 +138,28 @@ impl<'a> Comparison<'a> {
 
     fn forget(&mut self) {
         self.attempts.clear();
+        self.puts.forget_requests();
         self.leases.clear();
         self.users.clear();
     }
 
-    fn add_transaction(&mut self, Txn { compare, success, failure }: Txn) {
-        let without_key = |condition| {
-            let held = holds(&condition, &Fields::default());
-            (condition, held)
-        };
-        let conditions = compare.into_iter().map(without_key).collect();
-        self.add_attempt(Attempt {
-            conditions,
-            success: self.effect(success),
-            failure: self.effect(failure),
-        });
+    fn add_transaction(&mut self, txn: Txn, is_permitted: bool) {
+        let puts: Vec<Print> = txn.puts().map(Print::of).collect();
+        let is_unconditional = txn.compare.is_empty() && txn.failure.is_empty();
+        let success = self.effect(txn.success);
+        for put in &puts {
+            self.puts.request(*put, is_permitted && is_unconditional && success.is_missing);
+        }
+        if puts.iter().any(|put| self.puts.may_be_newest(*put)) {
+            self.set_anchor();
+        } else if is_permitted {
+            let without_key = |condition| {
+                let held = holds(&condition, &Fields::default());
+                (condition, held)
+            };
+            let conditions = txn.compare.into_iter().map(without_key).collect();
+            self.add_attempt(Attempt { conditions, success, failure: self.effect(txn.failure) });
+        }
     }
 
     fn add_attempt(&mut self, attempt: Attempt) {
@@ -205,8 +189,8 @@ impl<'a> Comparison<'a> {
     }
 
     pub(super) fn finish(mut self) -> Result<Agreement, DatabaseError> {
-        if self.lacks_change()? {
-            return Ok(if self.is_related { Agreement::Differs(Content::Keys) } else { Agreement::Foreign });
+        if self.puts.lack_a_sure_one() || self.lacks_change()? {
+            return Ok(Agreement::Differs(Content::Keys { since: self.puts.oldest_compared() }));
         }
         let has = |bucket, key: &[u8]| self.file.buckets.get(bucket, key).is_some();
         Ok(if self.leases.iter().any(|(id, exists)| has("lease", &id.to_be_bytes()) != *exists) {
@@ -225,6 +209,7 @@ impl<'a> Comparison<'a> {
         if self.attempts.is_empty() {
             return Ok(false);
         }
+        let anchor = self.puts.anchor();
         let hasher = RandomState::new();
         let mut seen = HashSet::new();
         self.file.visit(0, |change| {
@@ -235,7 +220,7 @@ impl<'a> Comparison<'a> {
             for Attempt { conditions, success, failure } in &mut self.attempts {
                 for (condition, held) in conditions.iter_mut().filter(|it| it.0.key == fields.key) {
                     // A key that was deleted since the anchor may have existed at the time of the request.
-                    *held = if change.revision > self.anchor { None } else { holds(condition, &fields) };
+                    *held = if change.revision > anchor { None } else { holds(condition, &fields) };
                 }
                 for effect in [success, failure] {
                     effect.is_missing |= !change.is_deletion && effect.deletes(&fields);

@@ -5,12 +5,15 @@
 //! | `records` | reads WAL files that may be damaged |
 //! | `reach` | how far their entries continue a database |
 //! | `request` | decodes an entry |
-//! | `comparison` | whether a database has what the entries up to its own index have written |
+//! | `snap` | reads `.snap` files |
+//! | `comparison`, `puts` | whether a database has what the entries up to its own index have written |
 
 mod comparison;
+mod puts;
 mod reach;
 mod records;
 mod request;
+mod snap;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -40,7 +43,11 @@ pub(crate) struct Witnesses {
     pub(crate) databases: Vec<PathBuf>,
     /// The highest index that one of those or a `.snap` file shows, with that file.
     latest: Option<(u64, PathBuf)>,
-    unlisted: Option<Doubt>,
+    /// Whether only the person says that the WAL belongs to the database.
+    is_wal_elsewhere: bool,
+    /// In that case, the members in the `.snap` files.
+    members: Vec<u64>,
+    doubts: Vec<Doubt>,
 }
 
 /// What they say about one database.
@@ -50,6 +57,8 @@ pub(crate) struct Testimony {
     /// The WAL, if it can be replayed on that database.
     pub(crate) reach: Option<Reach>,
     pub(crate) agreement: Agreement,
+    /// Whether the database has nothing in common with its member's WAL, as after a person has replaced one of them.
+    pub(crate) has_two_histories: bool,
     /// Number of requests in it that the database lacks.
     pub(crate) later: usize,
     /// The members with the alarm CORRUPT.
@@ -62,20 +71,28 @@ pub(crate) struct Testimony {
 impl Witnesses {
     /// Finds those of a database, which need not exist. `wal` is what etcd got as `--wal-dir`.
     pub(crate) fn of(database: &Path, wal: Option<PathBuf>) -> Self {
-        let mut witnesses = Self { database: database.to_owned(), wal, ..Self::default() };
+        let mut witnesses =
+            Self { database: database.to_owned(), is_wal_elsewhere: wal.is_some(), wal, ..Self::default() };
         let Some(snap) = snap_directory_of(database) else { return witnesses };
-        witnesses.wal.get_or_insert_with(|| snap.with_file_name("wal"));
+        let own = snap.with_file_name("wal");
+        let used = witnesses.wal.get_or_insert_with(|| own.clone());
+        witnesses.is_wal_elsewhere = used.canonicalize().ok() != own.canonicalize().ok();
+        if witnesses.is_wal_elsewhere && wal::read_in(&own).is_ok_and(|ids| ids.is_some()) {
+            witnesses.doubts.push(Doubt::SecondWal(own));
+        }
         let listed = fs::read_dir(&snap).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         let files: BTreeSet<PathBuf> = listed.unwrap_or_else(|error| {
             if error.kind() != io::ErrorKind::NotFound {
-                witnesses.unlisted =
-                    Some(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
+                witnesses.doubts.push(Doubt::Unreadable(format!("can't read {}: {error}", snap.display())));
             }
             BTreeSet::new()
         });
         for file in files.into_iter().filter(|file| file.file_name() != database.file_name()) {
             let name = file.file_name().unwrap_or_default().to_string_lossy();
-            let mut index = index_in_name(&name);
+            let mut index = snap::index_in_name(&name);
+            if witnesses.is_wal_elsewhere && file.extension().is_some_and(|it| it == "snap") {
+                witnesses.members.extend(snap::read_members(&file).unwrap_or_default());
+            }
             if database::is_named_by_etcd(&name) {
                 index = index.max(database::position(&file).ok().map(|position| position.index));
                 witnesses.databases.push(file.clone());
@@ -97,15 +114,21 @@ impl Witnesses {
         let mut testimony = Testimony {
             applied: file.map_or(0, |file| file.position.index),
             corrupt: alarms.filter(|it| it.alarm() == AlarmType::Corrupt).map(|it| it.member_id).collect(),
-            doubts: self.unlisted.iter().cloned().collect(),
+            doubts: self.doubts.clone(),
             latest: self.latest.clone(),
             ..Testimony::default()
         };
         if let Some(directory) = &self.wal {
             match Reach::read(directory, testimony.applied) {
-                Ok(reach) => testimony.hear(reach, directory, file)?,
+                Ok(reach) if reach.member.is_some_and(|it| self.excludes(it)) => {
+                    testimony.agreement = Agreement::Foreign;
+                }
+                Ok(reach) => testimony.hear(reach, file, self.is_wal_elsewhere)?,
                 Err(WalError::NoFile(_)) => testimony.doubts.push(Doubt::NoWal(directory.clone())),
                 Err(error) => testimony.doubts.push(Doubt::Unreadable(error.to_string())),
+            }
+            if testimony.agreement == Agreement::Foreign {
+                testimony.doubts.push(Doubt::ForeignWal(directory.clone()));
             }
         }
         // A snapshot file may be of another member than the WAL.
@@ -117,6 +140,19 @@ impl Witnesses {
             testimony.doubts.push(Doubt::Corrupt(Corrupt { id, name, is_own }));
         }
         Ok(testimony)
+    }
+
+    fn excludes(&self, member: MemberId) -> bool {
+        !self.members.is_empty() && !self.members.contains(&member.0)
+    }
+
+    /// Whether a directory is that of the member's databases, or of its WAL.
+    pub(crate) fn contain(&self, directory: &Path) -> bool {
+        let own = [snap_directory_of(&self.database), self.wal.clone()];
+        own.iter()
+            .flatten()
+            .flat_map(|it| it.canonicalize())
+            .any(|own| directory.canonicalize().is_ok_and(|it| it == own))
     }
 
     fn name_of(&self, member: MemberId, file: Option<&SnapshotFile>) -> Option<String> {
@@ -136,14 +172,14 @@ impl Testimony {
     fn hear(
         &mut self,
         reach: Reach,
-        directory: &Path,
         file: Option<&SnapshotFile>,
+        is_elsewhere: bool,
     ) -> Result<(), DatabaseError> {
         // etcd 3.4 stores no term, and its index can be behind its leases and users.
         let term = file.and_then(|file| file.buckets.number("term")).map(i64::unsigned_abs);
         let terms = term.zip(reach.term_of(self.applied));
-        let comparable = file.filter(|file| terms.is_some() && file.loss().has_all_changes());
-        let mut comparison = comparable.map(Comparison::begin).transpose()?;
+        let is_comparable = terms.is_some() && file.is_some_and(|file| file.loss().has_all_changes());
+        let mut comparison = file.map(Comparison::begin).transpose()?;
         let mut stranger = reach.member.filter(|member| file.is_some_and(|file| !knows(file, *member)));
         let mut corrupt = self.corrupt.clone();
         let mut later = 0;
@@ -169,7 +205,7 @@ impl Testimony {
             }
             later += usize::from(is_later);
             if let Some(comparison) = &mut comparison {
-                comparison.relate(&request);
+                comparison.relate(&request, !is_later);
                 if !is_later {
                     comparison.expect(request);
                 }
@@ -177,18 +213,18 @@ impl Testimony {
         }
         // An old database doesn't know a member that has joined in the missing part.
         let is_stranger = stranger.is_some() && reach.highest <= reach.end();
-        if is_stranger || terms.is_some_and(|(stored, logged)| stored != logged) {
+        let is_unrelated = is_elsewhere && comparison.as_ref().is_some_and(Comparison::is_unrelated);
+        if is_stranger || is_unrelated || terms.is_some_and(|(stored, logged)| stored != logged) {
             self.agreement = Agreement::Foreign;
-        } else if let Some(comparison) = comparison {
-            self.agreement = comparison.finish()?;
+            return Ok(());
         }
-        match self.agreement {
-            Agreement::Foreign => {
-                self.doubts.push(Doubt::ForeignWal(directory.to_owned()));
-                return Ok(());
-            }
-            Agreement::Differs(content) => self.doubts.push(Doubt::LostWrite(content)),
-            Agreement::Confirmed | Agreement::Unknown => {}
+        if is_comparable && let Some(comparison) = comparison {
+            let is_unrelated = comparison.is_unrelated();
+            self.agreement = comparison.finish()?;
+            self.has_two_histories = is_unrelated && matches!(self.agreement, Agreement::Differs(_));
+        }
+        if let Agreement::Differs(content) = self.agreement {
+            self.doubts.push(Doubt::LostWrite(content));
         }
         self.doubts.extend(reach.doubts());
         self.corrupt = corrupt;
@@ -211,18 +247,13 @@ impl Testimony {
         if self.later > 0 && !is_replayed {
             doubts.push(Doubt::Unreplayed(self.later));
         }
-        if let Some((index, file)) = self.latest.clone().filter(|(index, _)| *index > self.end(true)) {
+        if let Some((index, file)) = self.latest.clone().filter(|(index, _)| *index > self.end(true))
+            && !doubts.contains(&Doubt::NoStart)
+        {
             doubts.push(Doubt::LaterFile { file, index, last: self.end(is_replayed) });
         }
         doubts
     }
-}
-
-/// Reads the index in `TERM-INDEX.snap`, `TERM-INDEX.snap.broken` and `INDEX.snap.db`.
-fn index_in_name(name: &str) -> Option<u64> {
-    let (stem, _) = name.split_once(".snap").filter(|(_, rest)| ["", ".broken", ".db"].contains(rest))?;
-    let digits = stem.rsplit('-').next().filter(|digits| digits.len() == 16)?;
-    u64::from_str_radix(digits, 16).ok()
 }
 
 /// Whether a member is or was in the database's cluster, or the database lists no members.

@@ -15,6 +15,8 @@ use crate::pb::walpb::{Entry, HardState, Metadata, Record, Snapshot};
 
 /// The term of the snapshot that `etcdutl snapshot restore` writes. Its keys were never in this WAL.
 const RESTORED: u64 = 1;
+/// Number of a database's last entries that a comparison needs.
+const RECENT: u64 = 50;
 
 /// The part of a WAL that leads up to a database and on from it, without a gap.
 #[derive(Debug, Default)]
@@ -77,7 +79,7 @@ impl Reach {
         let data = record.data.as_slice();
         match record.r#type {
             METADATA if let Ok(metadata) = Metadata::decode(data) => {
-                self.member = Some(MemberId(metadata.node_id))
+                self.member = Some(MemberId(metadata.node_id));
             }
             ENTRY if let Ok(head) = Head::decode(data) => self.add_entry(place, head),
             SNAPSHOT if let Ok(snapshot) = Snapshot::decode(data) => self.add_snapshot(snapshot),
@@ -188,9 +190,13 @@ impl Reach {
 
     /// Returns why the member may have had more than that part.
     pub(super) fn doubts(&self) -> Vec<Doubt> {
-        let mut doubts = Vec::from_iter(self.passed.clone().map(Doubt::EarlierBreak));
+        let is_recent = self.term_of(self.applied.saturating_sub(RECENT)).is_none();
+        let passed = if is_recent { Doubt::RecentBreak } else { Doubt::EarlierBreak };
+        let mut doubts = Vec::from_iter(self.passed.clone().map(passed));
         doubts.extend(self.broken.clone().map(Doubt::BrokenWal));
-        if self.highest > self.end() {
+        if self.highest > 0 && self.end() == 0 {
+            doubts.push(Doubt::NoStart);
+        } else if self.highest > self.end() {
             doubts.push(Doubt::MissingEntries { next: self.end() + 1, highest: self.highest });
         } else if self.last < self.applied && self.broken.is_none() {
             doubts.push(Doubt::ShortWal { last: self.last, applied: self.applied });
@@ -250,12 +256,12 @@ mod tests {
             ("f0 2/1 c1 2/2 2/3 2/2", 0, &[1, 5], ""),
             ("f0 2/1 c1 2/2 !2/3 2/4 2/5", 0, &[1, 3], "hole"),
             ("f0 2/1 c1 2/2 !3/2 3/3 c3 3/4", 0, &[1], "lacks entry 2"),
-            ("f0 2/1 !2/2 2/3 2/4 2/5", 4, &[5], "already has"),
+            ("f0 2/1 !2/2 2/3 2/4 2/5", 4, &[5], "were there"),
             ("f0 2/1 c1 2/2 !3/2 f3 3/3", 0, &[1], "doesn't continue"),
             ("f0 2/1 c1 2/2 s3/9 3/10", 0, &[1], "lacks entry 2"),
             ("f0 2/1 c1 2/2 s3/9 3/10", 9, &[5], ""),
             ("f0 2/1 c1 2/2 2/3 s3/2", 2, &[], ""),
-            ("f0 1/1 c1 s1/1 2/2", 0, &[], "lacks entry 1"),
+            ("f0 1/1 c1 s1/1 2/2", 0, &[], "whole history"),
             ("f0 1/1 c1 s1/1 2/2", 1, &[4], ""),
             ("f7 2/7", 5, &[], "lacks entry 6"),
             ("f7 2/7", 6, &[1], ""),

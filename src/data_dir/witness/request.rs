@@ -153,16 +153,16 @@ impl Request {
     }
 }
 
+impl Operation {
+    /// Returns its puts in their order, also those of both branches of a nested transaction.
+    fn puts(&self) -> Vec<&Put> {
+        self.put.iter().chain(self.txn.iter().flat_map(Txn::puts)).collect()
+    }
+}
+
 impl Txn {
-    /// Whether any of its branches can have written this value.
-    pub(super) fn may_write(&self, key: &[u8], value: &[u8]) -> bool {
-        self.success.iter().chain(&self.failure).any(|operation| {
-            operation
-                .put
-                .as_ref()
-                .is_some_and(|put| put.key == key && (put.ignore_value || put.value == value))
-                || operation.txn.as_ref().is_some_and(|txn| txn.may_write(key, value))
-        })
+    pub(super) fn puts(&self) -> impl Iterator<Item = &Put> {
+        self.success.iter().chain(&self.failure).flat_map(Operation::puts)
     }
 }
 

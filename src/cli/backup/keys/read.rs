@@ -233,11 +233,14 @@ impl Read {
             }
             None => return Ok(()),
         };
-        let part = if self.earlier.state.loss.is_empty() { "" } else { " in what could be read" };
-        Err(Failure::Failed(format!(
-            "no {what}{part} at {}: check the spelling, or choose an earlier moment. {remedy}",
-            self.earlier
-        )))
+        Err(Failure::Failed(if self.earlier.state.loss.is_empty() {
+            format!(
+                "no {what} at {}: check the spelling, or choose an earlier moment. {remedy}",
+                self.earlier
+            )
+        } else {
+            format!("no {what} in what could be read at {}: it may be in a lost part. {remedy}", self.earlier)
+        }))
     }
 }
 
