@@ -67,22 +67,26 @@ impl Restored {
             return replace_data(facts, live, member, &why)
                 .unwrap_or_else(|| wait(WaitReason::RolledBack, why));
         }
+        let Owner { name, namespace, .. } = &facts.config.owner;
+        let recover = format!("go on without it: etcd-warden recover {name} -n {namespace}");
         if self.volume.learner {
-            return wait(
-                WaitReason::RolledBack,
-                format!("{fact} with a learner's data, and waits for a quorum of the voters"),
+            // It may have been promoted before the other snapshots were taken.
+            let remedy =
+                if self.voters.others > 0 { "see docs/recover.md#a-shared-cluster" } else { &recover };
+            let message = format!(
+                "{fact} with a learner's data, and waits for a quorum of the voters. If they all run and have none, {remedy}"
             );
+            return wait(WaitReason::RolledBack, message);
         }
         let newer = self.siblings.iter().filter(|(sibling, stamp)| self.may_be_newer(sibling, stamp));
         let newer: Vec<&str> = newer.map(|(sibling, _)| sibling.pod.as_str()).collect();
         if newer.len() < self.voters.share() {
             return Step::Start;
         }
-        let Owner { name, namespace, .. } = &facts.config.owner;
         let remedy = if self.voters.others > 0 {
             "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/recover.md#a-shared-cluster".to_owned()
         } else {
-            format!("go on without it: etcd-warden recover {name} -n {namespace}")
+            recover
         };
         let newer = newer.join(", ");
         let message = format!(

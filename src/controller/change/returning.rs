@@ -1,6 +1,7 @@
 //! A change is complete once every member has a pod, and has started in it.
 
 use crate::controller::etcd::Etcd;
+use crate::controller::observe::membership::has_quorum;
 use crate::controller::observe::{Derived, Observed, Pod, ReportState};
 use crate::controller::plan::Progress;
 use crate::controller::render::backup_store;
@@ -65,7 +66,10 @@ pub(super) fn of_member(observed: &Derived, ordinal: u32) -> Option<Progress> {
         || pod.runs_no_etcd()
         || pod.wait_reason() == Some(WaitReason::DataLost)
         || pod.trouble.is_some();
-    if pod.proves_quorum() || !was_away || observed.is_to_leave(pod) || !Safeguard::AwaitReturn.is_on() {
+    // Without a quorum it can't leave, and only its message has the remedy.
+    let is_stuck = pod.wait_reason() == Some(WaitReason::RolledBack) && !has_quorum(observed);
+    let leaves = observed.is_to_leave(pod) && !is_stuck;
+    if pod.proves_quorum() || !was_away || leaves || !Safeguard::AwaitReturn.is_on() {
         return None;
     }
     let is_usual = matches!(

@@ -72,6 +72,14 @@ impl<'a> Volume<'a> {
         snapshot
     }
 
+    /// Makes a snapshot's database list a member as a learner, as it does for the few seconds before the promotion.
+    #[track_caller]
+    pub fn list_as_learner(&self, member: &str) {
+        // Both texts have the same length.
+        let edit = format!(r#"s|"{member}","clientURLs":\["http://|"{member}","isLearner":true,"":["|g"#);
+        self.run(r#"LC_ALL=C sed -i "$2" "$1/new.etcd/member/snap/db""#, &edit);
+    }
+
     /// Offers it as a `PersistentVolume` to a PVC that may not exist yet. Its name is `NAMESPACE-CLAIM`.
     #[track_caller]
     pub fn provide(&self, namespace: &str, claim: &str) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::restored::{back_up, lose_namespace, restore, without_volumes};
 use super::surroundings::{command, until_hindered};
@@ -11,11 +11,11 @@ use crate::harness::{Etcd, IMAGE_3_6, Installed, Volume, eventually, spec};
 
 const SOON: Duration = Duration::from_mins(2);
 
-/// Restores the objects of three members, whose PVCs wait for the returned volumes. Each has its ordinal in the key `moment`.
-fn restore_objects<'a>(main: &Etcd<'a>) -> [Volume<'a>; 3] {
+/// Restores the objects of N members, whose PVCs wait for the returned volumes. Each has its ordinal in the key `moment`.
+fn restore_objects<'a, const N: usize>(main: &Etcd<'a>, ordinals: [u32; N]) -> [Volume<'a>; N] {
     let shop = main.shop;
     let mut backup = without_volumes(&back_up(shop));
-    let snapshots = [0, 1, 2].map(|ordinal| {
+    let snapshots = ordinals.map(|ordinal| {
         main.script(ordinal, &format!("for n in $(seq 20); do etcdctl put moment {ordinal} || exit; done"))
             .ok();
         Volume::of(main, ordinal).snapshot()
@@ -29,7 +29,7 @@ fn restore_objects<'a>(main: &Etcd<'a>) -> [Volume<'a>; 3] {
     snapshots
 }
 
-fn provide(main: &Etcd<'_>, snapshots: &[Volume<'_>; 3], ordinal: u32) {
+fn provide(main: &Etcd<'_>, snapshots: &[Volume<'_>], ordinal: u32) {
     snapshots[ordinal as usize].provide(&main.shop.name, &main.claim(ordinal));
     eventually(SOON, "its agent reports", || {
         main.pod(ordinal)["metadata"]["annotations"]["etcd-warden.dev/member-report"].is_string()
@@ -53,7 +53,7 @@ fn restore_in_order(order: [u32; 3]) {
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
     let members = main.members(0);
-    let snapshots = restore_objects(&main);
+    let snapshots = restore_objects(&main, [0, 1, 2]);
     provide(&main, &snapshots, order[0]);
     provide(&main, &snapshots, order[1]);
     main.etcdctl(order[1], &["put", "early", "yes"]).rejected();
@@ -89,11 +89,28 @@ fn snapshot_that_arrives_after_a_recovery_is_set_aside() {
     let shop = Installed::with_controller().namespace();
     let main = Etcd::create(&shop, "main", &spec(3, IMAGE_3_6));
     main.until_ready();
-    let snapshots = restore_objects(&main);
+    let snapshots = restore_objects(&main, [0, 1, 2]);
     provide(&main, &snapshots, 0);
     provide(&main, &snapshots, 1);
     until_hindered(&main, "etcd-warden recover main");
     command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
     provide(&main, &snapshots, 2);
     assert_consistent(&main, "1");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn snapshot_from_before_a_promotion_names_the_recovery() {
+    let shop = Installed::with_controller().namespace();
+    let main = Etcd::create(&shop, "main", &spec(2, IMAGE_3_6));
+    main.until_ready();
+    let snapshots = restore_objects(&main, [0, 1]);
+    snapshots[1].list_as_learner("main-1");
+    provide(&main, &snapshots, 0);
+    provide(&main, &snapshots, 1);
+    main.change(&json!({"replicas": 1}));
+    until_hindered(&main, "have none, go on without it: etcd-warden recover main");
+    command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
+    main.until_ready();
+    assert!(!main.get(0, "moment").is_empty());
 }

@@ -73,15 +73,33 @@ func (t *trial) judge() {
 	}
 }
 
+// readyPods names the members' pods that are ready, each with its revision.
+func (t *trial) readyPods() string {
+	var ready []string
+	for _, pod := range t.members() {
+		if pod.condition("Ready")["status"] == "True" {
+			ready = append(ready, fmt.Sprint(pod.name(), pod.get("metadata.labels.controller-revision-hash")))
+		}
+	}
+	slices.Sort(ready)
+	return fmt.Sprint(ready)
+}
+
 // settle reports whether the Etcds become green. It corrects the spec and follows advice where they ask for that.
 func (t *trial) settle() bool {
 	var advisor advisor
 	deadline := clock() + *patience
 	greenSince := clock()
+	seen := map[string]bool{}
 	for second := 1; !t.isOver(); second++ {
 		time.Sleep(time.Second)
 		t.applyManifests()
 		deadline = max(deadline, time.Duration(controllerStart.Load())+*patience)
+		// By the manual, a deadline begins again with each step forward. A state that returns is no such step.
+		if ready := t.readyPods(); !seen[ready] {
+			seen[ready] = true
+			deadline = clock() + *patience
+		}
 		if second == longWaitSeconds {
 			longWaits.Add(1)
 			defer longWaits.Add(-1)
