@@ -43,8 +43,10 @@ func connect(etcd, pod object) (*clientv3.Client, error) {
 		Logger:      zap.NewNop(),
 	}
 	binding := secrets.named(namespace, etcd.text("status.binding.name")).part("data")
-	if strings.HasPrefix(string(decode(binding["endpoints"])), "https:") {
-		config.TLS = &tls.Config{RootCAs: x509.NewCertPool(), InsecureSkipVerify: etcd.get("spec.security.clientAutoTLS") == true}
+	// With automatic TLS alone, there is no binding Secret.
+	isAutomatic := etcd.get("spec.security.clientAutoTLS") == true
+	if (isAutomatic && len(binding) == 0) || strings.HasPrefix(string(decode(binding["endpoints"])), "https:") {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool(), InsecureSkipVerify: isAutomatic}
 		config.TLS.RootCAs.AppendCertsFromPEM(decode(binding["ca.crt"]))
 		if pair, err := tls.X509KeyPair(decode(binding["tls.crt"]), decode(binding["tls.key"])); err == nil {
 			config.TLS.Certificates = []tls.Certificate{pair}
