@@ -60,19 +60,57 @@ test('a search finds the page that explains a message', async () => {
   await page.close();
 });
 
-// Nothing is wider than a phone's screen, but for tables and code, which scroll on their own.
-test('pages fit on a phone, and look as they should', async () => {
-  for (const [file, name] of [['index.html', 'first'], ['troubleshooting.html', 'runbook'], ['fields.html', 'fields']]) {
-    for (const colorScheme of ['light', 'dark']) {
-      for (const width of [390, 1280]) {
-        const context = await browser.newContext({ viewport: { width, height: 900 }, colorScheme });
-        const page = await context.newPage();
-        await page.goto(address(file));
-        await page.screenshot({ path: join(screenshots, `site-${name}-${colorScheme}-${width}.png`) });
-        const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
-        assert.ok(overflow <= 0, `${file} is ${overflow} pixels wider than a screen of ${width}`);
-        await context.close();
-      }
+// Takes screenshots of a page on a phone and a desktop, in light and dark, and calls `check` for each.
+async function look(file, { fullPage = false, check } = {}) {
+  const name = file.replace('.html', '').replaceAll('/', '-');
+  for (const colorScheme of ['light', 'dark']) {
+    for (const width of [390, 1280]) {
+      const context = await browser.newContext({ viewport: { width, height: 900 }, colorScheme });
+      const page = await context.newPage();
+      await page.goto(address(file));
+      await page.screenshot({ path: join(screenshots, `site-${name}-${colorScheme}-${width}.png`), fullPage });
+      // Tables and code scroll on their own.
+      const overflow = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);
+      assert.ok(overflow <= 0, `${file} is ${overflow} pixels wider than a screen of ${width}`);
+      await check?.(page);
+      await context.close();
     }
   }
+}
+
+test('pages with wide tables fit on a phone', async () => {
+  for (const file of ['troubleshooting.html', 'fields.html']) await look(file);
+});
+
+async function checkPictures(page) {
+  const pictures = await page.locator('main img:visible').all();
+  assert.ok(pictures.length > 0, `${page.url()} shows no picture`);
+  for (const picture of pictures) {
+    const { src, alt, naturalWidth } = await picture.evaluate(({ src, alt, naturalWidth }) => ({ src, alt, naturalWidth }));
+    const { x, width } = await picture.boundingBox();
+    assert.ok(naturalWidth > 0, `${src} doesn't load`);
+    assert.ok(alt, `${src} has no alt text in ${page.url()}`);
+    assert.ok(x >= 0 && x + width <= page.viewportSize().width, `${src} is cut off in ${page.url()}`);
+  }
+}
+
+test('every picture loads, is described, and fits', async () => {
+  const illustrated = pages().filter((file) => /<main>.*<img .*<\/main>/s.test(readFileSync(join(site, file), 'utf8')));
+  assert.ok(illustrated.length >= 5, `only ${illustrated} have pictures`);
+  for (const file of illustrated) await look(file, { fullPage: true, check: checkPictures });
+});
+
+test('the text of every drawing is legible on a phone', async () => {
+  // What the margins leave of a screen of 390 pixels.
+  const page = await browser.newPage({ viewport: { width: 350, height: 900 } });
+  for (const file of readdirSync(join(site, 'images')).filter((name) => name.endsWith('.svg'))) {
+    await page.goto(address(`images/${file}`));
+    const sizes = await page.evaluate(() => {
+      const scale = innerWidth / document.documentElement.viewBox.baseVal.width;
+      const shown = [...document.querySelectorAll('text')].filter((text) => text.getBoundingClientRect().width > 0);
+      return shown.map((text) => parseFloat(getComputedStyle(text).fontSize) * scale);
+    });
+    assert.ok(sizes.length > 0 && Math.min(...sizes) >= 12, `${file} has text of ${Math.min(...sizes)} pixels`);
+  }
+  await page.close();
 });

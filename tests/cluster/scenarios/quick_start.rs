@@ -1,4 +1,4 @@
-//! Runs the commands of the quick starts. A bed takes the place of kind.
+//! Runs the commands of the quick starts and of the tutorial. A bed takes the place of kind.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,6 +9,8 @@ use serde_json::json;
 use crate::harness::chart::IMAGE;
 use crate::harness::installed::with_image;
 use crate::harness::{Bed, FOLDER, IMAGE_3_6, Options, Output, druid, eventually, part};
+
+const QUICK_START: &str = include_str!("../../../docs/start.md");
 
 /// Provides what kind has: the default image of etcd, and volumes that any user can write to.
 fn equip_like_kind(bed: &Bed) {
@@ -33,14 +35,34 @@ fn follow_quick_start(minor: &str) {
     let bed = with_image(&Options { kubernetes: Some(minor), ..Options::default() });
     assert!(bed.kubectl(&["version"]).ok().contains(&format!("Server Version: v{minor}.")));
     equip_like_kind(&bed);
-    follow(&bed, include_str!("../../../docs/start.md"), "/usr/bin:/bin");
+    follow(&bed, QUICK_START, "/usr/bin:/bin");
+}
+
+/// Replaces ids and times, and ignores how words are aligned or wrapped.
+fn normalize(text: &str) -> String {
+    text.split_whitespace().map(mask_id_or_time).collect::<Vec<_>>().join(" ")
+}
+
+fn mask_id_or_time(word: &str) -> &str {
+    let bare = word.trim_end_matches(',');
+    if bare.len() >= 8 && bare.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        "<id>"
+    } else if bare.parse::<jiff::Timestamp>().is_ok() {
+        "<time>"
+    } else {
+        word
+    }
 }
 
 /// Runs the commands of a page with these programs, and compares what they print with what it shows.
-fn follow(bed: &Bed, page: &str, programs: &str) {
+/// Returns the output of each block.
+fn follow(bed: &Bed, page: &str, programs: &str) -> Vec<String> {
     let program = Path::new(env!("CARGO_BIN_EXE_etcd-warden")).parent().unwrap();
     let path = format!("{FOLDER}/{}:{}:{programs}", bed.number, program.display());
     let blocks = page.split("```sh\n").skip(1).map(|rest| rest.split_once("```").unwrap());
+    let scratch = tempfile::tempdir().unwrap();
+    let mut outputs = Vec::new();
+    let mut missing = Vec::new();
     let mut compared = 0;
     for (commands, after) in blocks {
         if commands.starts_with("kind ") || commands.starts_with("manifests/image/build") {
@@ -48,19 +70,25 @@ fn follow(bed: &Bed, page: &str, programs: &str) {
         }
         let mut shell = Command::new("timeout");
         shell.args(["6m", "bash", "-ec", commands]).current_dir(env!("CARGO_MANIFEST_DIR"));
-        shell.env("PATH", &path).env("KUBECONFIG", bed.kubeconfig());
+        shell.env("PATH", &path).env("KUBECONFIG", bed.kubeconfig()).env("TMPDIR", scratch.path());
         let output = Output::of(shell.env("KUBECACHEDIR", bed.kubeconfig().with_extension("cache")), "");
         let shown = after.trim_start().strip_prefix("```text\n").and_then(|rest| rest.split("```").next());
         let shown = shown.unwrap_or_default();
         let printed = format!("{}{}", output.stderr, output.stdout);
         println!("{commands}{printed}");
-        assert_eq!(output.status.success(), !shown.contains("is invalid"));
+        assert_eq!(output.status.success(), !shown.contains("is invalid"), "{commands}{printed}");
+        let actual = normalize(&printed);
         for part in shown.split(['\n', '…']).map(str::trim).filter(|part| !part.is_empty()) {
-            assert!(printed.contains(part), "the page shows {part:?}, but the output is:\n{printed}");
+            if !actual.contains(&normalize(part)) {
+                missing.push(part);
+            }
             compared += 1;
         }
+        outputs.push(printed);
     }
+    assert!(missing.is_empty(), "the page shows what its commands didn't print: {missing:#?}");
     assert!(compared > 8, "only {compared} parts of the output were compared");
+    outputs
 }
 
 #[test]
@@ -73,6 +101,20 @@ fn quick_start_works_on_kubernetes_1_30() {
 #[ignore = "needs a test bed: tests/run scenarios"]
 fn quick_start_works_on_kubernetes_1_36() {
     follow_quick_start("1.36");
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn join_tutorial_moves_a_running_etcd() {
+    let bed = with_image(&Options::default());
+    equip_like_kind(&bed);
+    let (installation, _) = QUICK_START.split_once("## See a manifest rejected").unwrap();
+    // A pod needs this account, which a new namespace gets faster than a reader types.
+    let pause = "```sh\nuntil kubectl -n shop get serviceaccount default; do sleep 1; done\n```\n";
+    let page = [installation, pause, include_str!("../../../docs/join.md")].concat();
+    let outputs = follow(&bed, &page, "/usr/bin:/bin");
+    let members = outputs.iter().rfind(|output| output.contains("started, main-0")).unwrap();
+    assert!(!members.contains("legacy-0"), "{members}");
 }
 
 #[test]
