@@ -175,7 +175,7 @@ fn with_remedy(error: WriteError, etcd: &Etcd) -> WriteError {
         WriteError::Failed(why) if why.contains("because it is being terminated") && !etcd.is_terminating => {
             WriteError::Failed(format!(
                 "the namespace is being deleted, and no lost pod can return: save the data and the Secrets now. See \
-                 etcd-warden explain docs/operate.md#delete-the-namespace. {why}"
+                 etcd-warden explain docs/delete.md#delete-the-namespace. {why}"
             ))
         }
         other => other,

@@ -1,4 +1,4 @@
-//! Writes findings as JSON. The field names are part of the format, which `docs/lint.md` describes.
+//! Writes findings as JSON. The field names are part of the format, which `docs/json.md` describes.
 
 use super::{Finding, Source};
 use serde::Serialize;

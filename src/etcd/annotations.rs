@@ -84,7 +84,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: ALLOW_QUORUM_LOSS,
         values: SWITCH,
-        effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rules.md#hibernate-or-delete-a-joined-etcd), and remove \
+        effect: "`\"true\"` lets you [hibernate or delete a joined Etcd](rule-details.md#hibernate-or-delete-a-joined-etcd), and remove \
                  its finalizer `etcd-warden.dev/leave`, although the combined cluster loses its quorum. The controller then \
                  stops members [whose votes others need](operate.md#stop-an-etcd-that-shares-its-cluster), and stops waiting for \
                  members that can't leave.",
@@ -110,7 +110,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: RESTORE,
         values: "\"latest\", a time, or a revision or an index with its cluster",
-        effect: "A new cluster is [restored from this moment of its backup](recover.md#create-an-etcd-from-a-backup).",
+        effect: "A new cluster is [restored from this moment of its backup](restore-new.md).",
         needs_controller: true,
         // The rule `restore` checks it.
         accepts: |_| true,
@@ -125,14 +125,14 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: RESTART,
         values: TIME,
-        effect: "[Restarts](operate.md#operations) the members that are older than this time, one at a time.",
+        effect: "[Restarts](operations.md) the members that are older than this time, one at a time.",
         needs_controller: true,
         accepts: is_time,
     },
     Annotation {
         name: DEFRAGMENT,
         values: TIME,
-        effect: "[Defragments](operate.md#defragment) all members, unless this time is over an hour ago.",
+        effect: "[Defragments](operations.md#defragment) all members, unless this time is over an hour ago.",
         needs_controller: true,
         accepts: is_time,
     },
@@ -146,7 +146,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: CLIENT_CA_OVERLAP,
         values: "a duration of up to 30d, such as \"10m\"",
-        effect: "How long clients have to [change over to another source of certificates](clients.md#change-the-source-of-client-certificates). \
+        effect: "How long clients have to [change over to another source of certificates](tls.md#change-the-source-of-client-certificates). \
                  Default: 1h.",
         needs_controller: true,
         accepts: |value| overlap_seconds(value).is_some(),
@@ -154,7 +154,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: TAKEOVER,
         values: "the id of the cluster, in hexadecimal",
-        effect: "[Takes the cluster over](migrate.md#take-over-from-etcd-druid) from etcd-druid. `etcd-warden takeover` writes \
+        effect: "[Takes the cluster over](takeover.md) from etcd-druid. `etcd-warden takeover` writes \
                  it, after checks that the controller can't do.",
         needs_controller: true,
         accepts: |value| u64::from_str_radix(value, 16).is_ok(),
@@ -162,7 +162,7 @@ pub const ANNOTATIONS: &[Annotation] = &[
     Annotation {
         name: HAND_BACK,
         values: SWITCH,
-        effect: "`\"true\"` [leaves the cluster to etcd-druid](migrate.md#hand-it-back). `etcd-warden hand-back` writes it.",
+        effect: "`\"true\"` [leaves the cluster to etcd-druid](takeover.md#hand-it-back). `etcd-warden hand-back` writes it.",
         needs_controller: true,
         accepts: is_switch,
     },

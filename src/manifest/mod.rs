@@ -5,7 +5,7 @@
 //! returns documents and errors.
 //!
 //! kubectl reads manifests with `k8s.io/apimachinery/pkg/util/yaml` and `sigs.k8s.io/yaml`, which is based on go-yaml
-//! v2. A table in the tests contains their results for unusual texts. `docs/lint.md` lists the differences.
+//! v2. A table in the tests contains their results for unusual texts. `docs/lint-reference.md` lists the differences.
 
 mod build;
 mod conflict;

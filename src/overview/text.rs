@@ -16,8 +16,8 @@ const TEXT_MAX: usize = 600;
 
 /// The recommendations that come before all else, each with its section of the manual.
 const DISASTERS: [(&str, &str); 2] = [
-    ("QuorumLost", "docs/troubleshooting.md#two-nodes-are-lost"),
-    ("NodeLost", "docs/troubleshooting.md#one-node-is-lost"),
+    ("QuorumLost", "docs/lost-nodes.md#two-nodes-are-lost"),
+    ("NodeLost", "docs/lost-nodes.md#one-node-is-lost"),
 ];
 
 /// One line.
@@ -101,7 +101,7 @@ fn head(summary: &Summary) -> Vec<Line> {
     if summary.phase.is_none() {
         lines.push(line(
             Mark::Bad,
-            "no status yet: does the controller run? See etcd-warden explain docs/troubleshooting.md#the-controller-does-nothing",
+            "no status yet: does the controller run? See etcd-warden explain docs/no-progress.md#the-controller-does-nothing",
         ));
     } else if !summary.up_to_date {
         lines.push(line(Mark::Waiting, "the spec isn't carried out yet as it is now"));

@@ -91,7 +91,7 @@ tests:
     - exp_labels: {severity: critical}
       exp_annotations:
         summary: No etcd-warden server is ready.
-        runbook: docs/troubleshooting.md#the-webhook-is-down
+        runbook: docs/webhook-down.md
         description: >-
           Etcds can't be created, changed or deleted until a server is ready. Running clusters continue.
 - name: no server is there, so nothing is scraped
@@ -119,7 +119,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: Only one etcd-warden server is ready.
-        runbook: docs/server.md#pods-stay-pending-or-restart
+        runbook: docs/server-failures.md#pods-stay-pending-or-restart
         description: >-
           If it fails too, Etcds can't be changed. Look at the other pods: kubectl -n etcd-warden get pods.
 - name: a certificate was not renewed
@@ -134,7 +134,7 @@ tests:
     - exp_labels: {severity: critical, job: etcd-warden, pod: a}
       exp_annotations:
         summary: The serving certificate of a expires in 50m 0s.
-        runbook: docs/server.md#x509-certificate-has-expired
+        runbook: docs/server-failures.md#x509-certificate-has-expired
         description: >-
           It should have been renewed by now. After it has expired, the API server rejects changes of Etcds. The
           server's log says what failed.
@@ -149,7 +149,7 @@ tests:
     - exp_labels: {severity: warning, job: etcd-warden, pod: a}
       exp_annotations:
         summary: a can't use the certificate files that it finds.
-        runbook: docs/server.md#your-own-files
+        runbook: docs/server-tls.md#your-own-files
         description: >-
           It continues with the last good pair, but would not start with this one. The log names the file, and what is
           wrong with it.
@@ -164,7 +164,7 @@ tests:
     - exp_labels: {severity: warning, pod: a}
       exp_annotations:
         summary: a can't renew its certificate, the CA or caBundle.
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           Nothing fails yet. /readyz?verbose and the log name what is missing.
 - name: nobody holds the lease
@@ -179,7 +179,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: No etcd-warden server holds the lease.
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           Until one does, the CA isn't rotated and caBundle isn't repaired. The log says what is wrong with the Lease.
 - name: a tool overwrites caBundle with each of its rounds
@@ -208,7 +208,7 @@ tests:
     - exp_labels: {severity: warning, pod: a}
       exp_annotations:
         summary: a can't watch Etcds.
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           It checks kubectl scale by the Etcds that it saw last, or rejects it: change spec.replicas in the manifest
           instead. /readyz?verbose and the log say why.
@@ -273,7 +273,7 @@ tests:
     - exp_labels: {severity: info}
       exp_annotations:
         summary: Something sends requests to etcd-warden that are no AdmissionReviews.
-        runbook: docs/server.md#accept-only-the-api-server
+        runbook: docs/server-tls.md#accept-only-the-api-server
         description: >-
           etcd-warden doesn't log the sender. To accept only the API server, use --client-ca.
 - name: the API server can't reach it
@@ -287,7 +287,7 @@ tests:
     - exp_labels: {severity: critical}
       exp_annotations:
         summary: The API server can't get an answer from etcd-warden, and rejects writes of Etcds.
-        runbook: docs/server.md#calls-fail
+        runbook: docs/server-failures.md#calls-fail
         description: >-
           The cause is caBundle, the Service, the network or the server. Try a change, and read its error.
 - name: one of two Etcds loses its quorum, whichever replica leads
@@ -321,7 +321,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: critical}
       exp_annotations:
         summary: The Etcd shop/main rejects every write.
-        runbook: docs/troubleshooting.md#the-database-is-full
+        runbook: docs/database-full.md
         description: >-
           Its database is full, or its members have different data. etcd-warden status main -n shop names the alarm.
 - name: a store is unreachable
@@ -337,7 +337,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: critical}
       exp_annotations:
         summary: The backups of the Etcd shop/main fail.
-        runbook: docs/troubleshooting.md#backups-fail
+        runbook: docs/verify-backups.md#backups-fail
         description: >-
           If the cluster is lost, so is everything since its last backup. etcd-warden status main -n shop says why.
 - name: no backup is proved any more
@@ -353,7 +353,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: The backups of the Etcd shop/main aren't verified.
-        runbook: docs/troubleshooting.md#backups-fail
+        runbook: docs/verify-backups.md#backups-fail
         description: >-
           The last verification has failed, so the backup may be corrupt; or the last success is eight days old.
           etcd-warden status main -n shop says which.
@@ -369,7 +369,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: critical}
       exp_annotations:
         summary: A PVC of the Etcd shop/main is deleted.
-        runbook: docs/troubleshooting.md#a-pvc-was-deleted
+        runbook: docs/deleted-pvc.md
         description: Its data is lost when its pod ends. Delete no pod, and run etcd-warden rescue-volumes main -n shop.
 - name: autoscaling is at its bound, and an upgrade has stalled
   interval: 1m
@@ -395,7 +395,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: A member of the Etcd shop/main hasn't returned from an upgrade of etcd-warden.
-        runbook: docs/install.md#members-restart
+        runbook: docs/upgrade.md#members-restart
         description: >-
           No other Etcd begins its upgrade meanwhile. etcd-warden status main -n shop says why. Often the node can't
           pull the agent's image.
@@ -413,7 +413,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning, phase: Joining}
       exp_annotations:
         summary: The Etcd shop/main has been in phase Joining for over an hour.
-        runbook: docs/troubleshooting.md#a-change-makes-no-progress
+        runbook: docs/no-progress.md
         description: >-
           etcd-warden status main -n shop says what it waits for. The phase Maintaining has no alert, since its
           operations have deadlines.
@@ -429,7 +429,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: No etcd-warden controller is active.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           Changes of Etcds have no effect until one is; running clusters continue. Run kubectl -n etcd-warden get
           pods. The controllers' log says what is wrong with the Lease etcd-warden-loop.
@@ -453,7 +453,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: etcd-warden's controller has reconciled no Etcd for half an hour.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           There are Etcds, but it can't watch them, or fails with each. /readyz?verbose and the log say why.
 - name: there is no Etcd to look at
@@ -474,7 +474,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: etcd-warden's controller keeps failing to reconcile an Etcd.
-        runbook: docs/troubleshooting.md#a-change-makes-no-progress
+        runbook: docs/no-progress.md
         description: >-
           etcd-warden status -A shows which Etcd it is, and its status.lastErrors says why.
 - name: a tool changes back what the controller has put right
@@ -488,7 +488,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: Something keeps overwriting what etcd-warden's controller writes.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           Another controller or a tool changes the same objects. The API server's audit log names it.
 - name: a member stays away
@@ -502,7 +502,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: A member of the Etcd shop/main isn't ready.
-        runbook: docs/troubleshooting.md#a-member-isnt-ready
+        runbook: docs/member-down.md
         description: The cluster survives fewer further failures. etcd-warden status main -n shop says what the member waits for.
 - name: a cluster has no quorum
   interval: 1m
@@ -529,7 +529,7 @@ tests:
     - exp_labels: {namespace: shop, etcd: main, severity: warning}
       exp_annotations:
         summary: "main in shop uses 85% of its quota."
-        runbook: docs/troubleshooting.md#the-database-is-full
+        runbook: docs/database-full.md
         description: "At 100 % it rejects every write. Run etcd-warden defragment main -n shop. If that isn't enough, raise spec.etcd.quota. etcd-warden top main -n shop shows what fills it."
 - name: a disk is busy
   interval: 1m
@@ -583,5 +583,5 @@ tests:
     - exp_labels: {job: etcd, namespace: shop, etcd: main, pod: main-0, severity: warning}
       exp_annotations:
         summary: "main-0 in shop has been a learner for an hour."
-        runbook: docs/troubleshooting.md#a-member-isnt-ready
+        runbook: docs/member-down.md
         description: "It has no vote yet, and no other member can join. etcd-warden status main -n shop says what its promotion waits for."

@@ -1,4 +1,4 @@
-// An audit log as docs/audit.md describes it: so many records, each an hour's fraction after the one before.
+// An audit log as docs/audit-record.md describes it: so many records, each an hour's fraction after the one before.
 const RULES = ['replicas-range', 'bootstrap-peer-url-scheme', 'ports', 'replicas-no-shrink'];
 const USERS = ['alice', 'system:serviceaccount:flux-system:kustomize-controller', 'system:serviceaccount:argocd:argocd-application-controller'];
 

@@ -16,7 +16,7 @@ spec:
         severity: critical
       annotations:
         summary: No etcd-warden server is ready.
-        runbook: docs/troubleshooting.md#the-webhook-is-down
+        runbook: docs/webhook-down.md
         description: >-
           Etcds can't be created, changed or deleted until a server is ready. Running clusters continue.
     - alert: EtcdWardenNotRedundant
@@ -26,7 +26,7 @@ spec:
         severity: warning
       annotations:
         summary: Only one etcd-warden server is ready.
-        runbook: docs/server.md#pods-stay-pending-or-restart
+        runbook: docs/server-failures.md#pods-stay-pending-or-restart
         description: >-
           If it fails too, Etcds can't be changed. Look at the other pods: kubectl -n etcd-warden get pods.
     # Renewal starts when a third of the lifetime is left: hours for the server's own certificates, weeks for those of
@@ -38,7 +38,7 @@ spec:
         severity: critical
       annotations:
         summary: The serving certificate of {{ $labels.pod }} expires in {{ $value | humanizeDuration }}.
-        runbook: docs/server.md#x509-certificate-has-expired
+        runbook: docs/server-failures.md#x509-certificate-has-expired
         description: >-
           It should have been renewed by now. After it has expired, the API server rejects changes of Etcds. The
           server's log says what failed.
@@ -49,7 +49,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $labels.pod }} can't use the certificate files that it finds."
-        runbook: docs/server.md#your-own-files
+        runbook: docs/server-tls.md#your-own-files
         description: >-
           It continues with the last good pair, but would not start with this one. The log names the file, and what is
           wrong with it.
@@ -61,7 +61,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $labels.pod }} can't renew its certificate, the CA or caBundle."
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           Nothing fails yet. /readyz?verbose and the log name what is missing.
     - alert: EtcdWardenNoLeader
@@ -71,7 +71,7 @@ spec:
         severity: warning
       annotations:
         summary: No etcd-warden server holds the lease.
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           Until one does, the CA isn't rotated and caBundle isn't repaired. The log says what is wrong with the Lease.
     - alert: EtcdWardenCABundleFought
@@ -92,7 +92,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $labels.pod }} can't watch Etcds."
-        runbook: docs/server.md#pods-arent-ready
+        runbook: docs/server-failures.md#pods-arent-ready
         description: >-
           It checks kubectl scale by the Etcds that it saw last, or rejects it: change spec.replicas in the manifest
           instead. /readyz?verbose and the log say why.
@@ -137,7 +137,7 @@ spec:
         severity: info
       annotations:
         summary: Something sends requests to etcd-warden that are no AdmissionReviews.
-        runbook: docs/server.md#accept-only-the-api-server
+        runbook: docs/server-tls.md#accept-only-the-api-server
         description: >-
           etcd-warden doesn't log the sender. To accept only the API server, use --client-ca.
     # The API server counts calls that it couldn't make, or whose answer it didn't understand.
@@ -150,7 +150,7 @@ spec:
         severity: critical
       annotations:
         summary: The API server can't get an answer from etcd-warden, and rejects writes of Etcds.
-        runbook: docs/server.md#calls-fail
+        runbook: docs/server-failures.md#calls-fail
         description: >-
           The cause is caBundle, the Service, the network or the server. Try a change, and read its error.
     # The next eight are about Etcds of this controller.
@@ -173,7 +173,7 @@ spec:
         severity: critical
       annotations:
         summary: The Etcd {{ $labels.namespace }}/{{ $labels.etcd }} rejects every write.
-        runbook: docs/troubleshooting.md#the-database-is-full
+        runbook: docs/database-full.md
         description: >-
           Its database is full, or its members have different data. etcd-warden status {{ $labels.etcd }} -n
           {{ $labels.namespace }} names the alarm.
@@ -183,7 +183,7 @@ spec:
         severity: critical
       annotations:
         summary: A PVC of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} is deleted.
-        runbook: docs/troubleshooting.md#a-pvc-was-deleted
+        runbook: docs/deleted-pvc.md
         description: >-
           Its data is lost when its pod ends. Delete no pod, and run etcd-warden rescue-volumes {{ $labels.etcd }} -n
           {{ $labels.namespace }}.
@@ -194,7 +194,7 @@ spec:
         severity: warning
       annotations:
         summary: A member of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} isn't ready.
-        runbook: docs/troubleshooting.md#a-member-isnt-ready
+        runbook: docs/member-down.md
         description: >-
           The cluster survives fewer further failures. etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }}
           says what the member waits for.
@@ -205,7 +205,7 @@ spec:
         severity: critical
       annotations:
         summary: The backups of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} fail.
-        runbook: docs/troubleshooting.md#backups-fail
+        runbook: docs/verify-backups.md#backups-fail
         description: >-
           If the cluster is lost, so is everything since its last backup. etcd-warden status {{ $labels.etcd }} -n
           {{ $labels.namespace }} says why.
@@ -216,7 +216,7 @@ spec:
         severity: warning
       annotations:
         summary: The backups of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} aren't verified.
-        runbook: docs/troubleshooting.md#backups-fail
+        runbook: docs/verify-backups.md#backups-fail
         description: >-
           The last verification has failed, so the backup may be corrupt; or the last success is eight days old.
           etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }} says which.
@@ -238,7 +238,7 @@ spec:
         severity: warning
       annotations:
         summary: A member of the Etcd {{ $labels.namespace }}/{{ $labels.etcd }} hasn't returned from an upgrade of etcd-warden.
-        runbook: docs/install.md#members-restart
+        runbook: docs/upgrade.md#members-restart
         description: >-
           No other Etcd begins its upgrade meanwhile. etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }}
           says why. Often the node can't pull the agent's image.
@@ -249,7 +249,7 @@ spec:
         severity: warning
       annotations:
         summary: The Etcd {{ $labels.namespace }}/{{ $labels.etcd }} has been in phase {{ $labels.phase }} for over an hour.
-        runbook: docs/troubleshooting.md#a-change-makes-no-progress
+        runbook: docs/no-progress.md
         description: >-
           etcd-warden status {{ $labels.etcd }} -n {{ $labels.namespace }} says what it waits for. The phase Maintaining
           has no alert, since its operations have deadlines.
@@ -265,7 +265,7 @@ spec:
         severity: warning
       annotations:
         summary: No etcd-warden controller is active.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           Changes of Etcds have no effect until one is; running clusters continue. Run kubectl -n etcd-warden get
           pods. The controllers' log says what is wrong with the Lease etcd-warden-loop.
@@ -279,7 +279,7 @@ spec:
         severity: warning
       annotations:
         summary: etcd-warden's controller has reconciled no Etcd for half an hour.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           There are Etcds, but it can't watch them, or fails with each. /readyz?verbose and the log say why.
     - alert: EtcdWardenControllerFails
@@ -289,7 +289,7 @@ spec:
         severity: warning
       annotations:
         summary: etcd-warden's controller keeps failing to reconcile an Etcd.
-        runbook: docs/troubleshooting.md#a-change-makes-no-progress
+        runbook: docs/no-progress.md
         description: >-
           etcd-warden status -A shows which Etcd it is, and its status.lastErrors says why.
     # A join of five members causes some hundred writes within minutes, and then none.
@@ -300,7 +300,7 @@ spec:
         severity: warning
       annotations:
         summary: Something keeps overwriting what etcd-warden's controller writes.
-        runbook: docs/troubleshooting.md#the-controller-does-nothing
+        runbook: docs/no-progress.md#the-controller-does-nothing
         description: >-
           Another controller or a tool changes the same objects. The API server's audit log names it.
   # About the members themselves, by etcd's own metrics.
@@ -326,7 +326,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $labels.etcd }} in {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota."
-        runbook: docs/troubleshooting.md#the-database-is-full
+        runbook: docs/database-full.md
         description: >-
           At 100 % it rejects every write. Run etcd-warden defragment {{ $labels.etcd }} -n {{ $labels.namespace }}. If
           that isn't enough, raise spec.etcd.quota. etcd-warden top {{ $labels.etcd }} -n {{ $labels.namespace }} shows
@@ -373,7 +373,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $labels.pod }} in {{ $labels.namespace }} has been a learner for an hour."
-        runbook: docs/troubleshooting.md#a-member-isnt-ready
+        runbook: docs/member-down.md
         description: >-
           It has no vote yet, and no other member can join. etcd-warden status {{ $labels.etcd }} -n
           {{ $labels.namespace }} says what its promotion waits for.

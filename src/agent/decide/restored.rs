@@ -71,8 +71,11 @@ impl Restored {
         let recover = format!("go on without it: etcd-warden recover {name} -n {namespace}");
         if self.volume.learner {
             // It may have been promoted before the other snapshots were taken.
-            let remedy =
-                if self.voters.others > 0 { "see docs/recover.md#a-shared-cluster" } else { &recover };
+            let remedy = if self.voters.others > 0 {
+                "see docs/restore-snapshot.md#a-shared-cluster"
+            } else {
+                &recover
+            };
             let message = format!(
                 "{fact} with a learner's data, and waits for a quorum of the voters. If they all run and have none, {remedy}"
             );
@@ -84,7 +87,7 @@ impl Restored {
             return Step::Start;
         }
         let remedy = if self.voters.others > 0 {
-            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/recover.md#a-shared-cluster".to_owned()
+            "delete its PVC and its pod. If the cluster's other voters are lost, delete nothing: see docs/restore-snapshot.md#a-shared-cluster".to_owned()
         } else {
             recover
         };

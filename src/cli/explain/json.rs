@@ -1,4 +1,4 @@
-//! Writes explanations as JSON. `docs/rules.md` documents the format.
+//! Writes explanations as JSON. `docs/json.md` documents the format.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -141,7 +141,7 @@ mod tests {
     /// Checks every explanation against the fields that the documentation lists.
     #[test]
     fn every_explanation_has_the_documented_fields() {
-        let documentation = include_str!("../../../docs/rules.md");
+        let documentation = include_str!("../../../docs/json.md");
         let table = documentation.split_once("| field | type |").unwrap().1;
         let named: BTreeSet<&str> = table
             .lines()

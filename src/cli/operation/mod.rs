@@ -167,7 +167,7 @@ Examples:
   etcd-warden takeover main -n shop
 
 It needs kubectl, to ask the members.
-`etcd-warden explain docs/migrate.md` prints the whole procedure.")]
+`etcd-warden explain docs/takeover.md` prints the whole procedure.")]
     Takeover {
         #[command(flatten)]
         common: Common,

@@ -3,12 +3,12 @@
 use serde::Serialize;
 
 pub(super) const DOWN: &str = "troubleshooting.md#etcd-is-down";
-pub(super) const MEMBER: &str = "troubleshooting.md#a-member-isnt-ready";
-pub(super) const CHANGE: &str = "troubleshooting.md#a-change-makes-no-progress";
-pub(super) const BACKUP: &str = "troubleshooting.md#backups-fail";
-pub(super) const DISK: &str = "troubleshooting.md#a-disk-is-lost";
-pub(super) const FULL: &str = "troubleshooting.md#the-database-is-full";
-pub(super) const CERTIFICATE: &str = "troubleshooting.md#a-certificate-has-expired";
+pub(super) const MEMBER: &str = "member-down.md";
+pub(super) const CHANGE: &str = "no-progress.md";
+pub(super) const BACKUP: &str = "verify-backups.md#backups-fail";
+pub(super) const DISK: &str = "member-down.md#a-disk-is-lost";
+pub(super) const FULL: &str = "database-full.md";
+pub(super) const CERTIFICATE: &str = "expired-certificate.md";
 
 /// The field names are the format of `explain --output json`.
 #[derive(Clone, Debug, Serialize)]

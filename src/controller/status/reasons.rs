@@ -24,8 +24,7 @@ fn explain_takeover(state: State) -> Explanation {
         State::HandBackWaits => "The cluster can't be handed back yet, and the controller still runs it.",
         State::HandingBack => "The controller hands the cluster back to etcd-druid.",
     };
-    Explanation::new(state, summary, "migrate.md#take-over-from-etcd-druid")
-        .of(TAKEN_OVER, condition_status(state))
+    Explanation::new(state, summary, "takeover.md").of(TAKEN_OVER, condition_status(state))
 }
 
 #[rustfmt::skip]
@@ -35,7 +34,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The member's node or the cluster's client endpoints don't answer, or another member can't connect to its peer URL. Check the node, the network in both directions, and that the names resolve."),
         WaitReason::Certificate => (CERTIFICATE,
             "One side rejects a certificate, and the message quotes the TLS error. Renew or correct the certificate, or let each side trust the other's CA."),
-        WaitReason::Authentication => ("migrate.md#tls-and-authentication",
+        WaitReason::Authentication => ("prepare-join.md#tls-and-authentication",
             "The cluster demands a user with the role `root`, and the member has none. Name root's password in `spec.etcd.authSecretRef`."),
         WaitReason::SourceMismatch => ("migrate.md#move-any-cluster",
             "The spec and the source's member list differ, or the endpoints lead to another cluster. Delete the Etcd, and create it with the manifest of `etcd-warden import`. If the source has a member too many, remove that instead."),
@@ -45,7 +44,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "Another member is joining, and a cluster takes one learner at a time. If no pod or machine runs that learner, remove it with `etcdctl member remove`."),
         WaitReason::CatchingUp => ("",
             "etcd is starting, or copies the data. Gigabytes over a slow line can take an hour. A join that fails starts again by itself."),
-        WaitReason::Version => ("operate.md#upgrade-etcd",
+        WaitReason::Version => ("etcd-version.md",
             "The image's etcd doesn't fit the cluster. Use the cluster's minor, or the next one. During a join you can only raise the image: if it is too new, cancel the move, or upgrade the source first."),
         WaitReason::Space => ("tune.md#larger-volumes-other-cpu-and-memory",
             "The quota or the volume is smaller than the database, or the volume is full. Raise `spec.etcd.quota` or `spec.storageCapacity`."),
@@ -55,7 +54,7 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The volume has the data of another cluster or member, and the message names both. If you don't need that data, delete the PVC and the pod."),
         WaitReason::DataLost => (DISK,
             "The volume is empty although it had data, or its data is damaged. While the other members have a quorum, a member with an empty volume joins again by itself."),
-        WaitReason::RolledBack => ("troubleshooting.md#volumes-were-rolled-back",
+        WaitReason::RolledBack => ("member-down.md#volumes-were-rolled-back",
             "The volume was restored, and other members may have newer data, so its member must not vote yet. Once the other members have a quorum, it returns by itself."),
         WaitReason::Removed => (DISK,
             "The member was removed from the cluster, by hand or on request. If that was a mistake, delete the PVC and the pod, and it joins again."),
@@ -65,9 +64,9 @@ fn explain_wait(reason: WaitReason) -> Explanation {
             "The image has no `etcd` in its `PATH`, a Secret lacks a key, or the volume can't be written or is still in use. If your storage ignores `fsGroup`, set `spec.runAsRoot: true`."),
         WaitReason::ApiServer => ("",
             "The agent can't read its configuration or write its report. Check the API server, NetworkPolicies and the pod's ServiceAccount. A running etcd continues, and a member with data starts after 10 s."),
-        WaitReason::Restoring => ("recover.md#replace-the-cluster",
+        WaitReason::Restoring => ("replace-cluster.md",
             "The member prepares the data of a new cluster, and the message shows how far it is."),
-        WaitReason::RestoreFailed => ("recover.md#create-an-etcd-from-a-backup",
+        WaitReason::RestoreFailed => ("restore-new.md",
             "The backup can't be restored. Correct the credentials, the store, or the moment in the annotation `etcd-warden.dev/restore`. The member tries again every 10 s."),
         WaitReason::Terminating => ("",
             "The Etcd is being deleted or scaled in, so this pod doesn't join any more."),

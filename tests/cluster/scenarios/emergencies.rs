@@ -77,10 +77,7 @@ fn deleted_prefix_and_full_database_are_repaired() {
     for remedy in [1, 2] {
         fill(&main);
         until_metric(installed, &format!("etcd_warden_etcd_problem{{{labels},problem=\"not_writable\"}} 1"));
-        assert!(
-            follow(&main, Shell::block("First steps", 0))
-                .contains("docs/troubleshooting.md#the-database-is-full")
-        );
+        assert!(follow(&main, Shell::block("First steps", 0)).contains("docs/database-full.md"));
         assert!(follow(&main, Shell::block("The database is full", 0)).contains("/cache/"));
         follow(&main, Shell::block("The database is full", remedy));
         etcdctl(&main, &["put", "/orders/18", "new"]).ok();

@@ -11,7 +11,7 @@ const JSON: &str = r#"{"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "E
     "spec": {"replicas": 3, "labels": {"app": "main"}, "etcd": {}, "backup": {}}}"#;
 const MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: other\n";
 
-/// The files about which the two differ on purpose, and why. `docs/lint.md` lists them.
+/// The files about which the two differ on purpose, and why. `docs/lint-reference.md` lists them.
 const DIFFERENT: [(&str, &str); 2] = [
     ("another operator's Etcd", "lint doesn't know which CRDs are installed, and warns"),
     ("a broken object of another kind", "lint validates only Etcds"),

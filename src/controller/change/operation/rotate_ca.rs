@@ -64,7 +64,7 @@ impl Kind for RotateCa {
     fn admit(&self, etcd: &Etcd, _: u32) -> Result<(), Fault> {
         if !Port::ALL.iter().any(|port| etcd.desired().has_own_ca(*port)) {
             let message = format!(
-                "{} has no CA of the controller: `etcd-warden explain docs/clients.md#replace-your-own-ca` says how to replace another one",
+                "{} has no CA of the controller: `etcd-warden explain docs/rotate-ca.md#replace-your-own-ca` says how to replace another one",
                 etcd.name
             );
             return Err(Fault::new(NOT_READY, message));

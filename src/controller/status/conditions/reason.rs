@@ -29,13 +29,13 @@ reasons! {
         "A member answers linearizable reads, so the cluster has a quorum.";
     QuorumLost: "False", "Ready", DOWN,
         "Too few voters answer, so clients can neither read nor write. If their volumes won't return, run `etcd-warden recover NAME --dry-run`.";
-    Restoring: "False", "Ready", "recover.md#replace-the-cluster",
+    Restoring: "False", "Ready", "replace-cluster.md",
         "A restore, a recovery or a revert has stopped the members, and the new cluster hasn't started yet.";
     NotQuorateYet: "Unknown", "Ready", MEMBER,
         "The cluster is being created or joined, and no member has answered yet.";
     NoMembersInStatus: "Unknown", "Ready AllMembersReady", "operate.md#create-a-cluster",
         "The Etcd has no cluster yet. The message says what the controller waits for.";
-    Terminating: "Unknown", "Ready", "operate.md#delete",
+    Terminating: "Unknown", "Ready", "delete.md#delete",
         "The Etcd is being deleted.";
     NotReported: "Unknown", "Ready DataVolumesReady BackupReady TLSReady AuthenticationReady", MEMBER,
         "The members that would know don't run, or haven't reported yet.";
@@ -45,7 +45,7 @@ reasons! {
         "A quorum answers, and no alarm is raised.";
     NoSpace: "False", "Writable", FULL,
         "The database has reached its quota, so etcd has raised the alarm NOSPACE, and rejects writes. Raise `spec.etcd.quota`, or delete keys.", alarm "NOSPACE";
-    MembersDiffer: "False", "Writable", "troubleshooting.md#members-have-different-data",
+    MembersDiffer: "False", "Writable", "member-down.md#members-have-different-data",
         "etcd has raised the alarm CORRUPT, and rejects writes. Replace the member whose data differs.", alarm "CORRUPT";
     NotQuorate: "Unknown", "Writable Ready AllMembersReady DataVolumesReady BackupReady ScaleOperationComplete", DOWN,
         "The condition can't be checked without a quorum.";
@@ -57,13 +57,13 @@ reasons! {
         "Every pod is as the spec wants it, and its member has started in it.";
     NotAllMembersUpdated: "False", "AllMembersUpdated", CHANGE,
         "A pod is being replaced or resized, or waits for that.";
-    UpgradePending: "False", "AllMembersUpdated", "install.md#members-restart",
+    UpgradePending: "False", "AllMembersUpdated", "upgrade.md#members-restart",
         "The members still run the agent of an earlier etcd-warden, and wait for their turn or their maintenance window.";
     StatefulSetNotFound: "Unknown", "AllMembersUpdated", CHANGE,
         "The StatefulSet doesn't exist. If that lasts, `status.lastErrors` says why.";
     VolumesMounted: "True", "DataVolumesReady", "",
         "Each member's etcd answers from its volume.";
-    ClaimDeleted: "False", "DataVolumesReady", "troubleshooting.md#a-pvc-was-deleted",
+    ClaimDeleted: "False", "DataVolumesReady", "deleted-pvc.md",
         "A member's PVC is deleted, and Kubernetes keeps its volume only until the pod ends. Delete no pod, and run `etcd-warden rescue-volumes NAME`.";
     VolumeUnreadable: "False", "DataVolumesReady", DISK,
         "The data in a volume can't be read. The message names the member and the error.";
@@ -99,9 +99,9 @@ reasons! {
         "A member's backup works, and is at most 15 minutes behind.";
     BackupFailed: "False", "BackupReady", BACKUP,
         "The backups of all members fail, or the newest backup is over 15 minutes late. Later writes can't be restored.";
-    OtherBackupsFound: "False", "BackupReady", "recover.md#create-an-etcd-from-a-backup",
+    OtherBackupsFound: "False", "BackupReady", "restore-new.md",
         "This cluster began empty, and its prefix has the backups of another cluster. Restore those, or back up to another prefix.";
-    NotSupported: "False", "BackupReady", "back-up.md#stores",
+    NotSupported: "False", "BackupReady", "backup-stores.md",
         "No backups are taken, because the controller doesn't support or allow this store.";
     BackupVerified: "True", "BackupVerified", "",
         "The backup was verified in the last eight days.";
@@ -111,7 +111,7 @@ reasons! {
         "The last successful verification is over eight days old.";
     Scheduled: "True", "VerificationScheduled", "",
         "The CronJob for `spec.backup.verificationSchedule` exists.";
-    NotScheduled: "False", "VerificationScheduled", "back-up.md#verify-backups",
+    NotScheduled: "False", "VerificationScheduled", "verify-backups.md",
         "The CronJob that verifies backups can't be created. The message says why.";
     AsWanted: "True", "TLSReady AuthenticationReady", "",
         "The cluster has what the spec wants, and its certificates or passwords work.";
@@ -121,9 +121,9 @@ reasons! {
         "A Secret is missing or lacks a key, or its certificate has expired or doesn't fit. Correct the Secret in the message.";
     SharedCluster: "False", "TLSReady AuthenticationReady", "migrate.md#leave-the-source-behind",
         "The change waits until the members of the source, and of other Etcds, have left the cluster.";
-    EnabledByHand: "False", "AuthenticationReady", "clients.md#authentication",
+    EnabledByHand: "False", "AuthenticationReady", "users.md#authentication",
         "Authentication was enabled with etcdctl, and the agents have no user. Name root's password in `spec.etcd.authSecretRef`.";
-    LoginFailed: "False", "AuthenticationReady", "clients.md#authentication",
+    LoginFailed: "False", "AuthenticationReady", "users.md#authentication",
         "etcd rejects the password in a Secret. Request the operation `syncAuthentication`.";
     WithinBounds: "True", "Autoscaling", "",
         "The cluster gets the storage, CPU and memory that it needs.";
@@ -151,7 +151,7 @@ reasons! {
         "The members of the source are leaving, one at a time.";
     BootstrapSucceeded: "True", "BootstrappedWithExistingCluster", "",
         "Every new member has a vote in the source's cluster, and every source member was still in it.";
-    BootstrapInProgress: "False", "BootstrappedWithExistingCluster", "migrate.md#prepare",
+    BootstrapInProgress: "False", "BootstrappedWithExistingCluster", "prepare-join.md",
         "The message counts the members that have joined, and says what each of the others waits for.";
     SourceMembersRemoved: "True", "SourcesLeft", "",
         "The source's members have left, and the cluster belongs to this Etcd alone.";

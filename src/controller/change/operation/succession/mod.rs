@@ -28,7 +28,7 @@ use prepare::prepare;
 use switch::{start, switch};
 
 /// What would become of the members of others.
-const SPLIT: &str = "which would go on as a second cluster: `etcd-warden explain docs/recover.md#a-shared-cluster` says what to do";
+const SPLIT: &str = "which would go on as a second cluster: `etcd-warden explain docs/restore-snapshot.md#a-shared-cluster` says what to do";
 pub(super) const NO_DATA: &str = "ERR_NO_DATA";
 
 /// How long a member that may have data has to answer. An agent whose etcd keeps crashing looks once a minute.
