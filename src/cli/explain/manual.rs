@@ -10,10 +10,20 @@ macro_rules! pages {
 
 /// The pages by their path in `docs/`. Commands have `help` instead, and the pages that only evaluate the project are left out.
 const PAGES: &[(&str, &str)] = pages!(
-    "alerts" "annotations" "audit" "back-up" "backup-format" "clients" "compatibility" "control-plane" "damaged" "fields"
-    "flags" "how-it-works" "install" "lint" "metrics" "migrate" "operate" "reasons" "recover" "rules" "rules/crd" "safety"
-    "security" "server" "start" "start-druid" "status" "troubleshooting" "tune" "undo" "validate"
+    "README" "alerts" "annotations" "audit" "audit-record" "audit-replay" "audit-summary" "back-up" "backup-format"
+    "backup-stores" "bitnami" "ci" "clients" "compatibility" "control-plane" "damaged" "dashboard" "database-full"
+    "delete" "deleted-pvc" "druid-differences" "etcd-version" "expired-certificate" "fields" "flags" "how-it-works"
+    "install" "install-settings" "join" "json" "levels" "lint" "lint-reference" "lost-nodes" "member-down" "metrics"
+    "migrate" "namespaces" "network" "no-progress" "operate" "operations" "permissions" "platform" "prepare-join"
+    "read-keys" "reasons" "recipes" "recover" "replace-cluster" "restore-limits" "restore-namespace" "restore-new"
+    "restore-snapshot" "retention" "rollouts" "rotate-ca" "rule-details" "rules" "rules/crd" "safety" "salvage-report"
+    "scan" "security" "server" "server-failures" "server-register" "server-tls" "settings" "start" "start-druid"
+    "status" "takeover" "threats" "tls" "troubleshooting" "tune" "undo" "undo-kubernetes" "undo-plan" "undo-prefixes"
+    "uninstall" "upgrade" "users" "validate" "verify-backups" "webhook-down"
 );
+
+/// The site's configuration. Its redirects say where former pages and sections are now.
+const BOOK: &str = include_str!("../../../book.toml");
 
 /// A page, or a section with its subsections. The field names are the format of `explain --output json`.
 #[derive(Debug, Serialize)]
@@ -30,8 +40,8 @@ pub(super) struct Excerpt {
 /// A reference that names nothing in the program.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Unknown {
-    #[error("the program contains no page {0:?}; write one of {pages}", pages = page_names())]
-    Page(String),
+    #[error("the program contains no page {page:?}; try {nearest}, or docs/README.md for an overview")]
+    Page { page: String, nearest: &'static str },
     #[error("docs/{page} has no section {anchor:?}; write one of {}", .anchors.join(", "))]
     Section { page: &'static str, anchor: String, anchors: Vec<String> },
 }
@@ -57,22 +67,26 @@ impl<'a> Reference<'a> {
         self.page.strip_prefix("rules/")?.strip_suffix(".md")
     }
 
-    /// Returns the text that the reference names.
+    /// Returns the text that the reference names, also if that has moved.
     pub(super) fn excerpt(self) -> Result<Excerpt, Unknown> {
-        let found = PAGES.iter().find(|(page, _)| *page == self.page);
-        let &(page, text) = found.ok_or_else(|| Unknown::Page(self.page.to_owned()))?;
-        if self.anchor.is_empty() {
+        let section = format!("{}#{}", self.page, self.anchor);
+        let moved = redirect(&section).or_else(|| redirect(self.page));
+        let place = moved.unwrap_or(section);
+        let (name, anchor) = place.split_once('#').unwrap_or((place.as_str(), ""));
+        let found = PAGES.iter().find(|(page, _)| *page == name);
+        let &(page, text) = found.ok_or_else(|| unknown_page(name))?;
+        if anchor.is_empty() {
             return Ok(Excerpt { id: format!("docs/{page}"), text, page });
         }
         let headings = headings(text);
-        let mut rest = headings.iter().skip_while(|heading| heading.anchor != self.anchor);
+        let mut rest = headings.iter().skip_while(|heading| heading.anchor != anchor);
         let Some(first) = rest.next() else {
             let anchors = headings.into_iter().map(|heading| heading.anchor).collect();
-            return Err(Unknown::Section { page, anchor: self.anchor.to_owned(), anchors });
+            return Err(Unknown::Section { page, anchor: anchor.to_owned(), anchors });
         };
         let end = rest.find(|next| next.level <= first.level).map_or(text.len(), |next| next.offset);
         let text = text.get(first.offset..end).unwrap_or_default();
-        Ok(Excerpt { id: format!("docs/{page}#{}", self.anchor), text, page })
+        Ok(Excerpt { id: format!("docs/{page}#{anchor}"), text, page })
     }
 }
 
@@ -91,8 +105,21 @@ pub(super) fn resolve(page: &str, target: &str) -> Option<String> {
     reference.rule().map(str::to_owned)
 }
 
-fn page_names() -> String {
-    PAGES.iter().map(|(page, _)| *page).collect::<Vec<_>>().join(", ")
+/// Returns where a former page or section is now.
+fn redirect(former: &str) -> Option<String> {
+    BOOK.lines().filter_map(parse_redirect).find(|(from, _)| from == former).map(|(_, to)| to)
+}
+
+/// Parses the line `"/old.html#a" = "new.html#b"` into `old.md#a` and `new.md#b`.
+fn parse_redirect(line: &str) -> Option<(String, String)> {
+    let (from, to) = line.strip_prefix("\"/")?.strip_suffix('"')?.split_once("\" = \"")?;
+    Some((from.replace(".html", ".md"), to.replace(".html", ".md")))
+}
+
+fn unknown_page(name: &str) -> Unknown {
+    let likeness = |page: &str| strsim::jaro_winkler(name, page);
+    let nearest = PAGES.iter().max_by(|a, b| likeness(a.0).total_cmp(&likeness(b.0)));
+    Unknown::Page { page: name.to_owned(), nearest: nearest.map_or("README.md", |entry| entry.0) }
 }
 
 struct Heading {
@@ -137,9 +164,9 @@ mod tests {
 
     #[test]
     fn section_has_its_subsections_and_no_more() {
-        let text = excerpt("docs/troubleshooting.md#the-webhook-is-down").unwrap().text;
+        let text = excerpt("docs/delete.md#protect-the-data").unwrap().text;
         let titles: Vec<&str> = text.lines().filter(|line| line.starts_with('#')).collect();
-        assert_eq!(titles, ["## The webhook is down", "### Disable the webhook"]);
+        assert_eq!(titles, ["## Protect the data", "### Lift the protection"]);
     }
 
     #[test]
@@ -159,6 +186,45 @@ mod tests {
         let error = |word| excerpt(word).unwrap_err().to_string();
         assert!(error("docs/trouble.md").contains("troubleshooting.md"));
         assert!(error("docs/troubleshooting.md#down").contains("etcd-is-down"));
+    }
+
+    #[test]
+    fn former_reference_leads_to_the_new_place() {
+        for (former, present) in [
+            ("docs/troubleshooting.md#a-pvc-was-deleted", "docs/deleted-pvc.md"),
+            ("docs/operate.md#defragment", "docs/operations.md#defragment"),
+            ("docs/etcd-down.md", "docs/troubleshooting.md#etcd-is-down"),
+            ("docs/certificates.md#any-section", "docs/server-tls.md"),
+        ] {
+            assert_eq!(excerpt(former).unwrap().id, present);
+        }
+    }
+
+    #[test]
+    fn every_section_that_a_release_names_is_found() {
+        let released = include_str!("../../../tests/released-pages.txt");
+        for reference in released.lines().filter(|line| !line.starts_with('#')) {
+            assert!(excerpt(reference).is_ok(), "{reference}");
+        }
+    }
+
+    /// Whether the site has this page or section. It has more pages than the program.
+    fn exists(place: &str) -> bool {
+        let reference = Reference::parse(place).unwrap();
+        let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(reference.page);
+        let Ok(text) = std::fs::read_to_string(file) else { return false };
+        reference.anchor.is_empty()
+            || headings(&text).iter().any(|heading| heading.anchor == reference.anchor)
+    }
+
+    #[test]
+    fn every_redirect_has_a_target_and_hides_nothing() {
+        let (_, table) = BOOK.split_once("[output.html.redirect]\n").unwrap();
+        for line in table.lines() {
+            let (from, to) = parse_redirect(line).expect(line);
+            assert!(exists(&to), "{line}: no such target");
+            assert!(!exists(&from), "{line}: hides a page or a section");
+        }
     }
 
     #[test]
