@@ -38,7 +38,7 @@ fn druids_examples_are_accepted_unchanged() {
     }
 }
 
-/// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/comparison.md`.
+/// Fields that etcd-druid's definition doesn't have. Each has a row in `docs/rules/crd.md`.
 const ADDED: [&str; 33] = [
     "spec.serviceAccountName",
     "spec.imagePullSecrets",
@@ -75,7 +75,7 @@ const ADDED: [&str; 33] = [
     "status.phase",
 ];
 
-/// Reasons for the differences, as `docs/comparison.md` names them: a keyword of the schema, the beginning of the
+/// Reasons for the differences, as `docs/rules/crd.md` names them: a keyword of the schema, the beginning of the
 /// path at which it differs, and the first cell of the row.
 const REASONS: [(&str, &str, &str); 13] = [
     ("required", "spec", "required fields"),
@@ -99,7 +99,7 @@ fn differences_from_druids_definition_are_documented() {
     let text = fs::read_to_string(druid::data().join("crd-etcds.yaml")).expect("a CRD");
     let druid: Value = serde_saphyr::from_str(&text).expect("YAML");
     let here = crd::definition(Strength::Full, true).expect("a definition");
-    let documentation = include_str!("../docs/comparison.md");
+    let documentation = include_str!("../docs/rules/crd.md");
     let mut differences = Vec::new();
     let version = |definition: &Value| definition["spec"]["versions"][0].clone();
     let (druid, here) = (version(&druid), version(&here));
@@ -111,13 +111,13 @@ fn differences_from_druids_definition_are_documented() {
         let reason = reason.unwrap_or_else(|| panic!("{path}: {keyword} differs, without a reason"));
         used.insert(reason);
         let row = format!("\n| {} |", REASONS[reason].2);
-        assert!(documentation.contains(&row), "docs/comparison.md has no row{row}");
+        assert!(documentation.contains(&row), "docs/rules/crd.md has no row{row}");
     }
     for field in ADDED {
         let mut first_cells = documentation.lines().filter_map(|line| line.split('|').nth(1));
         assert!(
             first_cells.any(|cell| cell.contains(&format!("`{field}`"))),
-            "docs/comparison.md has no {field}"
+            "docs/rules/crd.md has no {field}"
         );
     }
     assert_eq!(used.len(), REASONS.len(), "a reason for what doesn't differ: {used:?}");

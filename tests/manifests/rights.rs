@@ -68,10 +68,10 @@ fn documented_name(resource: &str) -> &str {
     resource.rsplit('/').next().unwrap_or(resource).trim_end_matches('s')
 }
 
-/// The page on security has a row for each permission, with its verb and the name to which it is limited.
+/// The page on permissions has a row for each permission, with its verb and the name to which it is limited.
 #[test]
 fn every_right_is_explained() {
-    let page = fs::read_to_string(path("docs/security.md")).expect("a page").to_lowercase();
+    let page = fs::read_to_string(path("docs/permissions.md")).expect("a page").to_lowercase();
     let rows: Vec<&str> = page.lines().filter(|line| line.starts_with("| ")).collect();
     let mut checked = 0;
     for file in ["base/identity.yaml", "base/certificates.yaml", "standalone/rights.yaml"] {

@@ -183,7 +183,7 @@ fn every_alert_is_documented_with_its_steps() {
         let [summary, description] =
             ["summary", "description"].map(|key| without_templates(&rule["annotations"][key]));
         let steps = link_to_steps(&rule["annotations"]["runbook"]);
-        assert!(steps.contains('#'), "{} has no runbook", rule["alert"]);
+        assert!(!steps.is_empty(), "{} has no runbook", rule["alert"]);
         let after = rule["for"].as_str().map(|time| format!(", after {time}")).unwrap_or_default();
         let _ = write!(
             page,

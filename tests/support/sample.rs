@@ -84,13 +84,13 @@ async fn sample_and_output_of_audit_are_up_to_date() {
     }
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("audit.log"), log).unwrap();
-    for (part, arguments) in [
-        ("list", "audit list --since 2026-11-28 audit.log"),
-        ("show", "audit show 525e audit.log"),
-        ("summary", "audit summary --top 3 audit.log"),
-        ("replay", "audit replay --deletion-protection audit.log"),
+    for (page, part, arguments) in [
+        ("docs/audit.md", "list", "audit list --since 2026-11-28 audit.log"),
+        ("docs/audit.md", "show", "audit show 525e audit.log"),
+        ("docs/audit-summary.md", "summary", "audit summary --top 3 audit.log"),
+        ("docs/audit-replay.md", "replay", "audit replay --deletion-protection audit.log"),
     ] {
         let output = printed(folder.path(), arguments);
-        check_part("docs/audit.md", part, &format!("```text\n$ etcd-warden {arguments}\n{output}```\n"));
+        check_part(page, part, &format!("```text\n$ etcd-warden {arguments}\n{output}```\n"));
     }
 }

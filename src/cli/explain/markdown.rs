@@ -5,6 +5,9 @@ use std::fmt::Write;
 use super::manual::{Excerpt, resolve};
 use super::text::{HEADING, INDENT, inline, push_wrapped};
 
+/// What begins each line of a warning.
+const BOX: &str = "| ";
+
 /// Formats an excerpt, and lists after it how to follow its links.
 pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
     let mut text = String::new();
@@ -21,6 +24,15 @@ pub(super) fn excerpt(excerpt: &Excerpt, width: usize) -> String {
             let _ = writeln!(text, "{line}");
         } else if line.starts_with('#') {
             let _ = writeln!(text, "{HEADING}{}{HEADING:#}", line.trim_start_matches(['#', ' ']));
+        } else if content == "> [!WARNING]" {
+            let _ = writeln!(text, "{BOX}{HEADING}Warning{HEADING:#}");
+        } else if content == ">" {
+            let _ = writeln!(text, "{}", BOX.trim_end());
+        } else if let Some(quoted) = content.strip_prefix('>') {
+            push_wrapped(&mut text, &prose(quoted.trim_start()), width, BOX, BOX);
+        } else if let Some(picture) = content.strip_prefix("![") {
+            let description = picture.split("](").next().unwrap_or_default();
+            push_wrapped(&mut text, &prose(description), width, "Picture: ", "");
         } else if content.starts_with('|') {
             let rows = std::iter::from_fn(|| lines.next_if(|row| row.trim_start().starts_with('|')));
             // The first row only separates the titles from the others.
@@ -104,6 +116,14 @@ mod tests {
         let expected = "Title\n\n1. Do this and then\n   that, too:\n\n# a comment that is longer than a line\n2. End\n\n\
                         - if: a\n  then: b | c\n- then: d\n\nSee also\n    etcd-warden explain docs/operate.md#scale\n";
         assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 20), expected);
+    }
+
+    #[test]
+    fn warning_is_marked_and_picture_is_described() {
+        let text =
+            "![A pod](images/pod.svg)\n\n> [!WARNING]\n> Keep the key and the certificate.\n>\n> Really.\n";
+        let expected = "Picture: A pod\n\n| Warning\n| Keep the key and the\n| certificate.\n|\n| Really.\n";
+        assert_eq!(plain(&Excerpt { id: String::new(), text, page: "tune.md" }, 22), expected);
     }
 
     #[test]

@@ -10,9 +10,20 @@ use super::{Namespace, Output, spec};
 
 const PAGES: &str = concat!(
     include_str!("../../../docs/install.md"),
+    include_str!("../../../docs/install-settings.md"),
+    include_str!("../../../docs/upgrade.md"),
+    include_str!("../../../docs/uninstall.md"),
     include_str!("../../../docs/migrate.md"),
-    include_str!("../../../docs/recover.md"),
-    include_str!("../../../docs/troubleshooting.md")
+    include_str!("../../../docs/bitnami.md"),
+    include_str!("../../../docs/takeover.md"),
+    include_str!("../../../docs/restore-namespace.md"),
+    include_str!("../../../docs/troubleshooting.md"),
+    include_str!("../../../docs/lost-nodes.md"),
+    include_str!("../../../docs/deleted-pvc.md"),
+    include_str!("../../../docs/database-full.md"),
+    include_str!("../../../docs/expired-certificate.md"),
+    include_str!("../../../docs/webhook-down.md"),
+    include_str!("../../../docs/undo.md")
 );
 
 /// A person's shell.

@@ -125,8 +125,8 @@ fn alerts_and_rejections_link_to_the_documentation(chart: &Chart) {
     assert_eq!(variables(&made[SERVER])["ETCD_WARDEN_DOCS_URL"], "https://docs.example/");
     let groups = made["PrometheusRule/etcd-warden/etcd-warden"]["spec"]["groups"].as_array().unwrap();
     for rule in groups.iter().flat_map(|group| group["rules"].as_array().unwrap()) {
-        let (page, section) = rule["annotations"]["runbook"].as_str().unwrap().split_once(".md#").unwrap();
-        let link = format!("https://docs.example/{}.html#{section}", page.strip_prefix("docs/").unwrap());
+        let (page, section) = rule["annotations"]["runbook"].as_str().unwrap().split_once(".md").unwrap();
+        let link = format!("https://docs.example/{}.html{section}", page.strip_prefix("docs/").unwrap());
         assert_eq!(rule["annotations"]["runbook_url"], link);
     }
 }
@@ -181,7 +181,7 @@ fn values_take_effect() {
         assert_eq!(account["metadata"]["annotations"], json!({"example.com/role": "warden"}));
     }
     values_reach_the_other_objects(&chart);
-    let page = include_str!("../../../docs/install.md");
+    let page = include_str!("../../../docs/install-settings.md");
     let examples: Vec<&str> = page.split("```yaml\n").filter(|rest| rest.starts_with("server:")).collect();
     assert_eq!(examples.len(), 2);
     for example in examples {

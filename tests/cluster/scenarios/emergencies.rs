@@ -1,4 +1,4 @@
-//! Runs the commands of `docs/troubleshooting.md` on secure clusters. `lost_node` has those for lost nodes.
+//! Runs the commands of `docs/troubleshooting.md` and its pages on secure clusters. `lost_node` has those for lost nodes.
 
 use std::fs::{self, File};
 use std::io::read_to_string;
@@ -72,7 +72,7 @@ fn deleted_prefix_and_full_database_are_repaired() {
     assert!(
         follow(&main, &format!("etcd-warden backup list main -n shop\n{log}")).contains("put /orders/17")
     );
-    follow(&main, &Shell::block("Keys were deleted", 0).replace("10m", &before));
+    follow(&main, &Shell::block("Undo from a backup store", 0).replace("10m", &before));
 
     for remedy in [1, 2] {
         fill(&main);
@@ -113,7 +113,7 @@ fn expired_certificate_is_replaced() {
     main.restart_pods(&[0, 1]);
     main.until("Ready", "False", "");
     let shown = follow(&main, "etcd-warden status main -n shop");
-    assert!(shown.contains("#a-certificate-has-expired") && !shown.contains("patch secret client"));
+    assert!(shown.contains("docs/expired-certificate.md") && !shown.contains("patch secret client"));
     install(authority.sign_hosts(&names), &steps);
     main.until_ready();
     assert!(etcdctl(&main, &["get", "color"]).ok().contains("blue"));

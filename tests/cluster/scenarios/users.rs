@@ -12,7 +12,11 @@ use crate::harness::{
 };
 
 const SOON: Duration = Duration::from_mins(2);
-const PAGE: &str = include_str!("../../../docs/clients.md");
+const PAGES: &str = concat!(
+    include_str!("../../../docs/users.md"),
+    include_str!("../../../docs/recipes.md"),
+    include_str!("../../../docs/delete.md")
+);
 pub(super) const CERTIFICATE: &str = "--cert tls.crt --key tls.key";
 const NAMELESS: &str = "--cert gateway.crt --key gateway.key";
 pub(super) const PASSWORD: &str = "--user $(<username):$(<password)";
@@ -65,7 +69,7 @@ impl<'a> Application<'a> {
 
 /// Returns the first block of this language below a heading of the manual.
 pub(super) fn block(heading: &str, language: &str) -> &'static str {
-    let section = PAGE.split_once(&format!("# {heading}\n")).unwrap().1;
+    let section = PAGES.split_once(&format!("# {heading}\n")).unwrap().1;
     section.split_once(&format!("```{language}\n")).unwrap().1.split_once("```").unwrap().0
 }
 
