@@ -150,14 +150,14 @@ mod tests {
         }
     }
 
-    /// The architecture explains every row of the agent's decision, in its order.
+    /// The table's comment explains every row of the agent's decision, in its order.
     #[test]
     fn every_row_of_the_agents_decision_is_explained() {
-        let text = fs::read_to_string(path("ARCHITECTURE.md")).unwrap();
+        let text = fs::read_to_string(path("src/agent/decide/mod.rs")).unwrap();
         let (_, table) = text.split_once("| row | what the agent sees | what it does |").unwrap();
         let table = table.split("\n\n").next().unwrap();
         let explained: Vec<&str> =
-            table.lines().filter_map(|line| line.strip_prefix("| `")?.split('`').next()).collect();
+            table.lines().filter_map(|line| line.strip_prefix("/// | `")?.split('`').next()).collect();
         let rows: Vec<&str> = ROWS.iter().map(|(name, _)| *name).collect();
         assert_eq!(explained, rows);
     }

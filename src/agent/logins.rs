@@ -1,4 +1,7 @@
 //! Logs in with the password in each Secret, as applications do.
+//!
+//! Every agent does so when the revision of the wanted users changes, or etcd's own. `AuthenticationReady` follows from the
+//! latest result.
 
 use std::time::Duration;
 

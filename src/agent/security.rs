@@ -1,4 +1,7 @@
 //! Checks changed certificates, and whether the cluster demands a user. The results go into the report.
+//!
+//! etcd reads copies of the certificates, which are checked first. The report also names the CAs that etcd has read, so that
+//! no member restarts with a certificate of another one.
 
 use crate::agent::decide::facts::Facts;
 use crate::agent::etcd::checked::Checked;

@@ -1,4 +1,7 @@
 //! Reads the databases of two moments, by one replay if the later one follows from the same snapshot.
+//!
+//! The WAL has requests, not results, so a difference needs two databases. The replay pauses at the first moment, and the
+//! file is read directly.
 
 use std::io;
 use std::path::Path;

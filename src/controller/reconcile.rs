@@ -1,4 +1,7 @@
 //! One reconciliation: read, decide, try, decide again, write. The program and the model run it against their [`Environment`].
+//!
+//! Before a write that can't be taken back, everything is read and decided again. The status is written first, then its
+//! record, and then the other writes.
 
 use std::time::Duration;
 

@@ -1,4 +1,7 @@
 //! Tells which pod has written a volume, by the record that its agent keeps next to etcd's data directory.
+//!
+//! A volume may be a copy, so a file on it counts only if it names the pod that reads it. The backup, for example, takes a
+//! cluster for a former one only if its own pod has written that data.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,8 @@
 //! How a client proves who it is: by a user's password, or by a token that it signs itself.
+//!
+//! Members share a key for JSON Web Tokens. Agents and backups sign their own tokens for root with it, which needs no
+//! password and no quorum, and works at a learner. So no password change, restore or `etcdctl auth enable` can lock them
+//! out. They use a password only at members of others.
 
 use std::fmt;
 use std::future::ready;

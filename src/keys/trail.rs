@@ -1,4 +1,6 @@
 //! Follows the keys from a moment on, to find the last value of each that is deleted.
+//!
+//! It reads the replayed database before every compaction, and then watches the cluster.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;

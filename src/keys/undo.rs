@@ -1,4 +1,6 @@
 //! Writes a plan to the running cluster, and checks that it lasts.
+//!
+//! Each write is a transaction on the revisions that the plan saw: that of the key, and those of the keys that it needs.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;

@@ -1,6 +1,9 @@
 //! The cache of Etcds for reviews that need more than one object, with limits.
 //!
 //! An ordinary Etcd takes 1 to 3 KB here: only the fields that rules read, as compact JSON.
+//!
+//! The limits exist because anybody who may create Etcds decides how much there is to keep. The controller has a watch of
+//! its own: it needs whole objects, and runs in another Deployment with another account.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};

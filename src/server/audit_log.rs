@@ -1,4 +1,6 @@
 //! Writes decisions to the audit log before the server sends the response.
+//!
+//! A full disk costs the record, never the response.
 
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};

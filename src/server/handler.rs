@@ -1,4 +1,6 @@
 //! Handles a request to a webhook, from its headers to its response.
+//!
+//! A full server answers 503 at once, and the API server tries again.
 
 use std::sync::Arc;
 

@@ -1,5 +1,7 @@
 //! A live, read-only page about Etcds, backups and rejected manifests.
 //!
+//! The page needs no build step, and polls for JSON.
+//!
 //! | file | contents |
 //! |---|---|
 //! | `routes` | who gets an answer, and which |

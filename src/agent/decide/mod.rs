@@ -60,6 +60,37 @@ pub enum Step {
 pub type Row = fn(&Facts) -> Option<Step>;
 
 /// The decision table. The first matching row wins.
+///
+/// | row | what the agent sees | what it does |
+/// |---|---|---|
+/// | `another_namespaces_data` | a record that was written in another namespace | waits, and contacts no cluster: etcd would act as the member of the original |
+/// | `leave` | a removal request for its member, or a record that it has left | leaves, or stays down. If it is wanted again, it joins as a new member. While the cluster doesn't answer, it runs: the others may need it for a quorum |
+/// | `took_a_removed_id` | data of an id that was removed before etcd ever ran for the new one | sets the data aside |
+/// | `removed_as_planned` | data of a member that the list doesn't contain, and that wasn't wanted any more when it was removed | notes that it has left. If the list has this member by another id, it forgets the data instead, and leaves by that id |
+/// | `rolled_back` | a volume that holds less than its member had: fewer starts of etcd, or a shorter log | sets the data aside and joins again, if the cluster would accept a replacement now; otherwise waits |
+/// | `another_members_data` | data of another member: swapped or cloned volumes | waits, and names both |
+/// | `removal_without_answer` | a learner that it was about to remove, to join again | removes it |
+/// | `own_data` | data of this member, which the member list contains; or, without a list, a record that doesn't contradict the data | starts etcd |
+/// | `removed_itself` | data of an id that it gave up to join again | sets the data aside |
+/// | `removed_by_somebody` | data of a member that the list doesn't contain any more | waits: a person deletes the PVC, or every removal would undo itself |
+/// | `another_clusters_data` | data of another cluster than the recorded one, the one at the endpoints, or another pod's | waits, and names both |
+/// | `former_cluster` | data, and no cluster that answers | starts etcd if the volumes of a quorum are there; otherwise waits |
+/// | `never_had_a_log` | a first start that left no log, and so has promised nothing | repeats it while its permit is valid, or begins afresh |
+/// | `useless_data` | half a data directory, or a learner's unreadable copy, while the cluster answers | sets it aside |
+/// | `unreadable` | data or a record that can't be read | waits, and names the PVC |
+/// | `ending` | the Etcd is being deleted or gets fewer members, and this pod has no member yet | waits, and reports that it won't join: the controller counts on that |
+/// | `form` | an unused permit, an empty volume, and no sign of another cluster | starts etcd with state `new` |
+/// | `awaits_permit` | an empty volume, no source and no recorded cluster | waits for a permit |
+/// | `unreachable` | no member list of the cluster that it belongs to | waits, and says what doesn't answer; never starts with state `new` |
+/// | `another_cluster_answers` | another cluster than the recorded one at the endpoints | waits |
+/// | `runs_elsewhere` | an empty volume, and a member with its name and URL that answers | waits: a namesake in another Kubernetes cluster runs it |
+/// | `own_entry_prepared` | its own entry, for which etcd never ran | starts etcd with state `existing` |
+/// | `own_entry_learner` | its own entry, a learner, and no data | removes it, to join again |
+/// | `own_entry_voter` | its own entry, a voter, and no data: the disk was lost | removes it, to join again, if the cluster would accept a replacement now; otherwise waits |
+/// | `collision` | another member's entry with its name or URL | waits, and names that member |
+/// | `stray_learner` | a learner of this Etcd that no pod will ever be | removes it |
+/// | `add_not_accepted` | a cluster that would reject an addition now | waits |
+/// | `add` | no entry yet | checks everything that etcd would check too late, and adds itself as a learner |
 pub const ROWS: &[(&str, Row)] = &[
     ("another_namespaces_data", another_namespaces_data),
     ("leave", leave),

@@ -1,5 +1,7 @@
 //! Proves that a member with TLS for peers and each other voter connect to each other. One direction is enough for etcd, so
 //! readiness doesn't show a certificate that peers reject.
+//!
+//! The cluster would fail only when the last member follows. So no second member changes before this proof is reported.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,7 @@
 //! The first start with a backup: this member recovers it alone, and the others join it.
+//!
+//! Its permit names the moment and the store. The agent recovers the backup next to the data directory, decides again, and
+//! only then uses the permit.
 
 use std::io;
 use std::path::{Path, PathBuf};

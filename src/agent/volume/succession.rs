@@ -1,5 +1,8 @@
 //! The data of other clusters than the present one. Each has a directory in the volume, which is laid out like the volume.
 //!
+//! Before its decision table, an agent sets aside the data of every cluster that the record calls former, and adopts
+//! prepared data of the recorded one. An ordinary start or join follows.
+//!
 //! | directory | what is in it |
 //! |---|---|
 //! | `recovery-ID` | a prepared cluster, until it is recorded |

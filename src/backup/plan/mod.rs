@@ -1,4 +1,6 @@
 //! Turns the listing of a store and a moment into the plan for a recovery, or into a refusal. It reads no object.
+//!
+//! Every command, the retention and the reports use it.
 
 mod refusal;
 #[cfg(test)]

@@ -1,4 +1,6 @@
 //! Reads which snapshot the controller requests of this member, and reports the result.
+//!
+//! The request is an annotation on the pod, which the kubelet hands to this process as a file.
 
 use jiff::Timestamp;
 use tokio::time::Instant;

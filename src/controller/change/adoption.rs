@@ -1,4 +1,7 @@
 //! Gives the objects of an earlier Etcd of this name to this one. The agents then find out whether the volumes fit the record.
+//!
+//! Before anything else is written, each object gets this Etcd's UID, and the controller becomes the manager of its fields.
+//! The members' configuration keeps the earlier UID, since running agents and their volumes know that one.
 
 use serde_json::{Value, json};
 

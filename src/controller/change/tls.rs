@@ -1,5 +1,7 @@
 //! A port goes from plain to TLS, or back, by way of a level with both. It takes the next step when all pods have taken the last,
 //! so any two members can work together at any time. Each step is a rollout.
+//!
+//! At the middle level, a member has certificates and still listens without TLS. The members' ConfigMap stores the level.
 
 use std::cmp::Ordering;
 

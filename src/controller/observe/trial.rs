@@ -1,6 +1,8 @@
 //! Whether a pod could be created from a template: by a dry run, by what it names, and by the room in the namespace.
 //!
 //! A template that wasn't tried counts as possible here. `reconcile` tries it before it carries out such a decision.
+//!
+//! A template that fails isn't applied, so a member that is evicted meanwhile still returns.
 
 use serde_json::{Value, json};
 

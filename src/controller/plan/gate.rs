@@ -2,6 +2,18 @@
 //! Etcds of the cluster. Only it turns a proposal into a write.
 //!
 //! Evictions don't ask it. So before it takes a voter away, the budgets of all these Etcds must hold them back.
+//!
+//! The gate closes the budgets first. They are then read again, before the pods, so an eviction that was admitted earlier
+//! shows in one of the two.
+//!
+//! A proposal must pass five checks:
+//!
+//! - No other member is absent, in any Etcd of the cluster. A member counts as absent from a request until its result.
+//! - If a member is stopped for good, the other voters are a quorum of the present list. The same holds for all members of
+//!   an Etcd in a shared cluster, when it hibernates or is deleted. A voter counts only while a report shows it.
+//! - The objects that this write needs are applied. A rejected write of another object delays nothing.
+//! - The successor of a pod has passed its trial.
+//! - The data outlasts the write, on volumes that Kubernetes will keep.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! What is missing in a damaged database, and which keys that can affect.
+//!
+//! The loss travels with the state, so the continuity check and the plan never take an unreadable key for an absent one.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;

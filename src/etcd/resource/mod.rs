@@ -1,4 +1,8 @@
 //! The declarations of the resource's fields.
+//!
+//! Each field is declared once: its type, default, description and check, and with `#[effect(…)]` what changing it can do.
+//! From that follow the CRD with its CEL for single fields, a borrowed struct that tolerates wrong types, an owned struct,
+//! and the conversion from one to the other.
 
 pub(super) mod advertised;
 pub(super) mod backup;

@@ -1,5 +1,8 @@
 //! Decides what an undo writes, and in which order.
 //!
+//! The rules are about what Kubernetes' controllers would do next. They look only within an object's control plane, and
+//! refuse an object without one.
+//!
 //! | file | decides |
 //! |---|---|
 //! | `values` | which version of a deleted key returns |

@@ -3,6 +3,8 @@
 //! A kind of operation is one file and one row of [`KINDS`]. It decides what is next from what is observed, and from the record
 //! in `status.operations`, which is written before each step. So any controller can go on after a crash.
 //!
+//! The record is in the Etcd, so that one conditional write stores stage and deadline. A task's own status is a copy.
+//!
 //! | file | what is in it |
 //! |---|---|
 //! | `kind` | what a kind has to decide |

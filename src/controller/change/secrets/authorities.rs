@@ -1,4 +1,6 @@
 //! The CAs of peers and of clients. They are in one Secret that no pod mounts.
+//!
+//! A CA certifies its successor, so members and clients can change over in any order.
 
 use std::time::Duration;
 

@@ -4,6 +4,9 @@
 //! replaced, and the pods return. The new cluster has another id, so that no member of the former one can disturb it. It can't
 //! begin twice, since only one volume has its data.
 //!
+//! A former cluster never runs again, not even for `revert`, and etcd's `--force-new-cluster` isn't used. With the same id,
+//! two old members could be a quorum of their own, and revisions would go back.
+//!
 //! | stage | what happens |
 //! |---|---|
 //! | `Inspect` | the members say how far their data goes |
