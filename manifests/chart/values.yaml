@@ -1,5 +1,5 @@
 # Does etcd-druid run your etcd clusters? Then set this to true: etcd-warden only checks manifests.
-# Otherwise etcd-warden also runs the clusters, and the chart installs the resource definition.
+# Otherwise etcd-warden also runs the clusters, and the chart installs the CRD.
 nextToDruid: false
 
 # etcd-warden's own image.
