@@ -1,8 +1,9 @@
-//! One controller brings up 200 and 2,000 Etcds of three members, on a real API server. A script takes the place of the
-//! StatefulSet controller, the kubelets and the agents.
+//! One controller brings up 200 and 2,000 Etcds of three members with TLS and authentication, on a real API server with 10,000
+//! unrelated Secrets. A script takes the place of the StatefulSet controller, the kubelets and the agents.
 //!
-//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, what it costs that all agents renew their
-//! reports, the memory after a restart, and the admission server's. `ETCDS=20,200` sets the sizes. It needs root and `tests/cluster/bed build`.
+//! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, its requests while the agents only renew their
+//! reports, how soon it notices a password, the cost of a restart, and the admission server's memory. `ETCDS=20,200` sets the sizes,
+//! and `SECRETS` the number of unrelated Secrets. It needs root and `tests/cluster/bed build`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -15,10 +16,12 @@
 // The harness is that of tests.
 #![allow(unused_imports, clippy::print_stderr, clippy::explicit_write, reason = "a benchmark")]
 
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use etcd_warden::member::format::decode;
-use etcd_warden::member::{BOOTSTRAP_PERMIT, BootstrapPermit, MEMBER_REPORT};
+use etcd_warden::member::{BOOTSTRAP_PERMIT, BootstrapPermit, MEMBER_REPORT, TASK_REQUEST};
 use serde_json::{Value, json};
 
 #[path = "../tests/cluster/harness/mod.rs"]
@@ -28,69 +31,156 @@ mod support;
 
 use harness::api::{Api, ETCDS};
 use harness::installed::manifests;
-use harness::{Bed, IMAGE_3_6, Options, Output, eventually, spec};
+use harness::{Bed, IMAGE_3_6, Options, Output, eventually, secure};
 use support::process::{self, Process};
 
 const SOON: Duration = Duration::from_mins(15);
 const CORE: &str = "/api/v1/namespaces/default";
 const STARTED: &str = "2026-12-01T00:00:00Z";
 const THREADS: usize = 4;
-/// The goals for the largest fleet: mebibytes, and CPU time per Etcd as a multiple of that in the smallest.
-const MEMORY_MAX: u32 = 256;
+/// Longer than any interval at which the controller would poll Secrets.
+const IDLE: Duration = Duration::from_mins(1);
+/// The controller's user, by which the audit log tells its requests from the script's.
+const USER: &str = "fleet-controller";
+/// The goals: mebibytes, CPU time per Etcd as a multiple of that in the smallest fleet, and idle requests a second.
+const MEMORY_MAX: u32 = 300;
 const RATIO_MAX: f64 = 1.2;
+const RATE_MAX: f64 = 2.0;
+const NOTICED_WITHIN: Duration = Duration::from_secs(10);
+
+struct Figures {
+    cpu_seconds_per_etcd: f64,
+    mebibytes: u32,
+    idle_rate: f64,
+    noticed_after: Duration,
+}
 
 fn main() {
     let sizes = std::env::var("ETCDS").unwrap_or_else(|_| "200,2000".to_owned());
-    let all: Vec<(f64, u32)> = sizes.split(',').map(|size| measure(size.parse().unwrap())).collect();
-    let ((cpu, memory), first) = (all[all.len() - 1], all[0].0);
-    println!("CPU per Etcd, largest ÷ smallest: {:.2}", cpu / first);
-    assert!(memory <= MEMORY_MAX && cpu / first <= RATIO_MAX, "a goal is missed");
+    let all: Vec<Figures> = sizes.split(',').map(|size| measure(size.parse().unwrap())).collect();
+    let ratio = all[all.len() - 1].cpu_seconds_per_etcd / all[0].cpu_seconds_per_etcd;
+    println!("CPU per Etcd, largest ÷ smallest: {ratio:.2}");
+    let is_met = |it: &Figures| {
+        it.mebibytes <= MEMORY_MAX && it.idle_rate <= RATE_MAX && it.noticed_after <= NOTICED_WITHIN
+    };
+    assert!(all.iter().all(is_met) && ratio <= RATIO_MAX, "a goal is missed");
 }
 
-/// Returns the CPU seconds per Etcd, and the peak memory.
-fn measure(count: u32) -> (f64, u32) {
-    // Each Etcd takes an address for its client Service.
-    let apiserver_flags = vec!["--service-cluster-ip-range=10.128.0.0/16".to_owned()];
+/// Starts an API server that logs the controller's requests in `folder`. Returns the controller's kubeconfig, too.
+fn start_bed(folder: &Path) -> (Bed, String) {
+    let policy = json!({
+        "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": ["ResponseStarted", "ResponseComplete"],
+        "rules": [{"level": "Metadata", "users": [format!("system:serviceaccount:default:{USER}")]}],
+    });
+    std::fs::write(folder.join("policy.json"), policy.to_string()).unwrap();
+    let apiserver_flags = vec![
+        // Each Etcd takes an address for its client Service.
+        "--service-cluster-ip-range=10.128.0.0/16".to_owned(),
+        format!("--audit-policy-file={}/policy.json", folder.display()),
+        format!("--audit-log-path={}/requests.log", folder.display()),
+        "--audit-log-maxsize=10000".to_owned(),
+    ];
     let bed = Bed::with(&Options { control_plane: true, apiserver_flags, ..Options::default() });
     bed.kubectl(&["apply", "--kustomize", &manifests("crd")]).ok();
     eventually(SOON, "Etcds are served", || bed.kubectl(&["get", "etcds,etcdopstasks"]).attempt());
-    let (folder, kubeconfig) = (tempfile::tempdir().unwrap(), bed.kubeconfig().to_str().unwrap());
+    bed.kubectl(&["create", "serviceaccount", USER]).ok();
+    bed.kubectl(&[
+        "create",
+        "clusterrolebinding",
+        USER,
+        "--clusterrole=cluster-admin",
+        &format!("--serviceaccount=default:{USER}"),
+    ])
+    .ok();
+    let token = bed.kubectl(&["create", "token", USER, "--duration=10h"]).ok();
+    let mut config: Value =
+        serde_json::from_str(&bed.kubectl(&["config", "view", "--flatten", "--output=json"]).ok()).unwrap();
+    config["users"][0]["user"] = json!({"token": token.trim()});
+    let path = format!("{}/kubeconfig", folder.display());
+    std::fs::write(&path, config.to_string()).unwrap();
+    (bed, path)
+}
+
+fn for_all(bed: &Bed, count: u32, step: fn(&Api, &str)) {
+    std::thread::scope(|threads| {
+        for first in 0..THREADS {
+            let api = bed.api();
+            threads.spawn(move || {
+                (0..count)
+                    .skip(first)
+                    .step_by(THREADS)
+                    .for_each(|number| step(&api, &format!("etcd-{number}")));
+            });
+        }
+    });
+}
+
+/// Returns the requests a second while the agents only renew their reports.
+fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f64 {
+    let log = folder.join("requests.log");
+    let offset = usize::try_from(log.metadata().unwrap().len()).unwrap();
+    let cpu_before = cpu_seconds(controller);
+    let began = Instant::now();
+    for_all(bed, count, renew);
+    std::thread::sleep(IDLE.saturating_sub(began.elapsed()));
+    let took = began.elapsed();
+    let mut requests = BTreeMap::<String, u32>::new();
+    for line in std::fs::read_to_string(&log).unwrap()[offset..].lines() {
+        // The last line may be half written.
+        let Ok(entry) = serde_json::from_str::<Value>(line) else { continue };
+        *requests
+            .entry(format!("{} {}", entry["verb"], entry["objectRef"]["resource"]).replace('"', ""))
+            .or_default() += 1;
+    }
+    assert!(requests.contains_key("update leases"), "the audit log misses the controller");
+    let rate = f64::from(requests.values().sum::<u32>()) / took.as_secs_f64();
+    let cpu = cpu_seconds(controller) - cpu_before;
+    println!(
+        "  idle for {took:.0?}, with one round of reports: {cpu:.1} CPU seconds, {rate:.2} requests a second: {requests:?}"
+    );
+    rate
+}
+
+fn change_password(api: &Api) -> Duration {
+    let began = Instant::now();
+    api.merge(&format!("{CORE}/secrets/etcd-0-root"), &json!({"stringData": {"password": "another"}})).ok();
+    eventually(SOON, "the password is noticed", || {
+        !is_true(&api.get(&etcd_path("etcd-0")).body["status"], "AuthenticationReady")
+    });
+    began.elapsed()
+}
+
+fn measure(count: u32) -> Figures {
+    let folder = tempfile::tempdir().unwrap();
+    let (bed, kubeconfig) = start_bed(folder.path());
+    let kubeconfig = kubeconfig.as_str();
+    for_all(
+        &bed,
+        std::env::var("SECRETS").map_or(10_000, |count| count.parse().unwrap()),
+        create_unrelated_secret,
+    );
     let start = || {
         process::spawn_controller(
             folder.path(),
             &["--kubeconfig", kubeconfig, "--agent-image", "etcd-warden:1"],
         )
     };
-    let (controller, began) = (start(), Instant::now());
-    let for_all = |step: fn(&Api, &str)| {
-        std::thread::scope(|threads| {
-            for first in 0..THREADS {
-                let api = bed.api();
-                threads.spawn(move || {
-                    (0..count)
-                        .skip(first)
-                        .step_by(THREADS)
-                        .for_each(|number| step(&api, &format!("etcd-{number}")));
-                });
-            }
-        });
-    };
-    for step in [create, start_pods, form, until_ready] {
-        for_all(step);
+    let controller = start();
+    let began = Instant::now();
+    for step in [create, start_pods, form, enable_authentication, until_ready] {
+        for_all(&bed, count, step);
     }
-    let (cpu, took) = (cpu_seconds(&controller), began.elapsed());
-    println!("{count} Etcds are ready after {took:.0?}: {cpu:.1} CPU seconds, {} MiB", peak(&controller));
-
-    let versions =
-        || bed.kubectl(&["get", "etcds", "--output=jsonpath={.items[*].metadata.resourceVersion}"]).ok();
-    let (before, cpu_before, began) = (versions(), cpu_seconds(&controller), Instant::now());
-    for_all(renew);
-    let (renewal, took) = (cpu_seconds(&controller) - cpu_before, began.elapsed());
-    let written = before.split(' ').zip(versions().split(' ')).filter(|(old, new)| old != new).count();
-    let memory = peak(&controller);
+    let cpu = cpu_seconds(&controller);
     println!(
-        "  all reports are renewed in {took:.0?}: {renewal:.1} CPU seconds, {written} Etcds written, {memory} MiB"
+        "{count} Etcds are ready after {:.0?}: {cpu:.1} CPU seconds, {} MiB",
+        began.elapsed(),
+        peak(&controller)
     );
+
+    let idle_rate = measure_idle(&bed, count, &controller, folder.path());
+    let noticed_after = change_password(&bed.api());
+    let memory = peak(&controller);
+    println!("  a changed password is noticed after {noticed_after:.1?}; {memory} MiB");
     drop(controller);
 
     let controller = start();
@@ -108,7 +198,12 @@ fn measure(count: u32) -> (f64, u32) {
             .is_ok_and(|metrics| metrics.contains(&format!("etcd_warden_cache_objects {count}\n")))
     });
     println!("  the admission server: {} MiB", peak(&server));
-    (cpu / f64::from(count), memory.max(peak(&controller)))
+    Figures {
+        cpu_seconds_per_etcd: cpu / f64::from(count),
+        mebibytes: memory.max(peak(&controller)),
+        idle_rate,
+        noticed_after,
+    }
 }
 
 fn get(process: &Process, path: &str) -> Result<String, String> {
@@ -133,8 +228,13 @@ fn etcd_path(name: &str) -> String {
     format!("{ETCDS}/v1alpha1/namespaces/default/etcds/{name}")
 }
 
+fn create_unrelated_secret(api: &Api, name: &str) {
+    let secret = json!({"metadata": {"name": format!("unrelated-{name}")}, "stringData": {"value": "x".repeat(20_000)}});
+    api.post(&format!("{CORE}/secrets"), &secret).ok();
+}
+
 fn create(api: &Api, name: &str) {
-    let etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": name}, "spec": spec(3, IMAGE_3_6)});
+    let etcd = json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": name}, "spec": secure(3, IMAGE_3_6)});
     api.post(&etcd_path(""), &etcd).ok();
 }
 
@@ -197,28 +297,64 @@ fn form(api: &Api, name: &str) {
     let members = pods.each_ref().map(|pod| json!({"id": permit.member(pod), "name": pod}));
     for (pod, role) in pods.iter().zip(["leader", "voter", "voter"]) {
         let volume = json!({"data": {"member": permit.member(pod), "cluster": cluster, "starts": 1}});
-        let voter = json!({"volume": volume, "id": permit.member(pod), "cluster": cluster, "role": role, "members": members, "took": permit.token});
+        let voter = json!({"volume": volume, "id": permit.member(pod), "cluster": cluster, "role": role, "members": members, "took": permit.token,
+            "security": {"authentication": "disabled", "logins": {}}});
         report(api, pod, &etcd, voter);
     }
 }
 
-/// Renews the members' reports. The first ones have no time, since this script is too slow to keep them valid.
-fn renew(api: &Api, name: &str) {
+/// Changes the report of each member, given the annotations of its pod.
+fn change_reports(api: &Api, name: &str, change: impl Fn(&mut Value, &Value)) {
     for ordinal in 0..3 {
         let path = format!("{CORE}/pods/{name}-{ordinal}");
-        let pod = api.get(&path).body;
-        let mut report: Value =
-            serde_json::from_str(pod["metadata"]["annotations"][MEMBER_REPORT].as_str().unwrap()).unwrap();
-        report["stamp"] =
-            json!({"written": jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()});
+        let annotations = api.get(&path).body["metadata"]["annotations"].take();
+        let mut report: Value = serde_json::from_str(annotations[MEMBER_REPORT].as_str().unwrap()).unwrap();
+        change(&mut report, &annotations);
         let change = json!({"metadata": {"annotations": {MEMBER_REPORT: report.to_string()}}});
         api.merge(&format!("{path}/status"), &change).ok();
     }
 }
 
+fn enable_authentication(api: &Api, name: &str) {
+    let request: Value = eventually(SOON, "a member is asked to create the users", || {
+        (0..3).find_map(|ordinal| {
+            let pod = api.get(&format!("{CORE}/pods/{name}-{ordinal}")).body;
+            serde_json::from_str(pod["metadata"]["annotations"][TASK_REQUEST].as_str()?).ok()
+        })
+    });
+    change_reports(api, name, |report, annotations| {
+        let logins = json!({"revision": request["task"]["syncUsers"]["revision"], "authRevision": 10});
+        report["security"] = json!({"authentication": "enabled", "logins": logins});
+        if annotations[TASK_REQUEST].is_string() {
+            report["tasks"] = json!([{"kind": "syncUsers", "occasion": request["occasion"], "message": "authentication is enabled"}]);
+        }
+    });
+}
+
+/// Renews the members' reports. The first ones have no time, since this script is too slow to keep them valid.
+fn renew(api: &Api, name: &str) {
+    change_reports(api, name, |report, _| {
+        report["stamp"] =
+            json!({"written": jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()});
+    });
+}
+
+fn is_true(status: &Value, condition: &str) -> bool {
+    status["conditions"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .any(|it| it["type"] == condition && it["status"] == "True")
+}
+
 fn until_ready(api: &Api, name: &str) {
     eventually(SOON, "it is ready", || {
         let status = api.get(&etcd_path(name)).body["status"].take();
-        if status["ready"] == true { Ok(()) } else { Err(status.to_string()) }
+        let is_secure = is_true(&status, "TLSReady") && is_true(&status, "AuthenticationReady");
+        if status["ready"] == true && is_secure && !is_true(&status, "Reconciling") {
+            Ok(())
+        } else {
+            Err(status.to_string())
+        }
     });
 }

@@ -17,6 +17,10 @@ architecture: ""
 # one at a time. Not with nextToDruid.
 etcdImage: gcr.io/etcd-development/etcd:v3.6.16
 
+# Limits the controller and its permissions to these namespaces. Default: all. The Etcds of a namespace that you take off the
+# list keep running, but get no changes, repairs or renewed certificates. Not with nextToDruid.
+namespaces: []
+
 # Turns rejections into warnings, and allows changes while no server answers. For the first days.
 warnOnly: false
 

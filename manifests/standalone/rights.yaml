@@ -79,15 +79,15 @@ rules:
 # The job that verifies an Etcd's backups.
 - apiGroups: [batch]
   resources: [cronjobs]
-  verbs: [get, create, patch, delete]
-# Certificates and passwords. Secrets are read by name, and never listed. The policy etcd-warden-secrets limits the writes to
-# those that the controller has created.
+  verbs: [get, list, watch, create, patch, delete]
+# Certificates and passwords. The controller reads its Etcds' Secrets by name, and watches only the metadata of all. Without
+# `list` and `watch`, it polls. The policy etcd-warden-secrets limits the writes to those that the controller has created.
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [get, create, patch]
+  verbs: [get, list, watch, create, patch]
 - apiGroups: [cert-manager.io]
   resources: [certificates]
-  verbs: [get, create, patch]
+  verbs: [get, list, watch, create, patch]
 # Members get no right that the controller doesn't have itself: it has neither `escalate` nor `bind`.
 - apiGroups: [rbac.authorization.k8s.io]
   resources: [rolebindings, roles]
@@ -114,7 +114,7 @@ rules:
 # That successor must fit into its namespace, and so must what autoscaling requests.
 - apiGroups: [""]
   resources: [resourcequotas]
-  verbs: [list]
+  verbs: [list, watch]
 # CPU and memory change while a member runs.
 - apiGroups: [""]
   resources: [pods/resize]

@@ -9,7 +9,7 @@ use super::review::{NoReview, Request};
 use super::settings::{Enforcement, ReviewSettings};
 use super::stored::{Stored, look_up, validate_scale};
 use crate::audit::Stage;
-use crate::etcd::Operator;
+use crate::etcd::{LEAVE_FINALIZER, Operator};
 use crate::rules::{self, Finding, Findings, View};
 
 /// Returns what `/validate` finds in a review, or why it rejects the review without a rule.
@@ -69,7 +69,15 @@ fn find(
     let user = about.user.name.as_str();
     let levels = settings.levels.in_namespace(&about.namespace);
     let view = |etcd| View::new(etcd, &about.namespace);
-    let run = |request: &rules::Request<'_>| rules::find(request, &settings.rules, user, levels, Vec::new());
+    let run = |request: &rules::Request<'_>| {
+        rules::find(
+            request,
+            &settings.rules,
+            user,
+            levels,
+            Vec::from_iter(check_namespace(request, settings)),
+        )
+    };
     let write = |new, old: Option<&View<'_>>| {
         let mut new = view(new);
         let overlap = stored.and_then(|stored| find_other_backups(&mut new, old, stored, settings));
@@ -98,8 +106,24 @@ pub(crate) fn validate_write(
 ) -> Findings {
     let request = old.map_or(rules::Request::Create(new), |old| rules::Request::Update { old, new });
     let mut warnings = rules::not_allowed(new, old, &settings.rules, &settings.allowances);
+    warnings.extend(check_namespace(&request, settings));
     warnings.extend(more_warnings);
     rules::find(&request, &settings.rules, user, settings.levels.in_namespace(new.namespace), warnings)
+}
+
+/// Warns of a request that waits for a controller, in a namespace that has none.
+fn check_namespace(request: &rules::Request<'_>, settings: &ReviewSettings) -> Option<Finding> {
+    use rules::Request::{Create, Delete, Update, UpdateScale, UpdateStatus};
+    let warn = |view| rules::no_controller(view, &settings.rules, &settings.allowances.namespaces);
+    match *request {
+        Create(new) => warn(new),
+        Update { old, new } | UpdateScale { old, new } => {
+            let warning = warn(new)?;
+            (old.spec() != new.spec()).then_some(warning)
+        }
+        Delete(old) if old.has_finalizer(LEAVE_FINALIZER) => warn(old),
+        Delete(_) | UpdateStatus { .. } => None,
+    }
 }
 
 /// Looks for another Etcd whose backups are where the new ones of this Etcd would be, and notes it in the view. Returns a

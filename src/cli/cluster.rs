@@ -15,6 +15,8 @@ use crate::admission::{ReviewSettings, Stored};
 use crate::controller::{Controller, render};
 use crate::etcd::allowances::{Allowances, LocalStores, VOLUME_TYPES};
 use crate::etcd::checks::Quantity;
+use crate::etcd::is_rfc1123_label;
+use crate::etcd::namespaces::Namespaces;
 use crate::kubernetes::{Cluster, ConnectError, Etcds, StoredFindings, Watched};
 use crate::lease::{Elector, KubernetesLease, Timing};
 use crate::pki::managed;
@@ -107,6 +109,9 @@ pub(super) struct ControllerArgs {
 /// The flags about what the controller allows pods. The admission server and `lint` take them too, to warn of the rest.
 #[derive(Debug, clap::Args)]
 pub(super) struct AllowanceArgs {
+    /// Namespaces whose Etcds the controller manages, separated by commas. Other Etcds get the warning no-controller [default: all]
+    #[arg(long, env = "ETCD_WARDEN_NAMESPACES", hide_env = true, value_name = "NAMES", help_heading = CONTROLLER, value_delimiter = ',', value_parser = namespace)]
+    namespaces: Vec<String>,
     /// Directories of the nodes that the backup provider Local may mount: exclusive (any that no other namespace uses), namespace (containers with its name), or none
     #[arg(long, env = "ETCD_WARDEN_LOCAL_STORES", hide_env = true, value_name = "MODE", help_heading = CONTROLLER, default_value = "exclusive", hide_possible_values = true)]
     local_stores: LocalStores,
@@ -125,6 +130,7 @@ impl AllowanceArgs {
             volume_types: self.volume_types.clone(),
             service_accounts: self.service_accounts.clone(),
             local_stores: self.local_stores,
+            namespaces: Namespaces::new(self.namespaces.clone()),
         }
     }
 }
@@ -132,6 +138,14 @@ impl AllowanceArgs {
 #[allow(clippy::unnecessary_wraps, reason = "clap expects a result")]
 fn word(text: &str) -> Result<String, std::convert::Infallible> {
     Ok(text.trim().to_owned())
+}
+
+fn namespace(text: &str) -> Result<String, &'static str> {
+    let name = text.trim();
+    if !is_rfc1123_label(name) {
+        return Err("write names of namespaces, such as shop,billing, or omit the flag for all namespaces");
+    }
+    Ok(name.to_owned())
 }
 
 /// Flags that contradict each other. Every message explains what to do.
@@ -317,8 +331,10 @@ impl BackgroundTasks {
         let (identity, metrics, lease_metrics) =
             (identity(), controller::Metrics::default(), lease::Metrics::default());
         let health = Arc::new(controller::Health::new(metrics.clone()));
+        let allowances = args.allowed.allowances();
         // The controller has its own Lease: certificates may not be self-managed, and two replicas may lead the two.
-        let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease);
+        let lease = KubernetesLease::new(cluster.client.clone(), &namespace, &args.controller_lease)
+            .with_annotation(Namespaces::ANNOTATION, allowances.namespaces.to_annotation());
         let elector = Elector::new(lease, identity.clone(), Timing::default(), lease_metrics.clone());
         let settings = render::Settings {
             etcd_image: args.etcd_image.clone(),
@@ -328,7 +344,7 @@ impl BackgroundTasks {
             .with_installation(render::Installation {
                 architecture: args.agent_architecture.clone(),
                 platform: render::Platform {
-                    allowances: args.allowed.allowances(),
+                    allowances,
                     pull_secrets: args.image_pull_secrets.clone(),
                     assigns_users: args.member_user == "assigned",
                     init_resources: args.init_resources.iter().cloned().collect(),

@@ -14,7 +14,7 @@ use super::which::Selection;
 use super::{Failure, run_until_done};
 use crate::overview::row::{Row, ranked, table};
 use crate::overview::{Ages, Line, Mark};
-use crate::remote::{Named, absent_controller};
+use crate::remote::{ControllerLease, Named};
 
 const WATCHING: &str = "Watching";
 const OUTPUT: &str = "Output";
@@ -68,8 +68,9 @@ async fn list(args: &Args, any: &Named, screen: &mut Screen<'_>) -> Result<(), F
     loop {
         match found {
             Ok(objects) => {
-                let absence = absent_controller(&any.cluster.client).await;
-                let rows = ranked(objects.iter().map(Row::read), absence.as_ref());
+                let lease = ControllerLease::find(&any.cluster.client).await;
+                let rows =
+                    ranked(objects.iter().map(Row::read), |namespace| lease.as_ref()?.absence(namespace));
                 let none = || vec![Line { mark: Mark::Plain, text: args.which.describe_none(any) }];
                 screen.show(&rows, |_| if rows.is_empty() { none() } else { table(&rows) })?;
             }

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::change;
 use super::change::adoption::adoptions;
 use super::change::record::record_status;
+use super::change::secrets::time_to_renewal;
 use super::change::takeover;
 use super::change::takeover::State;
 use super::change::verification::is_verifying;
@@ -29,8 +30,6 @@ const AT_WORK: Duration = Duration::from_secs(1);
 const SOON: Duration = Duration::from_secs(5);
 /// While it waits, perhaps for a deadline or for members of another Etcd.
 const WAITING: Duration = Duration::from_secs(15);
-/// If it has Secrets, which aren't watched.
-const SECRETS: Duration = Duration::from_secs(45);
 /// While it waits for its upgrade. Thousands may do so.
 const TURN: Duration = Duration::from_mins(1);
 /// While it is etcd-druid's.
@@ -207,23 +206,25 @@ fn again(observed: &Observed, plan: &Plan, status: &OwnedStatus) -> Duration {
         Mechanism::Verification => IDLE,
         _ => WAITING,
     });
-    let secured = [TLS_READY, AUTHENTICATION_READY].into_iter().filter_map(|kind| status.condition(kind));
+    let mut secured = [TLS_READY, AUTHENTICATION_READY].into_iter().filter_map(|kind| status.condition(kind));
     let others = [
         (plan.writes().iter().any(|write| !matches!(write, Write::GrowVolume { .. })), SOON),
         // Another Etcd that joins the same cluster changes nothing that belongs to this one.
         (observed.is_joining(), SOON),
+        (secured.any(OwnedCondition::is_bad), SOON),
         (plan.holds_evictions || is_verifying(observed) || !plan.problems.is_empty(), WAITING),
         (status.condition("AllMembersReady").is_some_and(OwnedCondition::is_bad), WAITING),
     ];
     let others = others.into_iter().filter_map(|(applies, time)| applies.then_some(time));
-    let secured = secured.map(|condition| if condition.is_bad() { SOON } else { SECRETS });
     let reconnected = observed
         .pods
         .iter()
         .filter(|_| plan.holds_evictions)
         .filter_map(|pod| observed.time_to_reconnect(pod));
     let expiries = observed.pods.iter().filter_map(|pod| pod.time_to_expiry(observed.now)?.try_into().ok());
-    let expired =
-        expiries.chain(plan.waits.time_to_deadline(observed.now)).map(|left: Duration| left + AT_WORK);
-    of_mechanisms.chain(others).chain(secured).chain(reconnected).chain(expired).fold(IDLE, Duration::min)
+    let expired = expiries
+        .chain(plan.waits.time_to_deadline(observed.now))
+        .chain(time_to_renewal(observed))
+        .map(|left: Duration| left + AT_WORK);
+    of_mechanisms.chain(others).chain(reconnected).chain(expired).fold(IDLE, Duration::min)
 }

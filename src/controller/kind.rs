@@ -88,7 +88,7 @@ impl Kind {
 }
 
 /// Any resource that the controller reads or writes by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(test, derive(strum::EnumIter))]
 pub(super) enum Resource {
     #[cfg_attr(test, strum(disabled))]

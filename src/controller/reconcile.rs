@@ -111,7 +111,7 @@ pub(super) async fn reconcile<E: Environment>(
     let before = memory.clone();
     carry_out(environment, &outcome, memory, now).await?;
 
-    // No watch brings what was written to Secrets.
+    // A watch brings what was written to Secrets late, or not at all.
     let has_new_secrets = memory.secrets_fault.is_none() && outcome.writes.iter().any(is_about_secrets);
     let urgent = memory.failures.iter().filter(|problem| !matches!(problem.code, ProblemCode::GrowVolume(_)));
     let urgent: Vec<&str> = urgent.map(|problem| problem.message.as_str()).collect();

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use super::json::raw::at;
+use super::namespaces::Namespaces;
 use crate::text::phrase::{Phrase, bare, phrase, quote};
 
 /// The types of volumes that give a pod nothing but objects of its own namespace.
@@ -38,6 +39,7 @@ pub(crate) struct Allowances {
     /// Each is `NAME` or `NAMESPACE/NAME`, and `*` matches any.
     pub(crate) service_accounts: Vec<String>,
     pub(crate) local_stores: LocalStores,
+    pub(crate) namespaces: Namespaces,
 }
 
 impl Default for Allowances {
@@ -46,6 +48,7 @@ impl Default for Allowances {
             volume_types: VOLUME_TYPES.map(str::to_owned).into(),
             service_accounts: Vec::new(),
             local_stores: LocalStores::default(),
+            namespaces: Namespaces::default(),
         }
     }
 }

@@ -17,6 +17,7 @@ pub(crate) mod extras;
 mod fault;
 pub(crate) mod json;
 mod names;
+pub(crate) mod namespaces;
 mod operator;
 mod release;
 mod resource;

@@ -33,7 +33,7 @@ pub async fn watch(client: Client, etcds: Arc<Etcds>, stop: CancellationToken) -
 }
 
 fn failed(etcds: &Etcds, error: Error) {
-    let fault = watch_failed(error, DEFINITION);
+    let fault = watch_failed(error, DEFINITION, None);
     let no_resource = fault.is_not_found();
     let fault = fault.to_string();
     if etcds.failed(fault.clone(), no_resource) {
@@ -44,8 +44,8 @@ fn failed(etcds: &Etcds, error: Error) {
 }
 
 /// Returns the error of a failed watch, with the request that failed.
-pub(crate) fn watch_failed(error: Error, resource: &'static str) -> CallError {
-    let target = |verb| Target::all(verb, resource);
+pub(crate) fn watch_failed(error: Error, resource: &'static str, namespace: Option<&str>) -> CallError {
+    let target = |verb| Target { verb, ..Target::list(resource, namespace) };
     match error {
         Error::InitialListFailed(error) => target("list").failed(error),
         Error::WatchStartFailed(error) | Error::WatchFailed(error) => target("watch").failed(error),

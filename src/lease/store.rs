@@ -69,13 +69,25 @@ pub struct KubernetesLease {
     name: String,
     /// Metadata that other clients have set, as of the last read. A write preserves it.
     kept: Arc<Mutex<ObjectMeta>>,
+    annotation: Option<(&'static str, Option<String>)>,
 }
 
 impl KubernetesLease {
     /// Uses the Lease of this name, which need not exist yet.
     pub fn new(client: Client, namespace: &str, name: &str) -> Self {
         let api = Api::namespaced(client, namespace);
-        Self { api, namespace: namespace.to_owned(), name: name.to_owned(), kept: Arc::default() }
+        Self {
+            api,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            kept: Arc::default(),
+            annotation: None,
+        }
+    }
+
+    /// Sets an annotation with every write, or removes it if it has no value.
+    pub(crate) fn with_annotation(self, key: &'static str, value: Option<String>) -> Self {
+        Self { annotation: Some((key, value)), ..self }
     }
 
     /// Returns the record of a Lease, and remembers the metadata that the next write must preserve.
@@ -99,7 +111,14 @@ impl Store for KubernetesLease {
     async fn write(&self, record: Record, version: Option<String>) -> Result<Stored, StoreError> {
         let (params, creates) = (PostParams::default(), version.is_none());
         let kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let metadata = ObjectMeta { name: Some(self.name.clone()), resource_version: version, ..kept };
+        let mut metadata = ObjectMeta { name: Some(self.name.clone()), resource_version: version, ..kept };
+        if let Some((key, value)) = &self.annotation {
+            let annotations = metadata.annotations.get_or_insert_default();
+            match value {
+                Some(value) => annotations.insert((*key).to_owned(), value.clone()),
+                None => annotations.remove(*key),
+            };
+        }
         let lease = Lease { metadata, spec: Some(record.into()) };
         let written = if creates {
             self.target("create").call(self.api.create(&params, &lease)).await

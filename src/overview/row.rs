@@ -93,11 +93,16 @@ impl Row {
     }
 }
 
-/// Puts the troubled rows first. While the controller is absent, nothing counts as being in order.
-pub(crate) fn ranked(rows: impl IntoIterator<Item = Row>, absence: Option<&LastError>) -> Vec<Row> {
-    let doubt = |row: Row| match absence.filter(|_| row.level > Level::Unknown) {
-        Some(absence) => Row { level: Level::Unknown, problem: absence.description.clone(), ..row },
-        None => row,
+/// Puts the troubled rows first. In a namespace without a controller, nothing counts as being in order.
+pub(crate) fn ranked(
+    rows: impl IntoIterator<Item = Row>,
+    absence: impl Fn(&str) -> Option<LastError>,
+) -> Vec<Row> {
+    let doubt = |row: Row| match absence(&row.namespace) {
+        Some(absence) if row.level > Level::Unknown => {
+            Row { level: Level::Unknown, problem: absence.description, ..row }
+        }
+        _ => row,
     };
     let mut rows: Vec<Row> = rows.into_iter().map(doubt).collect();
     rows.sort_by_key(|row| row.level);

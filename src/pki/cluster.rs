@@ -149,6 +149,23 @@ impl Subject {
     }
 }
 
+/// Lists the seconds since 1970 at which a certificate of a bundle becomes valid, is due with one of the wanted lives, has only
+/// `margin_seconds` left, or expires.
+pub(crate) fn milestones(bundle: &[u8], lives: &[Duration], margin_seconds: i64) -> Vec<i64> {
+    let mut all = Vec::new();
+    for valid in CertificateDer::pem_slice_iter(bundle).map_while(Result::ok).filter_map(|der| validity(&der))
+    {
+        all.extend([valid.not_before, valid.not_after - margin_seconds, valid.not_after]);
+        let created = valid.not_before.saturating_add_unsigned(BACKDATED.as_secs());
+        for wanted in lives.iter().filter_map(|life| i64::try_from(life.as_secs()).ok()) {
+            let life = wanted.min(valid.not_after - created);
+            // A certificate, a CA, and a CA whose maintenance window hasn't opened.
+            all.extend([life / 2, 2 * life / 3, 2 * life / 3 + wanted / 6 + 1].map(|age| created + age));
+        }
+    }
+    all
+}
+
 fn der(pem: &str) -> Option<CertificateDer<'static>> {
     CertificateDer::from_pem_slice(pem.as_bytes()).ok()
 }

@@ -31,7 +31,7 @@ use crate::kubernetes::{CallError, Cluster, Target};
 use crate::member::PasswordRef;
 use crate::text::escaped;
 
-pub(crate) use absence::absent_controller;
+pub(crate) use absence::ControllerLease;
 
 /// Why something of an Etcd can't be read. The messages escape the text of others.
 #[derive(Debug, thiserror::Error)]

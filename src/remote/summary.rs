@@ -6,7 +6,7 @@ use k8s_openapi::api::events::v1::Event;
 use kube::api::ListParams;
 use serde_json::json;
 
-use super::{Named, RemoteError, absent_controller};
+use super::{ControllerLease, Named, RemoteError};
 use crate::controller::observe::Pod;
 use crate::controller::{Etcd, render};
 use crate::etcd::KIND;
@@ -30,8 +30,10 @@ impl Named {
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
         let mut summary = Summary::of(etcd, &pods, events.as_deref());
-        if summary.phase.is_some() {
-            summary.errors.splice(..0, absent_controller(&self.cluster.client).await);
+        if summary.phase.is_some()
+            && let Some(lease) = ControllerLease::find(&self.cluster.client).await
+        {
+            summary.errors.splice(..0, lease.absence(&self.namespace));
         }
         Ok(Some(summary))
     }

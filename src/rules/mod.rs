@@ -19,7 +19,7 @@ mod input;
 mod verdict;
 
 pub(crate) use catalogue::{
-    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, TYPE, bare_keys, not_allowed,
+    ANNOUNCEMENTS, BACKUP_STORE_SHARED, BARE_KEY, DRUID_PREFIX, TYPE, bare_keys, no_controller, not_allowed,
     overlapping_prefix,
 };
 pub use catalogue::{Block, Entry, Kind, Page, Section, entries};

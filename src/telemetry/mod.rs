@@ -51,7 +51,13 @@ fn names_levels(filter: &str) -> bool {
 /// Installs the process's logger, which also logs panics. `level` is an env filter such as `info` or
 /// `info,etcd_warden::server=debug`. A second call changes nothing.
 pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
-    let filter = EnvFilter::try_new(level).ok().filter(|_| names_levels(level)).ok_or(InvalidFilter)?;
+    let mut filter = EnvFilter::try_new(level).ok().filter(|_| names_levels(level)).ok_or(InvalidFilter)?;
+    // kube warns of a forbidden watch at every attempt. Its callers report that once.
+    if !level.contains("kube")
+        && let Ok(quiet) = "kube_runtime::watcher=off".parse()
+    {
+        filter = filter.add_directive(quiet);
+    }
     // If the thread can't start, lines are written where they are logged.
     if let Ok(queue) = start_queue() {
         let _ = STANDARD_ERROR.set(queue);

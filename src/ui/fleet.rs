@@ -17,7 +17,7 @@ use crate::controller::etcds;
 use crate::etcd::DEFINITION;
 use crate::kubernetes::Target;
 use crate::overview::row::{Row, ranked};
-use crate::remote::{RemoteError, absent_controller};
+use crate::remote::{ControllerLease, RemoteError};
 
 type Rows = BTreeMap<(String, String), Row>;
 
@@ -76,10 +76,13 @@ impl Fleet {
             .call(self.api.list_metadata(&ListParams::default().limit(1)))
             .await
             .map_err(RemoteError::from)?;
-        let absence = absent_controller(&self.api.clone().into_client()).await;
+        let lease = ControllerLease::find(&self.api.clone().into_client()).await;
         let rows = self.rows();
         let rows = rows.as_ref().map_err(String::clone)?;
-        Ok(json!(rows.as_ref().map(|rows| ranked(rows.values().cloned(), absence.as_ref()))))
+        Ok(json!(
+            rows.as_ref()
+                .map(|rows| ranked(rows.values().cloned(), |namespace| lease.as_ref()?.absence(namespace)))
+        ))
     }
 }
 

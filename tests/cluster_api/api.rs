@@ -36,6 +36,10 @@ struct Store {
     forbidden: BTreeSet<(String, String)>,
     /// Verb, path and body of every write that was accepted.
     writes: Vec<String>,
+    /// Verb and path of every request.
+    requests: Vec<String>,
+    /// Namespaces in which every request is forbidden.
+    closed: Vec<String>,
 }
 
 /// A reserved port that rejects connections until a test listens on it.
@@ -115,6 +119,16 @@ impl Api {
 
     pub fn allow_all(&self) {
         self.state().forbidden.clear();
+        self.state().closed.clear();
+    }
+
+    pub fn forbid_namespace(&self, namespace: &str) {
+        self.state().closed.push(format!("/namespaces/{namespace}/"));
+    }
+
+    /// Returns the requests since the last call, except those for Leases.
+    pub fn take_requests(&self) -> Vec<String> {
+        self.state().requests.drain(..).filter(|request| !request.contains("/leases")).collect()
     }
 
     pub fn writes(&self, part: &str) -> usize {
@@ -196,7 +210,9 @@ async fn answer(State(api): State<Api>, request: Request) -> Response {
         (&Method::DELETE, _) => "delete",
         _ => "patch",
     };
-    if api.state().forbidden.contains(&(verb.to_owned(), place.plural.clone())) {
+    api.state().requests.push(format!("{verb} {}", place.path));
+    let is_closed = api.state().closed.iter().any(|namespace| place.path.contains(namespace));
+    if is_closed || api.state().forbidden.contains(&(verb.to_owned(), place.plural.clone())) {
         return failure(403, &format!("user \"test\" cannot {verb} {}", place.plural));
     }
     let body = to_bytes(body, BODY).await.unwrap();
@@ -313,7 +329,10 @@ fn watch(api: &Api, place: Place, query: &str) -> Response {
 }
 
 fn write(api: &Api, verb: &str, place: &Place, body: &[u8]) -> Response {
-    let sent: Value = serde_json::from_slice(body).unwrap();
+    let mut sent: Value = serde_json::from_slice(body).unwrap();
+    if let Some(data) = sent.get_mut("data").and_then(Value::as_object_mut) {
+        data.remove("$patch");
+    }
     let mut state = api.state();
     let name = sent["metadata"]["name"].as_str().unwrap_or_default();
     let path = if verb == "create" { format!("{}/{name}", place.path) } else { place.path.clone() };

@@ -22,3 +22,5 @@ mod status;
 #[cfg(test)]
 #[path = "../support/mod.rs"]
 mod support;
+#[cfg(test)]
+mod watching;

@@ -27,11 +27,15 @@ pub struct Bed {
 
 impl Bed {
     pub fn start(prepare: impl FnOnce(&Api)) -> Self {
+        Self::start_with(&[], prepare)
+    }
+
+    pub fn start_with(flags: &[&str], prepare: impl FnOnce(&Api)) -> Self {
         let (directory, port) = (tempfile::tempdir().unwrap(), Reserved::new());
         let kubeconfig = kubeconfig(directory.path(), port.address());
         let api = port.listen();
         prepare(&api);
-        let process = run(directory.path(), &kubeconfig);
+        let process = run(directory.path(), &kubeconfig, flags);
         Self { api, process, directory }
     }
 
@@ -98,7 +102,7 @@ impl Bed {
 
     /// Returns the writes of a reconciliation after a change that needs none. Changes the pod twice, since the
     /// reconciliation that ends after the first change may have begun before it.
-    async fn writes_of_reconciliation(&self) -> Vec<String> {
+    pub async fn writes_of_reconciliation(&self) -> Vec<String> {
         let reconciliations = async || {
             let text = client::plain(self.process.probes, "/metrics").await.body;
             let line = text.lines().find_map(|line| line.strip_prefix("etcd_warden_reconciles_total "));
@@ -117,7 +121,11 @@ impl Bed {
 
     /// Bootstraps a cluster with three members.
     pub async fn formed() -> Self {
-        let bed = Self::start(|api| api.put(ETCD, etcd(3)));
+        Self::form(Self::start(|api| api.put(ETCD, etcd(3)))).await
+    }
+
+    /// Bootstraps the Etcd of three members that a bed has.
+    pub async fn form(bed: Self) -> Self {
         bed.observe().await;
         (0..3).for_each(|ordinal| bed.report(ordinal, false, &empty()));
         until("all have the word", async || (0..3).all(|ordinal| bed.permit(ordinal).is_some())).await;
@@ -128,14 +136,14 @@ impl Bed {
     }
 }
 
-fn run(directory: &Path, kubeconfig: &Path) -> Process {
+fn run(directory: &Path, kubeconfig: &Path, flags: &[&str]) -> Process {
     let arguments = [
         "--kubeconfig",
         kubeconfig.to_str().unwrap(),
         "--agent-image=etcd-warden:test",
         "--etcd-image=etcd:v3.6.4",
     ];
-    spawn_controller(directory, &arguments)
+    spawn_controller(directory, &[&arguments, flags].concat())
 }
 
 pub fn pod_path(ordinal: u32) -> String {
@@ -224,7 +232,7 @@ async fn a_new_leader_writes_nothing() {
     bed.process.signal(Signal::TERM);
     assert!(bed.process.status().success());
     let writes = bed.api.writes("/shop/");
-    bed.process = run(bed.directory.path(), &bed.directory.path().join("kubeconfig"));
+    bed.process = run(bed.directory.path(), &bed.directory.path().join("kubeconfig"), &[]);
     assert_eq!(bed.writes_of_reconciliation().await, Vec::<String>::new());
     assert_eq!(bed.api.writes("/shop/"), writes);
 }

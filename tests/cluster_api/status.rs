@@ -76,6 +76,18 @@ async fn all_etcds_are_listed_with_the_troubled_ones_first() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn etcd_outside_the_namespaces_is_not_called_healthy() {
+    let before = Bed::formed().await;
+    until("it rests", async || before.etcd()["status"]["phase"] == "Running").await;
+    let bed = Bed::start_with(&["--namespaces=billing"], |api| api.put(ETCD, before.etcd()));
+    until("the controller leads", async || bed.api.get(LEASE).is_some()).await;
+    let shown = |arguments| status(bed.directory.path(), arguments).out;
+    let table = shown(&["-A"]);
+    assert!(table.contains(" Unknown ") && table.contains("doesn't list shop"), "{table}");
+    assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_called_healthy_while_no_controller_runs() {
     let bed = Bed::formed().await;
     until("it rests", async || bed.etcd()["status"]["phase"] == "Running").await;

@@ -131,7 +131,7 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
         match option.split_once('=').unwrap_or((option, "")) {
             ("allowed-images", prefix) => settings.allowed_images.push(prefix.to_owned()),
             ("controller-user", user) => settings.controller_user = Some(user.to_owned()),
-            ("rule-levels", _) => return put_to_program(review, options),
+            ("rule-levels" | "namespaces", _) => return put_to_program(review, options),
             ("stage", "mutate") => stage = Stage::Mutate,
             (option, _) => panic!("{option} is no option of an example"),
         }
@@ -142,7 +142,7 @@ fn put(review: &Value, options: &str, others: &Known) -> Answer {
     read(&answer["response"])
 }
 
-/// Asks the program, since the library has no levels. Each option is one of its flags.
+/// Asks the program, since the library has neither levels nor namespaces. Each option is one of its flags.
 fn put_to_program(review: &Value, options: &str) -> Answer {
     let flags: Vec<String> = options.split_whitespace().map(|option| format!("--{option}")).collect();
     let directory = tempfile::tempdir().expect("a directory");

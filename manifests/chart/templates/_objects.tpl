@@ -23,12 +23,14 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
   {{- include "etcd-warden.readFlags" (dict "process" (get $ $name) "program" $.program) -}}
 {{- end -}}
 {{- include "etcd-warden.deriveFlags" . -}}
+{{- include "etcd-warden.readNamespaces" . -}}
 
 {{- $way := "standalone" -}}
 {{- if $values.nextToDruid }}{{ $way = "next-to-druid" }}{{ end -}}
 {{- if eq (toString $values.certManager) "true" }}{{ $way = print $way "-cert-manager" }}{{ end -}}
 {{- $names := list $way -}}
 {{- if eq (toString $values.certManager) "prepare" }}{{ $names = append $names "issuers" }}{{ end -}}
+{{- if .namespaces }}{{ $names = append $names "limits" }}{{ end -}}
 {{- if $values.monitoring }}{{ $names = append $names "monitoring" }}{{ end -}}
 {{- if $values.networkPolicy }}{{ $names = append $names "network-policy" }}{{ end -}}
 {{- $objects := list -}}
@@ -48,6 +50,7 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
 {{- end -}}
 {{- include "etcd-warden.validateServer" . -}}
 {{- $_ := set . "objects" $objects -}}
+{{- if .namespaces }}{{ include "etcd-warden.bindNamespaces" . }}{{ end -}}
 {{- include "etcd-warden.trust" . -}}
 {{- include "etcd-warden.applyTrust" . -}}
 {{- end -}}

@@ -27,6 +27,7 @@
   {{- range $key, $value := $values.controller -}}
     {{- if and $value (ne (toJson $value) (toJson (get $.defaults.controller $key))) }}{{ fail (printf "controller.%s %s" $key $fix) }}{{ end -}}
   {{- end -}}
+  {{- if $values.namespaces }}{{ fail (print "namespaces " $fix) }}{{ end -}}
   {{- if and $values.etcdImage (ne $values.etcdImage .defaults.etcdImage) }}{{ fail (print "etcdImage " $fix) }}{{ end -}}
 {{- end -}}
 {{- end -}}

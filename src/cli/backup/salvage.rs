@@ -183,7 +183,10 @@ fn warn_of_failed_replay(base: &Base, error: &ReplayError) {
 
 /// Names the damage of a database that the result doesn't come from.
 fn warn_of_unused(given: &Base) {
-    let Some(file) = given.file.as_ref().filter(|_| !given.is_exact()) else { return };
+    let Some(file) = &given.file else { return };
+    if given.is_exact() {
+        return;
+    }
     let (loss, doubts) = given.faults();
     let lost_write = doubts.iter().find(|doubt| !doubt.is_about_values()).map(Doubt::to_string);
     let why =
@@ -202,7 +205,9 @@ fn warn_of_losses(rescued: &Rescued<'_>, bases: &[Base]) {
             "the WAL was replayed on data that may be damaged, so a request with a condition can have had another result than its client got",
         );
     }
-    if let Some(used) = rescued.base.file.as_ref().filter(|_| !rescued.base.is_exact()) {
+    if let Some(used) = &rescued.base.file
+        && !rescued.base.is_exact()
+    {
         let is_other = |base: &&Base| {
             base.file.as_ref().map_or_else(|| base.wal().is_some(), |it| it.original != used.original)
         };

@@ -1,4 +1,4 @@
-//! The objects of one watch. They are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
+//! The objects of one resource. They are kept as JSON text, which takes a tenth of the memory of parsed objects, and are indexed, so
 //! that a reconciliation reads only those of its Etcd.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -7,7 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use kube::core::DynamicObject;
 use kube::runtime::watcher::Event;
 use serde::de::DeserializeOwned;
-use tokio::sync::SetOnce;
+
+use crate::etcd::namespaces::Extent;
 
 /// Namespace and name.
 pub(super) type Name = (String, String);
@@ -31,15 +32,26 @@ pub(super) type Keys = fn(&DynamicObject) -> Vec<Key>;
 pub(super) struct Cache {
     content: Mutex<Content>,
     keys: Keys,
-    is_listed: SetOnce<()>,
+}
+
+/// What has become of the first list of an extent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum Listing {
+    #[default]
+    Pending,
+    Failed,
+    /// The controller has no permission in this namespace, which may not exist. The cache has none of its objects.
+    Denied,
+    Complete,
 }
 
 #[derive(Default)]
 struct Content {
     objects: HashMap<Name, (Arc<str>, Box<[Key]>)>,
     index: HashMap<Key, BTreeSet<Name>>,
-    /// The objects that the list under way has yet to bring.
+    /// The objects that the lists under way have yet to bring.
     unconfirmed: HashSet<Name>,
+    listings: HashMap<Extent, Listing>,
 }
 
 pub(super) fn name_of(object: &DynamicObject) -> Name {
@@ -49,16 +61,14 @@ pub(super) fn name_of(object: &DynamicObject) -> Name {
 
 impl Cache {
     pub(super) fn new(keys: Keys) -> Self {
-        Self { content: Mutex::default(), keys, is_listed: SetOnce::new() }
+        Self { content: Mutex::default(), keys }
     }
 
-    /// Follows the watch. A new list replaces the objects one by one, so that there are never two copies of all.
-    pub(super) fn apply(&self, event: &mut Event<DynamicObject>) {
+    /// Follows a watch. A new list replaces the objects one by one, so that there are never two copies of all. At its end, this
+    /// returns the objects that were deleted without an event.
+    pub(super) fn apply(&self, extent: &Extent, event: &mut Event<DynamicObject>) -> Vec<DynamicObject> {
         match event {
-            Event::Init => {
-                let mut content = self.content();
-                content.unconfirmed = content.objects.keys().cloned().collect();
-            }
+            Event::Init => self.content().begin_list(extent),
             Event::Apply(object) | Event::InitApply(object) => {
                 object.metadata.managed_fields = None;
                 // What was read can be written.
@@ -66,24 +76,27 @@ impl Cache {
                 self.content().insert(name_of(object), text.into(), keys);
             }
             Event::Delete(object) => self.content().remove(&name_of(object)),
-            Event::InitDone => {
-                let mut content = self.content();
-                for name in std::mem::take(&mut content.unconfirmed) {
-                    content.remove(&name);
-                }
-                // After a later list it is set already.
-                let _ = self.is_listed.set(());
-            }
+            Event::InitDone => return self.content().end_list(extent, Listing::Complete),
+        }
+        Vec::new()
+    }
+
+    /// Removes and returns the objects of a namespace that the controller has no permission for.
+    pub(super) fn deny(&self, extent: &Extent) -> Vec<DynamicObject> {
+        let mut content = self.content();
+        content.begin_list(extent);
+        content.end_list(extent, Listing::Denied)
+    }
+
+    /// Notes any other failure. What was listed stays.
+    pub(super) fn fail(&self, extent: &Extent) {
+        if self.listing(extent) != Listing::Complete {
+            self.content().listings.insert(extent.clone(), Listing::Failed);
         }
     }
 
-    /// Waits until the first list is complete.
-    pub(super) async fn listed(&self) {
-        self.is_listed.wait().await;
-    }
-
-    pub(super) fn is_listed(&self) -> bool {
-        self.is_listed.initialized()
+    pub(super) fn listing(&self, extent: &Extent) -> Listing {
+        self.content().listings.get(extent).copied().unwrap_or_default()
     }
 
     pub(super) fn get<T: DeserializeOwned>(&self, namespace: &str, name: &str) -> Option<T> {
@@ -113,6 +126,23 @@ impl Cache {
 }
 
 impl Content {
+    fn begin_list(&mut self, extent: &Extent) {
+        let known = self.objects.keys().filter(|(namespace, _)| extent.contains(namespace));
+        self.unconfirmed.extend(known.cloned());
+    }
+
+    fn end_list(&mut self, extent: &Extent, listing: Listing) -> Vec<DynamicObject> {
+        self.listings.insert(extent.clone(), listing);
+        let names: Vec<Name> =
+            self.unconfirmed.extract_if(|(namespace, _)| extent.contains(namespace)).collect();
+        let mut gone = Vec::new();
+        for name in names {
+            gone.extend(self.objects.get(&name).and_then(|(text, _)| serde_json::from_str(text).ok()));
+            self.remove(&name);
+        }
+        gone
+    }
+
     fn insert(&mut self, name: Name, text: Arc<str>, keys: Vec<Key>) {
         self.remove(&name);
         for key in &keys {
@@ -147,7 +177,7 @@ mod tests {
         let cache = Cache::new(|object| vec![Key::Cluster(object.data["cluster"].to_string())]);
         let after = |events: Vec<Event<DynamicObject>>| {
             for mut event in events {
-                cache.apply(&mut event);
+                cache.apply(&Extent::All, &mut event);
             }
             [1, 2].map(|id| {
                 let names = cache.names(&Key::Cluster(format!("\"{id}\"")));
@@ -159,13 +189,26 @@ mod tests {
             after(vec![Event::Init, listed("a", "1"), listed("b", "1"), listed("c", "1")]),
             ["abc", ""]
         );
-        assert!(!cache.is_listed());
+        assert_eq!(cache.listing(&Extent::All), Listing::Pending);
         let changes = vec![Event::InitDone, Event::Apply(object("a", "2")), Event::Delete(object("c", "2"))];
         assert_eq!(after(changes), ["b", "a"]);
         assert_eq!(after(vec![Event::Init, listed("a", "2")]), ["b", "a"]);
         assert_eq!(after(vec![Event::InitDone]), ["", "a"]);
         let kept = json!({"metadata": {"name": "a", "namespace": "shop"}, "cluster": "2"});
         assert_eq!([cache.get::<Value>("shop", "a"), cache.get("shop", "b")], [Some(kept), None]);
-        assert!(cache.is_listed() && cache.content().index.len() == 1);
+        assert!(cache.listing(&Extent::All) == Listing::Complete && cache.content().index.len() == 1);
+    }
+
+    #[test]
+    fn list_of_one_namespace_leaves_the_others_alone() {
+        let cache = Cache::new(|_| Vec::new());
+        let [shop, zoo] = ["shop", "zoo"].map(|name| Extent::Namespace(name.to_owned()));
+        cache.apply(&shop, &mut Event::Apply(object("a", "1")));
+        cache.apply(&zoo, &mut Event::Apply(object("b", "1").within("zoo")));
+        cache.apply(&shop, &mut Event::Init);
+        let gone: Vec<Name> = cache.deny(&zoo).iter().map(name_of).collect();
+        assert_eq!(gone, [("zoo".to_owned(), "b".to_owned())]);
+        assert_eq!([cache.listing(&shop), cache.listing(&zoo)], [Listing::Pending, Listing::Denied]);
+        assert_eq!(cache.apply(&shop, &mut Event::InitDone).len(), 1);
     }
 }

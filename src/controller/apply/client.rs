@@ -3,7 +3,7 @@
 use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod, ResourceQuota, Secret};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
-use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
+use kube::core::{ApiResource, DynamicObject, DynamicResourceScope, GroupVersionKind};
 use kube::{Api, Client};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -12,6 +12,7 @@ use crate::controller::kind::Resource;
 use crate::controller::ops_task::{TASKS, ops_tasks};
 use crate::controller::plan::VersionedRef;
 use crate::controller::render::MANAGER;
+use crate::etcd::namespaces::Extent;
 use crate::etcd::raw::at;
 use crate::etcd::{DEFINITION, GROUP, KIND, RESOURCE, VERSION};
 use crate::kubernetes::{CallError, Target};
@@ -37,6 +38,18 @@ impl Resource {
             ),
             Self::Etcd => (etcds(), DEFINITION),
             Self::Task => (ops_tasks(), TASKS),
+        }
+    }
+
+    /// Returns the client for a list or a watch.
+    pub(super) fn api<K>(self, client: &Client, extent: &Extent) -> Api<K>
+    where
+        K: kube::Resource<DynamicType = ApiResource, Scope = DynamicResourceScope>,
+    {
+        let (resource, _) = self.describe();
+        match extent {
+            Extent::All => Api::all_with(client.clone(), &resource),
+            Extent::Namespace(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
         }
     }
 }

@@ -5,13 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use kube::core::DynamicObject;
 use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 
 use super::cache::{Key, Name};
 use super::client::Namespaced;
 use super::related_etcds::Current;
+use super::secrets::read_secrets;
 use super::watches::{WITH_HOST_PATH, Watches};
+use crate::controller::change::secrets::certificate_names;
 use crate::controller::change::takeover::may_concern;
 use crate::controller::change::tls::why_not_joinable;
 use crate::controller::change::verification::VERIFICATION_SCHEDULED;
@@ -19,7 +22,7 @@ use crate::controller::etcd::Etcd;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::observe::replacement::spare_member;
 use crate::controller::observe::source_set::{SourceSet, leaving, place};
-use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, clusters, connected};
+use crate::controller::observe::{Claim, Inputs, LiveObject, Pod, RelatedEtcd, clusters, connected};
 use crate::controller::ops_task::OpsTask;
 use crate::controller::render::{
     Destination, Frozen, Installation, claim_name, names, selector, verification_name,
@@ -32,6 +35,7 @@ use crate::member::{ClusterId, Config};
 pub(super) struct Collector<'a> {
     pub(super) api: Namespaced<'a>,
     pub(super) watches: &'a Watches,
+    pub(super) etcd: &'a Name,
     /// Whether everything is read from the API server.
     pub(super) is_fresh: bool,
 }
@@ -48,28 +52,63 @@ impl Collector<'_> {
         self.platform(&mut inputs).await?;
         let (etcd, tasks) = (&inputs.etcd, &self.watches.ops_tasks);
         inputs.last_reports = self.watches.last_reports.of(&etcd.key());
-        // Few Etcds have the CronJob, so they aren't watched.
         if etcd.spec.backup.verification_schedule.is_some()
             || etcd.status.condition(VERIFICATION_SCHEDULED).is_some()
         {
-            match self.api.get(Resource::Job, &verification_name(&etcd.name)).await {
+            match self.look_up(Resource::Job, &etcd.namespace, verification_name(&etcd.name)).await {
                 Ok(job) => inputs.verification = job.map(|job| json!(job)),
                 Err(error) => inputs.verification_fault = Some(error.to_string()),
             }
         }
         let own = Key::Etcd(etcd.key());
-        inputs.tasks = tasks.is_listed().then(|| tasks.find(&own).iter().map(OpsTask::read).collect());
+        inputs.tasks = self
+            .watches
+            .sees_tasks(&etcd.namespace)
+            .then(|| tasks.find(&own).iter().map(OpsTask::read).collect());
         Ok(Inputs { now: Timestamp::now(), ..inputs })
+    }
+
+    /// Reads an object that no cache of labelled objects has.
+    async fn look_up(
+        &self,
+        resource: Resource,
+        namespace: &str,
+        name: String,
+    ) -> Result<Option<DynamicObject>, CallError> {
+        let lookups = &self.watches.lookups;
+        if !self.is_fresh {
+            return lookups.get(self.etcd, resource, (namespace.to_owned(), name)).await;
+        }
+        let found = Namespaced { client: self.api.client, namespace }.get(resource, &name).await?;
+        lookups.note(resource, (namespace.to_owned(), name), found.as_ref());
+        Ok(found)
+    }
+
+    /// Takes what is in another namespace for unknown if a limited controller has just lost its permissions there. Its watches notice
+    /// that only minutes later.
+    fn unless_denied<T>(
+        &self,
+        namespace: &str,
+        found: Result<Option<T>, CallError>,
+    ) -> Result<Option<T>, CallError> {
+        let may_be_denied = self.watches.namespaces.is_limited() && namespace != self.api.namespace;
+        match found {
+            Err(error) if may_be_denied && error.is_forbidden() => Ok(None),
+            found => found,
+        }
     }
 
     /// The watches don't have objects without the controller's label, which may still be in the way.
     async fn objects(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         if may_concern(&inputs.etcd) {
-            return self.api.inventory(inputs).await;
+            return self.api.inventory(inputs, &self.watches.namespaces.extents()).await;
         }
+        // What is missing during a change is about to be created, and isn't worth another watch.
+        let is_settled = inputs.etcd.has_finalizer() && !inputs.etcd.status.is_true("Reconciling");
         for (kind, name) in names(&inputs.etcd.name) {
             let found = match self.watches.object(kind, self.api.namespace, &name).filter(|_| !self.is_fresh)
             {
+                None if is_settled => self.look_up(Resource::Object(kind), self.api.namespace, name).await?,
                 None => self.api.get(Resource::Object(kind), &name).await?,
                 known => known,
             };
@@ -129,8 +168,7 @@ impl Collector<'_> {
         {
             return Ok(Claim::read(&known));
         }
-        let api = Namespaced { client: self.api.client, namespace: &etcd.namespace };
-        let found = api.get(Resource::Claim, &name).await?;
+        let found = self.look_up(Resource::Claim, &etcd.namespace, name).await?;
         Ok(found.and_then(|found| Claim::read(&found.try_parse().ok()?)))
     }
 
@@ -138,8 +176,12 @@ impl Collector<'_> {
     async fn others(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         for member in leaving(&inputs.etcd) {
             let Some((namespace, name, ordinal)) = place(member) else { continue };
+            if !self.watches.namespaces.contains(&namespace) {
+                continue;
+            }
             let api = Namespaced { client: self.api.client, namespace: &namespace };
-            let set = api.get(Resource::Object(Kind::StatefulSet), &name).await?;
+            let set =
+                self.unless_denied(&namespace, api.get(Resource::Object(Kind::StatefulSet), &name).await)?;
             inputs.source_sets.extend(set.map(|set| SourceSet {
                 member: member.name.clone(),
                 ordinal,
@@ -151,13 +193,20 @@ impl Collector<'_> {
         let names = self.watches.related_names(&inputs.etcd, &own);
         let mut candidates = Vec::new();
         for name in &names {
-            let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
-            let claims = self.claims_of_other(name, &current.pods).await?;
-            candidates.extend(self.watches.related_etcd(name, current, &claims));
+            candidates.extend(self.unless_denied(&name.0, self.related_etcd(name).await)?);
         }
         inputs.related_etcds = connected(&inputs.etcd, &inputs.pods, candidates);
         self.watches.related.note(&inputs.etcd.key(), &names);
         Ok(())
+    }
+
+    async fn related_etcd(&self, name: &Name) -> Result<Option<RelatedEtcd>, CallError> {
+        if !self.watches.sees(&name.0) {
+            return Ok(None);
+        }
+        let current = if self.is_fresh { self.current(name).await? } else { self.watches.current(name) };
+        let claims = self.claims_of_other(name, &current.pods).await?;
+        Ok(self.watches.related_etcd(name, current, &claims))
     }
 
     /// Reads the claims of another Etcd's pods, by pod.
@@ -204,7 +253,8 @@ impl Collector<'_> {
         let (etcd, set) = (&inputs.etcd, inputs.stateful_set().map(|set| &set.object));
         let config = inputs.object(Kind::ConfigMap, &Config::name(&etcd.name));
         let present = config.and_then(|config| Some(Frozen::of(&config.object, set).ok()?.protection));
-        match tokio::try_join!(self.api.secrets(etcd, present.as_ref()), self.api.certificates(etcd)) {
+        let get = |name| self.look_up(Resource::Secret, &etcd.namespace, name);
+        match tokio::try_join!(read_secrets(etcd, present.as_ref(), get), self.certificates(etcd)) {
             Ok((secrets, certificates)) => {
                 (inputs.secrets, inputs.certificates) = (Some(secrets), certificates);
             }
@@ -216,17 +266,33 @@ impl Collector<'_> {
         Ok(())
     }
 
+    async fn certificates(&self, etcd: &Etcd) -> Result<BTreeMap<String, Value>, CallError> {
+        let mut all = BTreeMap::new();
+        for name in certificate_names(etcd) {
+            let found = self.look_up(Resource::Certificate, &etcd.namespace, name.clone()).await?;
+            all.extend(found.map(|found| (name, json!(found))));
+        }
+        Ok(all)
+    }
+
     /// Reads what the namespace and the administrator allow.
     async fn platform(&self, inputs: &mut Inputs) -> Result<(), CallError> {
         let (etcd, platform) = (&inputs.etcd, &inputs.installation.platform);
         inputs.namespace_ends = (etcd.is_terminating || self.is_fresh) && self.namespace_ends().await;
         inputs.definition_ends = etcd.is_terminating && self.definition_ends().await?;
         if let Some(account) = platform.own_account(etcd).filter(|_| !etcd.is_terminating) {
-            inputs.lacks_account =
-                self.api.get(Resource::Object(Kind::ServiceAccount), account).await?.is_none();
+            inputs.lacks_account = self
+                .look_up(Resource::Object(Kind::ServiceAccount), &etcd.namespace, account.to_owned())
+                .await?
+                .is_none();
         }
         if self.is_fresh || etcd.spec.autoscaling.compute.is_some() {
-            inputs.quotas = match self.api.list(Resource::Quota, "").await {
+            let listed = if self.is_fresh {
+                self.api.list(Resource::Quota, "").await
+            } else {
+                self.watches.lookups.list(self.etcd, Resource::Quota).await
+            };
+            inputs.quotas = match listed {
                 Err(error) if error.is_forbidden() => Vec::new(),
                 listed => listed?,
             };

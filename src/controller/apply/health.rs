@@ -8,6 +8,7 @@ use prometheus_client::registry::Registry;
 
 use crate::controller::apply::phase_metrics::PhaseMetrics;
 use crate::controller::ops_task::TASKS;
+use crate::etcd::namespaces::Extent;
 
 /// What the controller counts.
 #[derive(Clone, Debug, Default)]
@@ -45,7 +46,7 @@ impl Metrics {
 pub struct Health {
     pub(super) metrics: Metrics,
     /// By resource: why it can't be watched.
-    faults: Mutex<BTreeMap<&'static str, String>>,
+    faults: Mutex<BTreeMap<(&'static str, Extent), String>>,
 }
 
 impl Health {
@@ -56,25 +57,25 @@ impl Health {
 
     /// Returns why the controller can't watch something that it can't do without; nothing while it can, or another replica leads.
     pub fn fault(&self) -> Option<String> {
-        // Clusters run without requested snapshots.
+        // Clusters run without requested snapshots. But a limited controller needs all its permissions in a namespace.
         let faults = self.faults();
-        let faults = faults.iter().filter(|(resource, _)| **resource != TASKS);
-        let faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();
+        let faults = faults.iter().filter(|(watch, _)| **watch != (TASKS, Extent::All));
+        let mut faults: Vec<String> = faults.map(|(_, fault)| fault.clone()).collect();
+        // All watches of a namespace without permissions have the same fault.
+        faults.sort();
+        faults.dedup();
         (!faults.is_empty()).then(|| faults.join("; "))
     }
 
-    /// Whether a resource can't be watched.
-    pub(super) fn has_fault(&self, resource: &str) -> bool {
-        self.faults().contains_key(resource)
+    pub(super) fn watched(&self, resource: &'static str, extent: &Extent) {
+        self.faults().remove(&(resource, extent.clone()));
     }
 
-    pub(super) fn watched(&self, resource: &'static str) {
-        self.faults().remove(resource);
-    }
-
-    pub(super) fn not_watched(&self, resource: &'static str, fault: &str) {
-        let known = self.faults().insert(resource, fault.to_owned());
-        if known.as_deref() == Some(fault) {
+    pub(super) fn not_watched(&self, resource: &'static str, extent: &Extent, fault: &str) {
+        let mut faults = self.faults();
+        let is_known = faults.values().any(|known| known == fault);
+        faults.insert((resource, extent.clone()), fault.to_owned());
+        if is_known {
             tracing::debug!(fault, "the controller can't watch");
         } else {
             tracing::warn!(fault, "the controller can't watch");
@@ -87,7 +88,7 @@ impl Health {
         self.metrics.phases.forget();
     }
 
-    fn faults(&self) -> MutexGuard<'_, BTreeMap<&'static str, String>> {
+    fn faults(&self) -> MutexGuard<'_, BTreeMap<(&'static str, Extent), String>> {
         self.faults.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -3,13 +3,15 @@
 //! | file | what is in it |
 //! |---|---|
 //! | `reconciler` | the environment of a reconciliation |
-//! | `watches`, `tolerant`, `cache`, `index` | what is watched, and which Etcd it belongs to |
+//! | `watches`, `cache`, `index` | what is watched, and which Etcd it belongs to |
+//! | `watcher`, `tolerant`, `feed` | one watch, and how it fills a cache |
+//! | `lookups` | objects that are read by name, and remembered until they change |
 //! | `locks` | which clusters are losing a voter right now |
 //! | `upgrades` | which Etcds have their turn after an upgrade of etcd-warden |
 //! | `collect`, `related_etcds` | the inputs, from the watches or by a fresh read |
 //! | `requests`, `client` | writes, as requests |
 //! | `trial` | the dry run of a pod |
-//! | `secrets` | Secrets, and Certificates of cert-manager |
+//! | `secrets` | Secrets |
 //! | `takeover` | the inputs of a takeover |
 //! | `ops_tasks` | the status and the expiry of `EtcdOpsTasks` |
 //! | `recorder` | events, of which the API server counts repeats |
@@ -20,9 +22,11 @@ mod cache;
 mod client;
 mod collect;
 mod etcd_metrics;
+mod feed;
 mod health;
 mod index;
 mod locks;
+mod lookups;
 mod ops_tasks;
 mod phase_metrics;
 mod reconciler;
@@ -35,6 +39,7 @@ mod tolerant;
 mod trial;
 mod unreadable;
 mod upgrades;
+mod watcher;
 mod watches;
 
 use std::sync::Arc;
@@ -92,7 +97,8 @@ impl Controller {
     /// whichever replica makes it.
     pub async fn run(self, stop: CancellationToken) {
         let Self { client, installation, recorder, health } = self;
-        let (watches, changes) = watches::start(&client, &health);
+        let (watches, changes) =
+            watches::start(&client, &health, &installation.platform.allowances.namespaces);
         let store = watches.names.clone();
         let reconciler = Arc::new(Reconciler::new(client, installation, recorder, health, watches));
         let config = Config::default().debounce(DEBOUNCE).concurrency(CONCURRENCY);

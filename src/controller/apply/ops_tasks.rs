@@ -15,29 +15,29 @@ use super::reconciler::{ReconcileError, Reconciler};
 use super::watches::ALL_TASKS;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
-use crate::controller::ops_task::{HANDLED_AS, OpsTask, TASKS, TaskStep, ops_tasks};
+use crate::controller::ops_task::{HANDLED_AS, OpsTask, TaskStep, ops_tasks};
 use crate::controller::plan::VersionedRef;
 use crate::controller::status::EtcdEvent;
 use crate::etcd::operation::State;
 
 /// How often the tasks are checked. They come from a watch, so that this costs no request.
 const EVERY: Duration = Duration::from_secs(1);
-/// How often is checked whether they are listed.
-const LISTED: Duration = Duration::from_millis(100);
 /// Time until a task is tried again whose requests fail.
 const AGAIN: Duration = Duration::from_secs(15);
 
 impl Reconciler {
     /// Keeps all tasks up to date, until it is dropped.
     pub(super) async fn keep_ops_tasks(&self) {
-        // A task whose Etcd isn't known yet would be rejected.
-        self.watches.etcds.listed().await;
         // What can't be written now, by UID.
         let mut failed: HashMap<String, Instant> = HashMap::new();
         loop {
             sleep(EVERY).await;
             failed.retain(|_, since| since.elapsed() < AGAIN);
             for (namespace, name) in self.watches.ops_tasks.names(&ALL_TASKS) {
+                // A task whose Etcd isn't known yet would be rejected.
+                if !self.watches.sees(&namespace) {
+                    continue;
+                }
                 let Some(object) = self.watches.ops_tasks.get(&namespace, &name) else { continue };
                 let task = OpsTask::read(&object);
                 if !failed.contains_key(&task.uid)
@@ -48,13 +48,6 @@ impl Reconciler {
                     failed.insert(task.uid.clone(), Instant::now());
                 }
             }
-        }
-    }
-
-    /// Waits until the tasks are listed, or can't be: their definition may be missing.
-    pub(super) async fn ops_tasks_are_known(&self) {
-        while !self.watches.ops_tasks.is_listed() && !self.health.has_fault(TASKS) {
-            sleep(LISTED).await;
         }
     }
 

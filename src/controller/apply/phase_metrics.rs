@@ -181,6 +181,7 @@ mod tests {
 
     use super::*;
     use crate::controller::apply::etcds;
+    use crate::etcd::namespaces::Extent;
 
     fn etcd(name: &str, status: &Value) -> DynamicObject {
         DynamicObject::new(name, &etcds()).data(json!({"status": status}))
@@ -198,11 +199,11 @@ mod tests {
         let status = json!({"phase": "Maintaining", "conditions": [{"type": "Ready", "status": "Unknown"}]});
         let mut main = etcd("main", &status).within("shop");
         main.data["spec"] = json!({"backup": {"store": {}}});
-        etcds.apply(&mut Event::Apply(main.clone()));
+        etcds.apply(&Extent::All, &mut Event::Apply(main.clone()));
         for second in [7, 9, 8] {
             let report = json!({"format": 1, "until": format!("1970-01-01T00:00:0{second}Z")}).to_string();
             let pod = json!({"metadata": {"name": format!("main-{second}"), "annotations": {crate::member::BACKUP_REPORT: report}}});
-            pods.apply(&mut Event::Apply(serde_json::from_value(pod).unwrap()));
+            pods.apply(&Extent::All, &mut Event::Apply(serde_json::from_value(pod).unwrap()));
         }
         let scrape = || {
             metrics.each.replace(sample(&etcds, &pods));
@@ -218,7 +219,7 @@ mod tests {
         ] {
             assert!(scrape().lines().any(|found| found == line), "{line}: {}", scrape());
         }
-        etcds.apply(&mut Event::Delete(main));
+        etcds.apply(&Extent::All, &mut Event::Delete(main));
         assert!(!scrape().contains("shop"));
     }
 

@@ -14,6 +14,7 @@ use super::client::Namespaced;
 use super::collect::Collector;
 use super::health::Health;
 use super::locks::{Lock, Locks, Scope, scope};
+use super::lookups::POLL;
 use super::recorder::EventRecorder;
 use super::upgrades::Turns;
 use super::watches::Watches;
@@ -33,6 +34,8 @@ use crate::kubernetes::{Backoff, CallError};
 
 /// Longest wait after repeated failures.
 const BACKOFF_MAX: Duration = Duration::from_mins(1);
+/// How often an Etcd checks whether the other objects of its namespace are listed.
+const UNLISTED: Duration = Duration::from_secs(1);
 
 /// Why an Etcd could not be reconciled.
 #[derive(Debug, thiserror::Error)]
@@ -83,13 +86,21 @@ impl Reconciler {
     /// Reconciles one Etcd.
     pub(super) async fn reconcile(&self, named: &DynamicObject) -> Result<Action, ReconcileError> {
         self.watches.are_ready().await;
-        self.ops_tasks_are_known().await;
         let name = name_of(named);
+        if !self.watches.sees(&name.0) {
+            return Ok(Action::requeue(UNLISTED));
+        }
         let mut memory = self.remember(&name, |_, memory| memory.clone());
         let api = Namespaced { client: &self.client, namespace: &name.0 };
         let mut session =
             Session { reconciler: self, api, name: &name, scope: Scope::new(), is_released: false };
-        let again = reconcile(&mut session, &mut memory).await?;
+        let again = reconcile(&mut session, &mut memory).await;
+        let lookups = &self.watches.lookups;
+        if !self.watches.etcds.contains(&name) {
+            lookups.forget(&name);
+        }
+        let again = again?;
+        lookups.release_unused(&name);
         self.remember(&name, |_, stored| *stored = memory);
         match again {
             Again::WithBackoff(why) => Err(ReconcileError::Writes(why)),
@@ -97,7 +108,7 @@ impl Reconciler {
                 self.health.metrics.reconciles.inc();
                 // A failure in other words must not end the backoff.
                 self.remember(&name, |backoff, _| (!time.is_zero()).then(|| backoff.succeeded()));
-                Ok(Action::requeue(time))
+                Ok(Action::requeue(if lookups.must_poll(&name) { time.min(POLL) } else { time }))
             }
             Again::After(_) | Again::Never => {
                 self.forget(&name);
@@ -171,7 +182,12 @@ impl Environment for Session<'_> {
             Ok(etcd) => etcd,
             Err(error) => return Err(Box::pin(self.reconciler.report_unreadable(&object, error)).await),
         };
-        Ok(Some(Box::pin(Collector { api: self.api, watches, is_fresh }.collect(etcd, installation)).await?))
+        Ok(Some(
+            Box::pin(
+                Collector { api: self.api, watches, etcd: self.name, is_fresh }.collect(etcd, installation),
+            )
+            .await?,
+        ))
     }
 
     fn decide(&mut self, mut inputs: Inputs) -> Outcome {
@@ -222,6 +238,9 @@ impl Environment for Session<'_> {
     async fn write(&mut self, etcd: &Etcd, write: &Write) -> Result<Option<Value>, WriteError> {
         self.reconciler.health.metrics.writes.inc();
         let answer = Box::pin(self.api.write(etcd, write)).await;
+        if let Some(resource) = looked_up_resource(write) {
+            self.reconciler.watches.lookups.expire(self.name, resource);
+        }
         self.is_released |= answer.is_ok() && *write == Write::RemoveFinalizer;
         // An apply conflicts with another owner, which lasts.
         let is_apply = matches!(write, Write::Apply { .. } | Write::ApplyJob(..));
@@ -234,6 +253,16 @@ impl Environment for Session<'_> {
                 WriteError::Failed(error.to_string())
             }
         })
+    }
+}
+
+/// Returns the resource of a write that the next reconciliation should see, even before a watch has brought it.
+const fn looked_up_resource(write: &Write) -> Option<Resource> {
+    match write {
+        Write::PutSecret(_) => Some(Resource::Secret),
+        Write::ApplyCertificate(_) => Some(Resource::Certificate),
+        Write::ApplyJob(..) | Write::DeleteJob(_) => Some(Resource::Job),
+        _ => None,
     }
 }
 

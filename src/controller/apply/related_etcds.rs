@@ -80,6 +80,7 @@ mod tests {
     use super::*;
     use crate::controller::apply::watches;
     use crate::controller::render::{self, PART_OF, Target};
+    use crate::etcd::namespaces::Extent;
     use crate::member::{ClusterRecord, MEMBER_REPORT, MemberId, Report, Role, Volume};
 
     type Change = fn(&mut Value);
@@ -160,7 +161,7 @@ mod tests {
             (&watches.objects[&Kind::StatefulSet], &[stateful_set("one"), stateful_set("two")]),
         ] {
             for object in objects {
-                cache.apply(&mut Event::Apply(object.clone()));
+                cache.apply(&Extent::All, &mut Event::Apply(object.clone()));
             }
         }
         let names = watches.related_names(&own, &BTreeSet::from([ClusterId(9)]));

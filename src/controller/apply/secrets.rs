@@ -1,17 +1,16 @@
-//! Reads and writes an Etcd's Secrets, and its Certificates of cert-manager. They are read by name and aren't watched: a watch
-//! would need the permission to list all Secrets.
+//! Reads and writes an Etcd's Secrets.
 
 use std::collections::BTreeMap;
 
 use futures_util::future::try_join_all;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret as KubernetesSecret;
-use kube::Api;
+use kube::ResourceExt as _;
 use kube::api::{Patch, PatchParams};
+use kube::core::DynamicObject;
 use serde_json::{Value, json};
 
 use super::client::Namespaced;
-use crate::controller::change::secrets::certificate_names;
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::secrets::secret_names;
@@ -20,35 +19,27 @@ use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF, common_labels};
 use crate::controller::secret::Secret;
 use crate::kubernetes::{CallError, Target};
 
+/// Reads the Secrets that exist, each by `get`. `present` is what the pods have.
+pub(super) async fn read_secrets<F>(
+    etcd: &Etcd,
+    present: Option<&Protection>,
+    get: impl Fn(String) -> F,
+) -> Result<Vec<Secret>, CallError>
+where
+    F: Future<Output = Result<Option<DynamicObject>, CallError>>,
+{
+    let mut names = secret_names(etcd, present);
+    names.remove("");
+    let mut secrets = Vec::new();
+    for found in try_join_all(names.into_iter().map(get)).await?.into_iter().flatten() {
+        let target = Target::in_namespace("get", "secrets", &etcd.namespace, &found.name_any());
+        // The parser's error could quote a value.
+        secrets.push(read(found.try_parse().map_err(|_| target.odd("the answer is no Secret"))?));
+    }
+    Ok(secrets)
+}
+
 impl Namespaced<'_> {
-    /// Reads the Secrets that exist. `present` is what the pods have.
-    pub(super) async fn secrets(
-        self,
-        etcd: &Etcd,
-        present: Option<&Protection>,
-    ) -> Result<Vec<Secret>, CallError> {
-        let names = secret_names(etcd, present);
-        let found =
-            try_join_all(names.iter().filter(|name| !name.is_empty()).map(|name| self.secret(name))).await?;
-        Ok(found.into_iter().flatten().collect())
-    }
-
-    pub(super) async fn secret(self, name: &str) -> Result<Option<Secret>, CallError> {
-        let api: Api<KubernetesSecret> = Api::namespaced(self.client.clone(), self.namespace);
-        Ok(Target::in_namespace("get", "secrets", self.namespace, name)
-            .call(api.get_opt(name))
-            .await?
-            .map(read))
-    }
-
-    pub(super) async fn certificates(self, etcd: &Etcd) -> Result<BTreeMap<String, Value>, CallError> {
-        let mut all = BTreeMap::new();
-        for name in certificate_names(etcd) {
-            all.extend(self.get(Resource::Certificate, &name).await?.map(|found| (name, json!(found))));
-        }
-        Ok(all)
-    }
-
     pub(super) async fn put_secret(self, etcd: &Etcd, secret: &Secret) -> Result<(), CallError> {
         let data: BTreeMap<_, _> =
             secret.data.iter().map(|(key, value)| (key.clone(), ByteString(value.to_vec()))).collect();

@@ -6,20 +6,22 @@ use kube::core::DynamicObject;
 use kube::{Api, Client, ResourceExt as _};
 
 use super::client::Namespaced;
+use super::secrets::read_secrets;
 use crate::controller::change::takeover::{Preview, object_names, preview};
 use crate::controller::etcd::Etcd;
 use crate::controller::kind::Resource;
 use crate::controller::observe::{Inputs, Inventory, LiveObject};
 use crate::controller::render::PART_OF;
 use crate::etcd::desired::{COMPONENT, MEMBERS};
+use crate::etcd::namespaces::Extent;
 use crate::kubernetes::{CallError, Target};
 
 /// Label of the pods of etcd-druid's controller.
 const DRUID_PODS: &str = "gardener.cloud/role=etcd-druid";
 
 impl Namespaced<'_> {
-    /// Reads what exists for an Etcd, of any manager.
-    pub(super) async fn inventory(self, inputs: &mut Inputs) -> Result<(), CallError> {
+    /// Reads what exists for an Etcd, of any manager. etcd-druid is looked for in `extents`.
+    pub(super) async fn inventory(self, inputs: &mut Inputs, extents: &[Extent]) -> Result<(), CallError> {
         for (kind, name) in object_names(&inputs.etcd.name) {
             inputs.objects.extend(
                 self.get(Resource::Object(kind), &name).await?.map(|object| LiveObject::read(kind, object)),
@@ -29,7 +31,7 @@ impl Namespaced<'_> {
         inputs.inventory = Some(Inventory {
             pods: self.list(Resource::Pod, &format!("{own},{COMPONENT}={MEMBERS}")).await?,
             claims: self.list(Resource::Claim, &own).await?,
-            druid: running_druid(self.client).await?,
+            druid: running_druid(self.client, extents).await?,
         });
         Ok(())
     }
@@ -38,18 +40,28 @@ impl Namespaced<'_> {
 /// Checks a takeover, and the way back, for a command.
 pub(crate) async fn preview_takeover(client: &Client, etcd: &Etcd) -> Result<Preview, CallError> {
     let api = Namespaced { client, namespace: &etcd.namespace };
-    let secrets = Some(api.secrets(etcd, None).await?);
+    let get = |name: String| async move { api.get(Resource::Secret, &name).await };
+    let secrets = Some(read_secrets(etcd, None, get).await?);
     let mut inputs = Inputs { etcd: etcd.clone(), secrets, now: Timestamp::now(), ..Inputs::default() };
-    api.inventory(&mut inputs).await?;
+    api.inventory(&mut inputs, &[Extent::All]).await?;
     Ok(preview(inputs))
 }
 
-async fn running_druid(client: &Client) -> Result<Option<String>, CallError> {
-    let api: Api<DynamicObject> = Api::all_with(client.clone(), &Resource::Pod.describe().0);
+async fn running_druid(client: &Client, extents: &[Extent]) -> Result<Option<String>, CallError> {
     let params = ListParams::default()
         .labels(DRUID_PODS)
         .fields("status.phase!=Failed,status.phase!=Succeeded")
         .match_any();
-    let listed = Target::all("list", "pods").call(api.list_metadata(&params)).await?;
-    Ok(listed.items.first().map(|pod| format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any())))
+    for extent in extents {
+        let api: Api<DynamicObject> = Resource::Pod.api(client, extent);
+        let listed = match Target::list("pods", extent.namespace()).call(api.list_metadata(&params)).await {
+            // A listed namespace may be missing.
+            Err(error) if error.is_forbidden() && *extent != Extent::All => continue,
+            listed => listed?,
+        };
+        if let Some(pod) = listed.items.first() {
+            return Ok(Some(format!("{}/{}", pod.namespace().unwrap_or_default(), pod.name_any())));
+        }
+    }
+    Ok(None)
 }

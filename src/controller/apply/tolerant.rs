@@ -14,9 +14,9 @@ use serde_json::value::RawValue;
 /// An object in which a part that can't be parsed is replaced by the error's text. The API server stores more than `serde_json`
 /// reads: deeper nesting, and a key that the crate reserves. An Etcd with such a spec then counts as unreadable.
 #[derive(Clone, Debug)]
-pub(super) struct Tolerant(DynamicObject);
+pub(super) struct Tolerant<const ONLY_METADATA: bool = false>(DynamicObject);
 
-impl Tolerant {
+impl<const ONLY_METADATA: bool> Tolerant<ONLY_METADATA> {
     pub(super) fn unwrap_event(event: Event<Self>) -> Event<DynamicObject> {
         match event {
             Event::Init => Event::Init,
@@ -28,7 +28,7 @@ impl Tolerant {
     }
 }
 
-impl<'de> Deserialize<'de> for Tolerant {
+impl<'de, const ONLY_METADATA: bool> Deserialize<'de> for Tolerant<ONLY_METADATA> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let raw = Box::<RawValue>::deserialize(deserializer)?;
         let whole = serde_json::from_str(raw.get());
@@ -49,7 +49,7 @@ fn read_parts(object: &RawValue) -> Value {
     parts.map(read).collect()
 }
 
-impl Resource for Tolerant {
+impl<const ONLY_METADATA: bool> Resource for Tolerant<ONLY_METADATA> {
     type DynamicType = ApiResource;
     type Scope = DynamicResourceScope;
 
@@ -67,6 +67,10 @@ impl Resource for Tolerant {
 
     fn plural(resource: &ApiResource) -> Cow<'_, str> {
         DynamicObject::plural(resource)
+    }
+
+    fn metadata_api() -> bool {
+        ONLY_METADATA
     }
 
     fn meta(&self) -> &ObjectMeta {

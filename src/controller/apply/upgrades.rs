@@ -60,13 +60,17 @@ mod tests {
 
     use super::*;
     use crate::controller::apply::etcds;
+    use crate::etcd::namespaces::Extent;
 
     #[test]
     fn turns_are_limited_and_end_with_a_stalled_upgrade() {
         let (cache, turns) = (Cache::new(keys), Turns::default());
         let set = |name: &str, state: &str| {
             let etcd = DynamicObject::new(name, &etcds()).within("shop");
-            cache.apply(&mut Event::Apply(etcd.data(json!({"status": {"upgrade": {"state": state}}}))));
+            cache.apply(
+                &Extent::All,
+                &mut Event::Apply(etcd.data(json!({"status": {"upgrade": {"state": state}}}))),
+            );
         };
         let name = |name: &str| ("shop".to_owned(), name.to_owned());
         let take = |etcd| turns.take(&cache, name(etcd), NonZeroUsize::new(2).unwrap());

@@ -3,31 +3,35 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
+use futures_util::StreamExt;
 use futures_util::future::ready;
 use futures_util::stream::{BoxStream, iter, select_all};
-use futures_util::{Stream, StreamExt};
+use kube::Client;
 use kube::core::DynamicObject;
-use kube::runtime::WatchStreamExt;
 use kube::runtime::controller::ReconcileRequest;
 use kube::runtime::reflector::store::Writer;
 use kube::runtime::reflector::{ObjectRef, Store};
-use kube::runtime::watcher::{Config, Error, Event, watcher};
-use kube::{Api, Client};
+use kube::runtime::watcher::{Config, Event};
+use tokio::sync::OnceCell;
+use tokio::time::sleep;
 
-use super::cache::{Cache, Key, Keys, Name, name_of};
+use super::cache::{Cache, Key, Keys, Listing, Name, name_of};
 use super::client::etcds;
-use super::tolerant::Tolerant;
+use super::feed::{Change, Feed};
+use super::lookups::Lookups;
+use super::watcher::Watcher;
 use super::{index, phase_metrics, upgrades};
 use crate::controller::apply::health::Health;
 use crate::controller::kind::{Kind, Resource};
 use crate::controller::render::{MANAGED_BY, MANAGER, PART_OF};
+use crate::etcd::namespaces::{Extent, Namespaces};
 use crate::etcd::raw::{at, items_of};
-use crate::kubernetes::watch_failed;
 use crate::member::{MEMBER_REPORT, Report, SeenStarts};
 
-/// Objects a page of a list.
-const PAGE: u32 = 100;
+/// How often the first lists are checked for their end.
+const LISTED: Duration = Duration::from_millis(100);
 
 /// Each StatefulSet whose pods mount a directory of their node.
 pub(super) const WITH_HOST_PATH: Key = Key::Set("hostPath");
@@ -46,6 +50,9 @@ pub(super) struct Watches {
     pub(super) last_reports: LastReports,
     pub(super) ops_tasks: Arc<Cache>,
     pub(super) related: RelatedEtcds,
+    pub(super) lookups: Arc<Lookups>,
+    pub(super) namespaces: Namespaces,
+    ready: OnceCell<()>,
 }
 
 /// The related Etcds of each Etcd, as it has seen them last. They are reconciled when its budget changes, since each waits for
@@ -116,12 +123,39 @@ impl LastReports {
 type Changes = BoxStream<'static, Result<ReconcileRequest<DynamicObject>, Infallible>>;
 
 impl Watches {
-    /// Waits until everything has been listed once, so that no object counts as missing that isn't known yet.
+    /// Waits until each namespace has been listed once or is denied, so that no object counts as missing that isn't known yet.
     pub(super) async fn are_ready(&self) {
-        for cache in self.objects.values() {
-            cache.listed().await;
-        }
-        self.pods.listed().await;
+        let wait = || async {
+            for extent in self.namespaces.extents() {
+                while !self.is_listed(&extent) && !self.is_denied(&extent) {
+                    sleep(LISTED).await;
+                }
+            }
+        };
+        self.ready.get_or_init(wait).await;
+    }
+
+    /// Whether the caches know a namespace. To the controller, any other is like another Kubernetes cluster.
+    pub(super) fn sees(&self, namespace: &str) -> bool {
+        self.is_listed(&self.namespaces.extent_of(namespace))
+    }
+
+    /// Whether the `EtcdOpsTasks` of a namespace are known. Their CRD may be missing.
+    pub(super) fn sees_tasks(&self, namespace: &str) -> bool {
+        self.ops_tasks.listing(&self.namespaces.extent_of(namespace)) == Listing::Complete
+    }
+
+    fn is_listed(&self, extent: &Extent) -> bool {
+        self.required().all(|cache| cache.listing(extent) == Listing::Complete)
+            && matches!(self.ops_tasks.listing(extent), Listing::Complete | Listing::Failed)
+    }
+
+    fn is_denied(&self, extent: &Extent) -> bool {
+        self.required().chain([&self.ops_tasks]).any(|cache| cache.listing(extent) == Listing::Denied)
+    }
+
+    fn required(&self) -> impl Iterator<Item = &Arc<Cache>> {
+        self.objects.values().chain([&self.etcds, &self.pods])
     }
 
     pub(super) fn object(&self, kind: Kind, namespace: &str, name: &str) -> Option<DynamicObject> {
@@ -134,26 +168,32 @@ impl Watches {
 }
 
 /// Nothing is watched before the changes are polled.
-pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes) {
-    let (all, ours) = (Config::default(), Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")));
-    let events = |resource: Resource, config: &Config| {
-        let (resource, name) = resource.describe();
-        let events = watcher(Api::all_with(client.clone(), &resource), config.clone().page_size(PAGE));
-        logged(events.default_backoff(), name, Arc::clone(health)).map(Tolerant::unwrap_event)
-    };
+pub(super) fn start(client: &Client, health: &Arc<Health>, namespaces: &Namespaces) -> (Watches, Changes) {
+    let all = Source { client, health, namespaces, config: Config::default() };
+    let ours = Source { config: Config::default().labels(&format!("{MANAGED_BY}={MANAGER}")), ..all };
+    let (lookups, woken) = Lookups::start(client.clone(), namespaces.clone());
+    let mut streams: Vec<Changes> = vec![woken.map(|etcd| Ok(reference(&etcd).into())).boxed()];
+
     let mut names = Writer::new(etcds());
+    // Each namespace has its own list, so the store only follows single changes.
+    names.apply_watcher_event(&Event::InitDone);
     let reader = names.as_reader();
     let of_etcds = |etcd: &DynamicObject| {
         [phase_metrics::keys(etcd), index::sources(etcd), upgrades::keys(etcd)].concat()
     };
-    let note = move |event: Event<DynamicObject>| {
-        names.apply_watcher_event(&event.modify(|etcd| {
-            let (namespace, name) = name_of(etcd);
-            *etcd = DynamicObject::new(&name, &etcds()).within(&namespace);
-        }));
+    let looked_up = Arc::clone(&lookups);
+    let note = move |change, etcd: &DynamicObject| {
+        let (namespace, name) = name_of(etcd);
+        let bare = DynamicObject::new(&name, &etcds()).within(&namespace);
+        if change == Change::Stored {
+            names.apply_watcher_event(&Event::Apply(bare));
+        } else {
+            names.apply_watcher_event(&Event::Delete(bare));
+            looked_up.forget(&(namespace, name));
+        }
     };
-    let (etcds, changes) = watched(events(Resource::Etcd, &all), of_etcds, |etcd| Some(name_of(etcd)), note);
-    let mut streams = vec![changes];
+    let (etcds, changes) = all.watch(Resource::Etcd, of_etcds, |etcd| Some(name_of(etcd)), note);
+    streams.push(changes);
     let (mut objects, related) = (BTreeMap::new(), RelatedEtcds::default());
     for kind in Kind::ALL {
         let keys: Keys = match kind {
@@ -161,32 +201,43 @@ pub(super) fn start(client: &Client, health: &Arc<Health>) -> (Watches, Changes)
             Kind::StatefulSet => host_path,
             _ => |_| Vec::new(),
         };
-        let (cache, changes) = watched(events(Resource::Object(kind), &ours), keys, belongs_to, drop);
+        let (cache, changes) = ours.watch(Resource::Object(kind), keys, belongs_to, ignore);
         objects.insert(kind, cache);
         streams.push(if kind == Kind::PodDisruptionBudget { related.follow(changes) } else { changes });
     }
     let last_reports = LastReports::default();
     let noted = last_reports.clone();
-    let note = move |event| {
-        if let Event::Delete(pod) = event {
+    let note = move |change, pod: &DynamicObject| {
+        if change == Change::Deleted {
             // A pod that never reported has nothing to remember.
-            let _ = noted.note(&pod);
+            let _ = noted.note(pod);
         }
     };
     let of_pods = |pod: &DynamicObject| {
         belongs_to(pod).map(Key::Etcd).into_iter().chain(index::reported_clusters(pod)).collect()
     };
-    let (pods, changes) = watched(events(Resource::Pod, &ours), of_pods, belongs_to, note);
+    let (pods, changes) = ours.watch(Resource::Pod, of_pods, belongs_to, note);
     streams.push(changes);
-    let claims = events(Resource::Claim, &ours);
-    let (claims, changes) = watched(claims, |_| Vec::new(), belongs_to, drop);
+    let (claims, changes) = ours.watch(Resource::Claim, |_| Vec::new(), belongs_to, ignore);
     streams.push(changes);
     let of_tasks =
         |task: &DynamicObject| etcd_of_task(task).map(Key::Etcd).into_iter().chain([ALL_TASKS]).collect();
-    let (ops_tasks, changes) = watched(events(Resource::Task, &all), of_tasks, etcd_of_task, drop);
+    let (ops_tasks, changes) = all.watch(Resource::Task, of_tasks, etcd_of_task, ignore);
     streams.push(changes);
     (
-        Watches { etcds, names: reader, objects, pods, claims, last_reports, ops_tasks, related },
+        Watches {
+            etcds,
+            names: reader,
+            objects,
+            pods,
+            claims,
+            last_reports,
+            ops_tasks,
+            related,
+            lookups,
+            namespaces: namespaces.clone(),
+            ready: OnceCell::new(),
+        },
         select_all(streams).boxed(),
     )
 }
@@ -206,50 +257,43 @@ pub(super) fn belongs_to(object: &DynamicObject) -> Option<Name> {
     Some((object.metadata.namespace.clone()?, object.metadata.labels.as_ref()?.get(PART_OF)?.clone()))
 }
 
-/// Fills a cache. `then` gets each event after the cache has it.
-fn watched(
-    events: impl Stream<Item = Event<DynamicObject>> + Send + 'static,
-    keys: Keys,
-    etcd_of: fn(&DynamicObject) -> Option<Name>,
-    mut then: impl FnMut(Event<DynamicObject>) + Send + 'static,
-) -> (Arc<Cache>, Changes) {
-    let cache = Arc::new(Cache::new(keys));
-    let filled = Arc::clone(&cache);
-    // After an interrupted watch, objects that are gone bring no event. What is left of them is seen when their Etcd is
-    // reconciled.
-    let touched = events.filter_map(move |mut event| {
-        filled.apply(&mut event);
-        let etcd = match &event {
-            Event::Apply(object) | Event::InitApply(object) | Event::Delete(object) => etcd_of(object),
-            Event::Init | Event::InitDone => None,
-        };
-        then(event);
-        ready(etcd.map(|etcd| Ok(reference(&etcd).into())))
-    });
-    (cache, touched.boxed())
+const fn ignore(_: Change, _: &DynamicObject) {}
+
+/// Which objects are watched.
+struct Source<'a> {
+    client: &'a Client,
+    health: &'a Arc<Health>,
+    namespaces: &'a Namespaces,
+    config: Config,
 }
 
-/// Logs failures, and lets the watch go on.
-fn logged<K: Send + 'static>(
-    events: impl Stream<Item = Result<Event<K>, Error>> + Send + 'static,
-    resource: &'static str,
-    health: Arc<Health>,
-) -> impl Stream<Item = Event<K>> + Send + 'static {
-    events.filter_map(move |event| {
-        let report = |error| health.not_watched(resource, &watch_failed(error, resource).to_string());
-        let event = event.map_err(report).ok();
-        // The beginning of a list proves nothing.
-        if !matches!(event, None | Some(Event::Init)) {
-            health.watched(resource);
-        }
-        ready(event)
-    })
+impl Source<'_> {
+    /// Fills a cache. `then` gets each change after the cache has it.
+    fn watch(
+        &self,
+        resource: Resource,
+        keys: Keys,
+        etcd_of: fn(&DynamicObject) -> Option<Name>,
+        mut then: impl FnMut(Change, &DynamicObject) + Send + 'static,
+    ) -> (Arc<Cache>, Changes) {
+        let cache = Arc::new(Cache::new(keys));
+        let feeds = self.namespaces.extents().into_iter().map(|extent| Feed {
+            watcher: Watcher::of_objects(self.client, resource, extent, self.config.clone()),
+            cache: Arc::clone(&cache),
+            health: Arc::clone(self.health),
+        });
+        let touched = select_all(feeds.map(Feed::into_changes)).filter_map(move |(change, object)| {
+            then(change, &object);
+            ready(etcd_of(&object).map(|etcd| Ok(reference(&etcd).into())))
+        });
+        (cache, touched.boxed())
+    }
 }
 
 /// Returns watches that stay empty until a test fills them.
 #[cfg(test)]
 pub(super) fn unconnected() -> Watches {
-    start(&unconnected_client(), &Arc::new(Health::new(super::Metrics::default()))).0
+    start(&unconnected_client(), &Arc::new(Health::new(super::Metrics::default())), &Namespaces::default()).0
 }
 
 #[cfg(test)]

@@ -40,6 +40,27 @@ fn certificates_and_cas_are_renewed_when_due_and_not_before() {
 }
 
 #[test]
+fn idle_etcd_wakes_when_a_renewal_is_due() {
+    let security = json!({"tls": {"certificateLifetime": "47m", "caLifetime": "95m"}});
+    let mut new = secured(&security);
+    write_secrets(&mut new);
+    let mut world =
+        World { secrets: new.secrets, ..World::running(&json!({"replicas": 3, "security": security})) };
+    world.record("9");
+    world.make();
+    let began = world.now;
+    let mut renewals = Vec::new();
+    // Half the life of a certificate, twice, and two thirds of the CA's.
+    for _ in 0..30 {
+        world.now += world.reconcile_once().again;
+        if !write_secrets(&mut world).is_empty() {
+            renewals.push(world.now.duration_since(began).as_secs() / 10 * 10);
+        }
+    }
+    assert!(renewals.starts_with(&[1410, 2820, 3800]), "{renewals:?}");
+}
+
+#[test]
 fn a_secret_of_another_owner_is_named_and_never_written() {
     let mut world = secured(&json!({"tls": {}}));
     world.secrets = Some(vec![Secret { name: "main-ca".to_owned(), ..Secret::default() }]);

@@ -12,7 +12,7 @@ mod row;
 mod status;
 
 pub use entry::{Entry, Kind, entries};
-pub(crate) use object::{bare_keys, not_allowed, overlapping_prefix};
+pub(crate) use object::{bare_keys, no_controller, not_allowed, overlapping_prefix};
 pub use page::{Block, Page, Section};
 pub use row::{Check, Group, Rule, WarningCheck, WarningRule};
 

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::chart::Chart;
+use super::chart::{Chart, kustomized, objects};
 use super::strict::Strict;
 use super::{Bed, IMAGE_3_6, Namespace, Options, Output, eventually, mislabelled};
 
@@ -17,6 +17,9 @@ pub const HOME: &str = "etcd-warden";
 
 /// The longest time that a rollout takes: two pods, each of which drains for ten seconds.
 const ROLLOUT: Duration = Duration::from_mins(2);
+
+/// With `ETCD_WARDEN_LIMITED`, the controller manages the namespaces of so many scenarios, which is enough for the tier smoke.
+const LIMITED_TO: u32 = 20;
 
 /// The manifests, without the controller.
 const VALIDATING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cluster/manifests/admission-only");
@@ -49,7 +52,50 @@ impl Installed {
 
     /// Starts an installation with a controller, to which a scenario may do anything.
     pub fn start_with_controller() -> Self {
-        Self::with(&Options::default(), &manifests("standalone"))
+        let installed = Self::with(&Options::default(), &manifests("standalone"));
+        if std::env::var_os("ETCD_WARDEN_LIMITED").is_some() {
+            let names: Vec<String> = (0..LIMITED_TO).map(|number| format!("scenario-{number}")).collect();
+            installed.limit_to(&names.iter().map(String::as_str).collect::<Vec<_>>());
+        }
+        installed
+    }
+
+    /// Applies the kustomize example with these namespaces, and creates those that are missing.
+    #[track_caller]
+    pub fn limit_to(&self, namespaces: &[&str]) {
+        let mut example =
+            objects(&kustomized("examples/namespaces", &[]).replace("billing,shop", &namespaces.join(",")));
+        example.remove("RoleBinding/billing/etcd-warden-controller");
+        let mut binding = example.remove("RoleBinding/shop/etcd-warden-controller").unwrap();
+        let mut items = Vec::new();
+        for name in namespaces {
+            binding["metadata"]["namespace"] = json!(name);
+            items.extend([
+                json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}),
+                binding.clone(),
+            ]);
+        }
+        items.extend(example.into_values());
+        self.bed.apply(&json!({"apiVersion": "v1", "kind": "List", "items": items}).to_string());
+        self.kubectl(&["rollout", "status", "deployment/etcd-warden-controller", "--timeout=2m"]).ok();
+        self.validates();
+        assert!(!self.controller_may("get secrets", "default"));
+    }
+
+    /// Asks the API server whether the controller has a permission, such as `get secrets`.
+    #[track_caller]
+    pub fn controller_may(&self, action: &str, namespace: &str) -> bool {
+        let mut ask = vec![
+            "auth",
+            "can-i",
+            "--as=system:serviceaccount:etcd-warden:etcd-warden-controller",
+            "--namespace",
+            namespace,
+        ];
+        ask.extend(action.split(' '));
+        let answer = self.bed.kubectl(&ask);
+        assert!(["yes\n", "no\n"].contains(&answer.stdout.as_str()), "{}", answer.stderr);
+        answer.status.success()
     }
 
     /// Starts an installation without a controller, to which a scenario may do anything.

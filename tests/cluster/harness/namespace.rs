@@ -19,7 +19,8 @@ pub struct Namespace<'a> {
 
 impl<'a> Namespace<'a> {
     pub fn new(bed: &'a Bed, name: String) -> Self {
-        bed.kubectl(&["create", "namespace", &name]).ok();
+        // That of a limited controller exists already.
+        bed.apply(&json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}).to_string());
         Self { bed, name, and_of: None, strict: None }
     }
 

@@ -2,6 +2,8 @@
 
 # Values, and the variables that they give to `serve` or `controller`, without ETCD_WARDEN_. null: there is none.
 accepted:
+- - 'namespaces: [shop, "billing, shop", 20260101]'
+  - {serve: {NAMESPACES: "20260101,billing,shop"}, controller: {NAMESPACES: "20260101,billing,shop"}}
 - - 'server: {flags: {max-connections: 1000000, tls-min-version: 1.3, deletion-protection: false, audit: off, allowed-images: [a/, b/]}}'
   - serve: {MAX_CONNECTIONS: "1000000", TLS_MIN_VERSION: "1.3", DELETION_PROTECTION: "false", AUDIT: "off", ALLOWED_IMAGES: "a/,b/"}
 - - 'server: {flags: {log-format: null, listen: "", drain-time: "", controller-user: "", allowed-images: [], log-level: off}}'
@@ -33,6 +35,10 @@ accepted:
 
 # Values, and parts of their error: the value's name, and the fix.
 rejected:
+- ['namespaces: ["team-*"]', ['"team-*", which is no name of a namespace']]
+- ['namespaces: [""]', [only blank items]]
+- ['{namespaces: [shop], nextToDruid: true}', [namespaces has no effect]]
+- ['controller: {flags: {namespaces: shop}}', [controller.flags.namespaces, use the value namespaces]]
 - ['warnonly: true', [warnonly is no value, "did you mean warnOnly?"]]
 - ['server: {extraVolumes: []}', [server.extraVolumes, "did you mean volumes?"]]
 - ['controller: {tolerations: []}', [controller.tolerations, below controller.pod]]

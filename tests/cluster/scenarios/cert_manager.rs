@@ -1,12 +1,12 @@
 //! Certificates that the real controllers of cert-manager issue.
 
 use std::process::{Command, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use super::operations::refused;
-use super::security::{refresh_writer, settle, value};
+use super::security::{refresh_writer, set_value, settle, until_password_is, value};
 use super::users::{Application, CERTIFICATE, until_orders_can_write};
 use crate::harness::certificates::until_mounted;
 use crate::harness::{Bed, Etcd, Follow, IMAGE_3_6, Installed, Namespace, Writer, eventually, part, secure};
@@ -86,16 +86,14 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     assert!(refused(&main, &["rotate-ca", "main"]).contains("has no CA of the controller"));
     let (writer, pods) = (Writer::of(&main, 1), [0, 1, 2].map(|ordinal| main.pod_uid(ordinal)));
 
-    // This is what `cmctl renew` writes.
     let selector = "--selector=app.kubernetes.io/part-of=main";
     let names =
         shop.kubectl(&["get", "certificates", selector, "--output=jsonpath={.items[*].metadata.name}"]).ok();
-    let issuing = json!([{"op": "add", "path": "/status/conditions/-", "value": {"type": "Issuing", "status": "True"}}]);
     let renewed: Vec<(&str, String)> = names
         .split(' ')
         .map(|name| {
-            let (before, patch) = (value(&shop, name, "tls.crt"), format!("--patch={issuing}"));
-            shop.kubectl(&["patch", "certificate", name, "--subresource=status", "--type=json", &patch]).ok();
+            let before = value(&shop, name, "tls.crt");
+            renew(&shop, name);
             let renewed = || Some(value(&shop, name, "tls.crt")).filter(|after| *after != before);
             (name, eventually(SOON, "it is renewed", renewed))
         })
@@ -134,4 +132,56 @@ fn cert_manager_issues_renews_and_is_replaced_under_writes() {
     writer.until_more_than(writer.count() + 5);
     println!("the longest pause of writes was {:.1?}", writer.longest_pause());
     writer.nothing_is_lost_by(&main, 0);
+}
+
+#[test]
+#[ignore = "needs a test bed: tests/run scenarios"]
+fn idle_etcd_notices_a_renewal_and_a_password() {
+    // Without a watch, an idle Etcd would wait minutes for its member's next report.
+    const WATCHED: Duration = Duration::from_secs(30);
+    // Until then, the controller follows up on its last change.
+    const UNTIL_IDLE: Duration = Duration::from_secs(20);
+    let installed = Installed::start_with_controller();
+    let shop = installed.namespace();
+    let _running = run_cert_manager(&installed.bed);
+    issuer(&shop, "clients");
+    let mut wanted = secure(1, IMAGE_3_6);
+    wanted["security"]["tls"] = json!({"issuerRef": {"name": "clients"}});
+    let main = Etcd::create(&shop, "main", &wanted);
+    main.until_ready();
+    main.until("AuthenticationReady", "True", "");
+
+    std::thread::sleep(UNTIL_IDLE);
+    let before = value(&shop, "main-binding", "tls.crt");
+    let began = Instant::now();
+    renew(&shop, "main-app-cert");
+    eventually(WATCHED, "applications have the certificate", || {
+        value(&shop, "main-binding", "tls.crt") != before
+    });
+    println!("a renewed certificate was noticed after {:.1?}", began.elapsed());
+
+    std::thread::sleep(UNTIL_IDLE);
+    let applied = || main.object()["status"]["authenticationRevision"].take();
+    let before = applied();
+    let began = Instant::now();
+    set_value(&shop, "main-root", "password", "another");
+    eventually(WATCHED, "the members are to get the password", || {
+        main.condition("AuthenticationReady").0 != "True" || applied() != before
+    });
+    println!("a changed password was noticed after {:.1?}", began.elapsed());
+    until_password_is(&main, "another");
+}
+
+/// Writes what `cmctl renew` does.
+fn renew(shop: &Namespace<'_>, certificate: &str) {
+    let issuing = json!([{"op": "add", "path": "/status/conditions/-", "value": {"type": "Issuing", "status": "True"}}]);
+    shop.kubectl(&[
+        "patch",
+        "certificate",
+        certificate,
+        "--subresource=status",
+        "--type=json",
+        &format!("--patch={issuing}"),
+    ])
+    .ok();
 }

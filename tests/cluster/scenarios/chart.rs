@@ -61,6 +61,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         (&["architecture=arm64"], "standalone", &["arm64"]),
         (&["architecture=amd64", "nextToDruid=true"], "next-to-druid", &["amd64"]),
         (&["certManager=true"], "standalone", &["cert-manager"]),
+        (&["namespaces={shop,billing}"], "examples/namespaces", &[]),
         (&["hostNetwork=true"], "standalone", &["host-network"]),
         (&["openshift=true"], "standalone", &["openshift"]),
         (&["nextToDruid=true", "warnOnly=true"], "next-to-druid", &["warn-only"]),
@@ -73,7 +74,7 @@ fn chart_has_the_same_objects_as_the_manifests() {
         assert!(expected.remove("Namespace//etcd-warden").is_some());
         for name in ["etcds", "etcdopstasks"] {
             let definition = made.remove(&format!("CustomResourceDefinition//{name}.druid.gardener.cloud"));
-            assert_eq!(definition.is_some(), folder == "standalone", "{values:?}: {name}");
+            assert_eq!(definition.is_some(), folder != "next-to-druid", "{values:?}: {name}");
             if let Some(definition) = definition {
                 assert_eq!(definition["metadata"]["annotations"], json!({"helm.sh/resource-policy": "keep"}));
             }

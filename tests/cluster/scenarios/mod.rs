@@ -39,6 +39,7 @@ mod joining;
 mod kubectl;
 mod leaving;
 mod levels;
+mod limited;
 mod linted;
 mod lost_node;
 mod lost_status;

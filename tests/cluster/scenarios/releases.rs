@@ -70,7 +70,7 @@ pub(super) fn install_release(commit: &str) -> Installed {
     installed
 }
 
-/// Runs clusters with the release of a commit, and upgrades as the manual says while a client writes.
+/// Runs clusters with the release of a commit, and upgrades as the manual says while a client writes. Then limits the controller.
 fn upgrade_from(commit: &str) {
     let installed = install_release(commit);
     let shop = installed.namespace();
@@ -97,8 +97,14 @@ fn upgrade_from(commit: &str) {
         assert!(map.contains("etcd-warden.dev/status-record"), "{map}");
     }
     let (alone, main) = (&etcds[0].0, &etcds[1].0);
+    let containers =
+        || [0, 1, 2].map(|ordinal| main.pod(ordinal)["status"]["containerStatuses"][0]["containerID"].take());
+    let upgraded = containers();
+    installed.limit_to(&[&shop.name]);
     alone.change(&json!({"replicas": 2}));
     alone.until_ready();
+    main.until("AllMembersUpdated", "True", "");
+    assert_eq!(containers(), upgraded, "limiting the controller has restarted a member");
     let (written, _) = writer.nothing_is_lost_by(main, 0);
     println!("{commit}: {written} acknowledged writes, none lost");
 }

@@ -10,7 +10,7 @@ use crate::etcd::desired::{CA_KEY, OwnSecret};
 use crate::pki::check::Pair;
 
 /// A certificate that expires this soon is replaced in any case.
-const MARGIN: SignedDuration = SignedDuration::from_mins(10);
+pub(super) const MARGIN: SignedDuration = SignedDuration::from_mins(10);
 
 impl Planner<'_> {
     /// Plans the copy of the Secret that cert-manager has issued for peers.

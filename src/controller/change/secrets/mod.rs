@@ -5,10 +5,12 @@
 //! | `authorities` | the CAs, and their rotation |
 //! | `certificates` | what they or cert-manager issue |
 //! | `bundle` | how peers change over to another CA of cert-manager |
+//! | `renewal` | when the next certificate is due |
 
 mod authorities;
 mod bundle;
 mod certificates;
+mod renewal;
 
 use std::collections::BTreeMap;
 
@@ -28,6 +30,7 @@ use crate::pki::check::Pair;
 use crate::text::hexadecimal;
 
 pub(in crate::controller) use certificates::certificate_names;
+pub(in crate::controller) use renewal::time_to_renewal;
 
 const OPAQUE: &str = "Opaque";
 const GATEWAY_CERTIFICATE: &str = "gateway.crt";

@@ -15,6 +15,7 @@ mod labels;
 mod maintenance;
 mod mounts;
 mod names;
+mod namespaces;
 mod ports;
 mod production;
 mod quota;
@@ -34,6 +35,7 @@ mod weak_security;
 pub(crate) use allowances::not_allowed;
 pub(crate) use bare::bare_keys;
 pub(crate) use druid::overlapping_prefix;
+pub(crate) use namespaces::no_controller;
 
 use super::row::Check::{Created, Field, Object};
 use super::row::{Group, Rule, WarningCheck as On, WarningRule, rule, under, warning};
@@ -250,6 +252,11 @@ pub(super) const WARNINGS: &[WarningRule] = &[
         "not-allowed",
         On::Elsewhere,
         "The controller leaves out a volume, a ServiceAccount or a store that its flags don't allow."
+    ),
+    warning!(
+        "no-controller",
+        On::Elsewhere,
+        "The Etcd is in a namespace that the controller doesn't manage."
     ),
     warning!(
         "needs-field",

@@ -1,0 +1,288 @@
+//! The remembered answers of the API server, and which Etcds need each.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+
+use serde_json::Value;
+use zeroize::Zeroizing;
+
+use crate::controller::apply::cache::Name;
+use crate::controller::kind::Resource;
+use crate::etcd::namespaces::Extent;
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Question {
+    pub(super) resource: Resource,
+    pub(super) namespace: String,
+    /// `None` for all objects of the namespace.
+    pub(super) name: Option<String>,
+}
+
+impl Question {
+    pub(super) fn object(resource: Resource, (namespace, name): Name) -> Self {
+        Self { resource, namespace, name: Some(name) }
+    }
+
+    pub(super) const fn list(resource: Resource, namespace: String) -> Self {
+        Self { resource, namespace, name: None }
+    }
+}
+
+pub(super) struct Answer {
+    /// The object's resource version. `None` if it doesn't exist, and for a list.
+    version: Option<String>,
+    pub(super) json: Zeroizing<Box<str>>,
+}
+
+impl Answer {
+    pub(super) fn new(version: Option<String>, content: &Value) -> Self {
+        Self { version, json: Zeroizing::new(content.to_string().into()) }
+    }
+}
+
+/// Identifies a request. Its answer is stored only if nothing has happened to the question since.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) struct Ticket(u64);
+
+#[derive(Default)]
+struct Entry {
+    answer: Option<Arc<Answer>>,
+    ticket: Option<Ticket>,
+    readers: Vec<Name>,
+    /// Whether the object was seen since the last list began.
+    is_confirmed: bool,
+}
+
+impl Entry {
+    fn expire(&mut self) {
+        self.answer = None;
+        self.ticket = None;
+    }
+
+    fn compare(&mut self, version: Option<&str>) {
+        self.ticket = None;
+        self.answer.take_if(|answer| answer.version.as_deref() != version);
+    }
+
+    /// Notes the object's version. Returns all readers: even if the answer is current, one of them may have read an earlier one.
+    fn observe(&mut self, version: Option<&str>) -> Vec<Name> {
+        self.is_confirmed = true;
+        self.compare(version);
+        self.readers.clone()
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Answers {
+    entries: HashMap<Question, Entry>,
+    /// The questions of each Etcd, and whether it has asked them since the last release.
+    asked: HashMap<Name, HashMap<Question, bool>>,
+    last_ticket: Ticket,
+}
+
+impl Answers {
+    /// Makes an Etcd a reader. Returns the ticket for a request, and the answer if there is one.
+    pub(super) fn ask(&mut self, etcd: &Name, question: &Question) -> (Ticket, Option<Arc<Answer>>) {
+        let entry = self.entries.entry(question.clone()).or_default();
+        if self.asked.entry(etcd.clone()).or_default().insert(question.clone(), true).is_none() {
+            entry.readers.push(etcd.clone());
+        }
+        self.last_ticket.0 += 1;
+        entry.ticket = Some(self.last_ticket);
+        (self.last_ticket, entry.answer.clone())
+    }
+
+    pub(super) fn store(&mut self, question: &Question, ticket: Ticket, answer: Arc<Answer>) {
+        if let Some(entry) = self.entries.get_mut(question)
+            && entry.ticket == Some(ticket)
+        {
+            entry.answer = Some(answer);
+        }
+    }
+
+    /// Notes the version of an object, which is `None` if it is gone. Returns the Etcds that read it.
+    pub(super) fn observe(&mut self, resource: Resource, name: Name, version: Option<&str>) -> Vec<Name> {
+        if let Some(list) = self.entries.get_mut(&Question::list(resource, name.0.clone())) {
+            list.expire();
+        }
+        let entry = self.entries.get_mut(&Question::object(resource, name));
+        entry.map(|entry| entry.observe(version)).unwrap_or_default()
+    }
+
+    /// Drops an answer unless it has the version that a fresh read has found.
+    pub(super) fn compare(&mut self, question: &Question, version: Option<&str>) {
+        if let Some(entry) = self.entries.get_mut(question) {
+            entry.compare(version);
+        }
+    }
+
+    pub(super) fn begin_list(&mut self, resource: Resource, extent: &Extent) {
+        for (_, entry) in self.entries_in(resource, extent) {
+            entry.is_confirmed = false;
+        }
+    }
+
+    /// Takes what the list didn't have for gone. Returns the Etcds that read it.
+    pub(super) fn end_list(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
+        let mut readers = BTreeSet::new();
+        for (question, entry) in self.entries_in(resource, extent) {
+            if question.name.is_none() {
+                entry.expire();
+            } else if !entry.is_confirmed {
+                readers.extend(entry.observe(None));
+            }
+        }
+        readers
+    }
+
+    pub(super) fn readers(&mut self, resource: Resource, extent: &Extent) -> BTreeSet<Name> {
+        self.entries_in(resource, extent).flat_map(|(_, entry)| entry.readers.clone()).collect()
+    }
+
+    pub(super) fn is_reader(&self, etcd: &Name, resource: Resource) -> bool {
+        self.asked.get(etcd).is_some_and(|asked| asked.keys().any(|question| question.resource == resource))
+    }
+
+    pub(super) fn expire(&mut self, etcd: &Name, resource: Resource) {
+        for question in self.asked.get(etcd).into_iter().flat_map(HashMap::keys) {
+            if question.resource == resource
+                && let Some(entry) = self.entries.get_mut(question)
+            {
+                entry.expire();
+            }
+        }
+    }
+
+    pub(super) fn release_unused(&mut self, etcd: &Name) {
+        let Some(asked) = self.asked.get_mut(etcd) else { return };
+        let unused: Vec<_> = asked.extract_if(|_, is_used| !std::mem::take(is_used)).collect();
+        for (question, _) in unused {
+            self.release(etcd, &question);
+        }
+    }
+
+    pub(super) fn forget(&mut self, etcd: &Name) {
+        for question in self.asked.remove(etcd).unwrap_or_default().keys() {
+            self.release(etcd, question);
+        }
+    }
+
+    fn release(&mut self, etcd: &Name, question: &Question) {
+        let Some(entry) = self.entries.get_mut(question) else { return };
+        entry.readers.retain(|reader| reader != etcd);
+        if entry.readers.is_empty() {
+            self.entries.remove(question);
+        }
+    }
+
+    fn entries_in(
+        &mut self,
+        resource: Resource,
+        extent: &Extent,
+    ) -> impl Iterator<Item = (&Question, &mut Entry)> {
+        self.entries.iter_mut().filter(move |(question, _)| {
+            question.resource == resource && extent.contains(&question.namespace)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::VecDeque;
+
+    use super::*;
+
+    const SECRET: Resource = Resource::Secret;
+
+    fn name(name: &str) -> Name {
+        ("shop".to_owned(), name.to_owned())
+    }
+
+    /// One Secret in an API server, its lagging watch, and two Etcds whose requests take time.
+    #[derive(Default)]
+    struct World {
+        answers: Answers,
+        stored: Option<String>,
+        events: VecDeque<Option<String>>,
+        requests: HashMap<Name, (Ticket, Option<String>)>,
+        seen: HashMap<Name, Option<String>>,
+        woken: BTreeSet<Name>,
+    }
+
+    impl World {
+        fn change(&mut self, version: Option<String>) {
+            self.stored.clone_from(&version);
+            self.events.push_back(version);
+        }
+
+        fn deliver(&mut self) {
+            if let Some(version) = self.events.pop_front() {
+                self.woken.extend(self.answers.observe(SECRET, name("ca"), version.as_deref()));
+            }
+        }
+
+        fn list_again(&mut self) {
+            self.answers.begin_list(SECRET, &Extent::All);
+            self.events = self.stored.iter().cloned().map(Some).collect();
+            self.deliver();
+            self.woken.extend(self.answers.end_list(SECRET, &Extent::All));
+        }
+
+        /// Begins or ends a lookup, if one is due.
+        fn step(&mut self, etcd: &Name) {
+            let question = Question::object(SECRET, name("ca"));
+            if let Some((ticket, version)) = self.requests.remove(etcd) {
+                self.answers.store(&question, ticket, Arc::new(Answer::new(version.clone(), &Value::Null)));
+                self.seen.insert(etcd.clone(), version);
+            } else if self.woken.remove(etcd) {
+                match self.answers.ask(etcd, &question) {
+                    (_, Some(answer)) => drop(self.seen.insert(etcd.clone(), answer.version.clone())),
+                    (ticket, None) => drop(self.requests.insert(etcd.clone(), (ticket, self.stored.clone()))),
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn every_reader_ends_with_the_stored_version() {
+        let etcds = [name("one"), name("two")];
+        for seed in 0..5000 {
+            let mut random = fastrand::Rng::with_seed(seed);
+            let mut world = World { woken: etcds.clone().into(), ..World::default() };
+            for time in 0..random.usize(..20) {
+                let etcd = &etcds[random.usize(..2)];
+                match random.u8(..8) {
+                    0 => world.change(random.bool().then(|| time.to_string())),
+                    1 => world.deliver(),
+                    2 => world.list_again(),
+                    3 if !world.requests.contains_key(etcd) => {
+                        world.change(Some(time.to_string()));
+                        world.answers.expire(etcd, SECRET);
+                        world.woken.insert(etcd.clone());
+                    }
+                    _ => world.step(etcd),
+                }
+            }
+            for etcd in etcds.iter().cycle().take(40) {
+                world.deliver();
+                world.step(etcd);
+            }
+            assert!(etcds.iter().all(|etcd| world.seen[etcd] == world.stored), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn only_what_an_etcd_needs_is_kept() {
+        let mut answers = Answers::default();
+        answers.observe(SECRET, name("unrelated"), Some("1"));
+        for (etcd, secret) in [("one", "former"), ("one", "shared"), ("two", "shared")] {
+            answers.ask(&name(etcd), &Question::object(SECRET, name(secret)));
+        }
+        answers.release_unused(&name("one"));
+        assert_eq!(answers.entries.len(), 2);
+        answers.release_unused(&name("one"));
+        assert_eq!(Vec::from_iter(answers.entries.keys()), [&Question::object(SECRET, name("shared"))]);
+        answers.forget(&name("two"));
+        assert!(answers.entries.is_empty());
+    }
+}

@@ -1,0 +1,224 @@
+//! Objects that the controller reads by name, since no label finds them: Secrets, for example. It remembers each answer for as long as
+//! an Etcd needs it, and watches only the metadata of such a resource, to learn when an answer is outdated.
+//!
+//! A watch begins with the first lookup of its resource. If it doesn't work, every lookup is a request.
+
+mod answers;
+
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::ready;
+use futures_util::stream::{BoxStream, poll_fn, select};
+use futures_util::{Stream, StreamExt as _};
+use kube::Client;
+use kube::core::DynamicObject;
+use kube::runtime::watcher::Event;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
+use tokio::time::{Instant, sleep_until};
+
+use super::cache::{Name, name_of};
+use super::client::Namespaced;
+use super::watcher::Watcher;
+use crate::controller::kind::Resource;
+use crate::etcd::namespaces::{Extent, Namespaces};
+use crate::kubernetes::{CallError, Target};
+use answers::{Answer, Answers, Question};
+
+/// How often Secrets are read while their watch doesn't work.
+pub(super) const POLL: Duration = Duration::from_secs(45);
+/// How long an Etcd isn't woken for a change. People replace a Secret by deleting it first, and change several in a row.
+const SETTLE: Duration = Duration::from_secs(3);
+/// A missing permission or CRD lasts, so the watch is tried less often by this factor.
+const LASTING: u32 = 10;
+
+pub(super) struct Lookups {
+    client: Client,
+    namespaces: Namespaces,
+    state: Mutex<State>,
+    new_watches: UnboundedSender<(Resource, Extent)>,
+    wakes: UnboundedSender<(Instant, Name)>,
+}
+
+#[derive(Default)]
+struct State {
+    answers: Answers,
+    watches: HashMap<(Resource, Extent), Trust>,
+}
+
+/// Whether the answers about a resource can be used.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Trust {
+    Watched,
+    /// Without a watch, they expire.
+    Until(Instant),
+}
+
+impl Lookups {
+    /// Returns the Etcds whose objects have changed, too. The watches run while that stream is polled.
+    pub(super) fn start(client: Client, namespaces: Namespaces) -> (Arc<Self>, BoxStream<'static, Name>) {
+        let (new_watches, wanted) = channel();
+        let (wakes, woken) = channel();
+        let lookups = Arc::new(Self { client, namespaces, state: Mutex::default(), new_watches, wakes });
+        let shared = Arc::clone(&lookups);
+        let watches = wanted.map(move |(resource, extent)| Arc::clone(&shared).watch(resource, extent));
+        let watches = watches.buffer_unordered(usize::MAX).filter_map(|()| ready(None));
+        let woken = woken.then(|(time, etcd)| async move {
+            sleep_until(time).await;
+            etcd
+        });
+        (lookups, select(watches, woken).boxed())
+    }
+
+    /// Looks up an object for an Etcd.
+    pub(super) async fn get(
+        &self,
+        etcd: &Name,
+        resource: Resource,
+        name: Name,
+    ) -> Result<Option<DynamicObject>, CallError> {
+        self.ask(etcd, Question::object(resource, name)).await
+    }
+
+    /// Looks up all objects in an Etcd's namespace. Their changes don't wake it, since other workloads cause them.
+    pub(super) async fn list(&self, etcd: &Name, resource: Resource) -> Result<Vec<Value>, CallError> {
+        self.ask(etcd, Question::list(resource, etcd.0.clone())).await
+    }
+
+    /// Notes what a fresh read has found, so that no later lookup returns something older.
+    pub(super) fn note(&self, resource: Resource, name: Name, found: Option<&DynamicObject>) {
+        let version = found.and_then(|found| found.metadata.resource_version.as_deref());
+        self.state().answers.compare(&Question::object(resource, name), version);
+    }
+
+    /// Drops an Etcd's answers about a resource, since it writes there.
+    pub(super) fn expire(&self, etcd: &Name, resource: Resource) {
+        self.state().answers.expire(etcd, resource);
+    }
+
+    /// Drops the answers that an Etcd hasn't used since the last call, unless other Etcds need them.
+    pub(super) fn release_unused(&self, etcd: &Name) {
+        self.state().answers.release_unused(etcd);
+    }
+
+    pub(super) fn forget(&self, etcd: &Name) {
+        self.state().answers.forget(etcd);
+    }
+
+    /// Whether an Etcd has Secrets whose changes no watch brings.
+    pub(super) fn must_poll(&self, etcd: &Name) -> bool {
+        let state = self.state();
+        let trust = state.watches.get(&(Resource::Secret, self.namespaces.extent_of(&etcd.0)));
+        trust != Some(&Trust::Watched) && state.answers.is_reader(etcd, Resource::Secret)
+    }
+
+    async fn ask<T: DeserializeOwned>(&self, etcd: &Name, question: Question) -> Result<T, CallError> {
+        let is_trusted = self.is_trusted(&question);
+        let (ticket, known) = self.state().answers.ask(etcd, &question);
+        let answer = match known {
+            Some(answer) if is_trusted => answer,
+            _ => {
+                let answer = Arc::new(self.request(&question).await?);
+                self.state().answers.store(&question, ticket, Arc::clone(&answer));
+                answer
+            }
+        };
+        serde_json::from_str(&answer.json)
+            .map_err(|_| Target::all("get", question.resource.describe().1).odd("the answer can't be parsed"))
+    }
+
+    async fn request(&self, Question { resource, namespace, name }: &Question) -> Result<Answer, CallError> {
+        let api = Namespaced { client: &self.client, namespace };
+        let Some(name) = name else { return Ok(Answer::new(None, &api.list(*resource, "").await?.into())) };
+        let Some(mut object) = api.get(*resource, name).await? else {
+            return Ok(Answer::new(None, &Value::Null));
+        };
+        object.metadata.managed_fields = None;
+        Ok(Answer::new(object.metadata.resource_version.clone(), &json!(object)))
+    }
+
+    /// Starts the watch for a question, if it has none yet.
+    fn is_trusted(&self, question: &Question) -> bool {
+        let watch = (question.resource, self.namespaces.extent_of(&question.namespace));
+        let trust = *self.state().watches.entry(watch).or_insert_with_key(|watch| {
+            // This fails only while the controller stops.
+            let _ = self.new_watches.send(watch.clone());
+            Trust::Until(Instant::now())
+        });
+        match trust {
+            Trust::Watched => true,
+            Trust::Until(end) => Instant::now() < end,
+        }
+    }
+
+    /// Follows a watch until it is dropped.
+    async fn watch(self: Arc<Self>, resource: Resource, extent: Extent) {
+        let mut watcher = Watcher::of_metadata(&self.client, resource, extent.clone());
+        let mut has_warned = false;
+        loop {
+            let error = match watcher.next().await {
+                Ok(event) => {
+                    self.apply(resource, &extent, event);
+                    continue;
+                }
+                Err(error) => error,
+            };
+            watcher.restart();
+            if error.is_final() {
+                watcher.extend_backoff(LASTING);
+            }
+            if error.is_final() && !has_warned {
+                has_warned = true;
+                tracing::warn!(%error, "the controller polls these objects instead of watching them");
+            } else {
+                tracing::debug!(%error, "a watch has failed");
+            }
+            // An API server that restarts is spared the requests of all Etcds at once.
+            self.interrupt(resource, &extent, if error.is_final() { Duration::ZERO } else { POLL });
+        }
+    }
+
+    fn apply(&self, resource: Resource, extent: &Extent, event: Event<DynamicObject>) {
+        let mut state = self.state();
+        match event {
+            Event::Init => state.answers.begin_list(resource, extent),
+            Event::Apply(object) | Event::InitApply(object) => {
+                let version = object.metadata.resource_version.as_deref();
+                self.wake(state.answers.observe(resource, name_of(&object), version));
+            }
+            Event::Delete(object) => self.wake(state.answers.observe(resource, name_of(&object), None)),
+            Event::InitDone => {
+                state.watches.insert((resource, extent.clone()), Trust::Watched);
+                self.wake(state.answers.end_list(resource, extent));
+            }
+        }
+    }
+
+    /// Wakes the Etcds that have relied on a watch, so that they begin to poll.
+    fn interrupt(&self, resource: Resource, extent: &Extent, grace: Duration) {
+        let mut state = self.state();
+        if let Some(trust @ Trust::Watched) = state.watches.get_mut(&(resource, extent.clone())) {
+            *trust = Trust::Until(Instant::now() + grace);
+            self.wake(state.answers.readers(resource, extent));
+        }
+    }
+
+    fn wake(&self, etcds: impl IntoIterator<Item = Name>) {
+        for etcd in etcds {
+            // This fails only while the controller stops.
+            let _ = self.wakes.send((Instant::now() + SETTLE, etcd));
+        }
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn channel<T>() -> (UnboundedSender<T>, impl Stream<Item = T>) {
+    let (sender, mut receiver) = unbounded_channel();
+    (sender, poll_fn(move |context| receiver.poll_recv(context)))
+}

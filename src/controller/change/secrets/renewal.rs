@@ -1,0 +1,24 @@
+//! When time alone changes something about an Etcd's certificates.
+
+use std::time::Duration;
+
+use super::authorities::lifetime;
+use super::bundle::MARGIN;
+use crate::controller::observe::Inputs;
+use crate::pki::cluster::milestones;
+
+/// Returns the time until a certificate in the Etcd's Secrets becomes valid, is due, or expires. Waking for one that needs no renewal
+/// costs no request.
+pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
+    let tls = inputs.etcd.spec.security.tls.iter();
+    let lives: Vec<Duration> = tls
+        .flat_map(|tls| [lifetime(&tls.certificate_lifetime, 10), lifetime(&tls.ca_lifetime, 30)])
+        .collect();
+    let values = inputs.secrets.iter().flatten().flat_map(|secret| secret.data.values());
+    let now = inputs.now.as_second();
+    let next = values
+        .flat_map(|pem| milestones(pem, &lives, MARGIN.as_secs()))
+        .filter(|second| *second >= now)
+        .min()?;
+    Some(Duration::from_secs(next.abs_diff(now)))
+}

@@ -1,0 +1,68 @@
+//! The namespaces whose Etcds the controller manages.
+
+use std::collections::BTreeSet;
+
+/// The value of `--namespaces`. The default is all namespaces.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Namespaces(BTreeSet<String>);
+
+impl Namespaces {
+    /// The annotation of the controller's Lease that lists them, so that commands know whose status is outdated.
+    pub(crate) const ANNOTATION: &str = "etcd-warden.dev/namespaces";
+
+    /// Without a name, it stands for all namespaces.
+    pub(crate) fn new(names: impl IntoIterator<Item = String>) -> Self {
+        Self(names.into_iter().collect())
+    }
+
+    pub(crate) fn from_annotation(text: &str) -> Self {
+        Self::new(text.split_terminator(',').map(str::to_owned))
+    }
+
+    pub(crate) fn to_annotation(&self) -> Option<String> {
+        let names: Vec<&str> = self.0.iter().map(String::as_str).collect();
+        self.is_limited().then(|| names.join(","))
+    }
+
+    pub(crate) fn is_limited(&self) -> bool {
+        !self.0.is_empty()
+    }
+
+    pub(crate) fn contains(&self, namespace: &str) -> bool {
+        !self.is_limited() || self.0.contains(namespace)
+    }
+
+    /// Returns the extent of each request that it takes to list a resource in them.
+    pub(crate) fn extents(&self) -> Vec<Extent> {
+        if self.is_limited() {
+            self.0.iter().cloned().map(Extent::Namespace).collect()
+        } else {
+            vec![Extent::All]
+        }
+    }
+
+    /// Returns the one of these extents that has a namespace.
+    pub(crate) fn extent_of(&self, namespace: &str) -> Extent {
+        if self.is_limited() { Extent::Namespace(namespace.to_owned()) } else { Extent::All }
+    }
+}
+
+/// What one list or watch covers.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub(crate) enum Extent {
+    All,
+    Namespace(String),
+}
+
+impl Extent {
+    pub(crate) fn namespace(&self) -> Option<&str> {
+        match self {
+            Self::All => None,
+            Self::Namespace(name) => Some(name),
+        }
+    }
+
+    pub(crate) fn contains(&self, namespace: &str) -> bool {
+        self.namespace().is_none_or(|own| own == namespace)
+    }
+}
