@@ -40,6 +40,7 @@ server:
   member-drain-time: {"default":"5s","heading":"Controller","kind":"DURATION","maximum":30,"minimum":0}
   member-user: {"default":"fixed","heading":"Controller","kind":"MODE","values":["fixed","assigned"]}
   namespace: {"heading":"Cluster","kind":"NAME"}
+  namespaces: {"heading":"Controller","kind":"NAMES"}
   probes-listen: {"default":"127.0.0.1:8080","heading":"Listening","kind":"ADDRESS"}
   rule-levels: {"heading":"Rules","kind":"LEVELS"}
   service: {"default":"etcd-warden","heading":"Self-managed certificates","kind":"NAME"}
@@ -67,6 +68,7 @@ controller:
   member-drain-time: {"default":"5s","heading":"Controller","kind":"DURATION","maximum":30,"minimum":0}
   member-user: {"default":"fixed","heading":"Controller","kind":"MODE","values":["fixed","assigned"]}
   namespace: {"heading":"Cluster","kind":"NAME"}
+  namespaces: {"heading":"Controller","kind":"NAMES"}
   probes-listen: {"default":"127.0.0.1:8080","heading":"Listening","kind":"ADDRESS"}
   service-accounts: {"heading":"Controller","kind":"NAMES"}
   volume-types: {"default":"configMap downwardAPI emptyDir projected secret","heading":"Controller","kind":"TYPES"}
@@ -181,6 +183,7 @@ ids:
 - store-without-provider
 - field-ignored
 - not-allowed
+- no-controller
 - needs-field
 - bare-key
 - selector-unmatched

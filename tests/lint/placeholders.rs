@@ -100,8 +100,9 @@ impl Case {
         if old.pointer(pointer) == new.pointer(pointer) {
             found.extend(errors(settings, &unknown_new, &unknown_old));
         }
-        // An error that only a value of the former spec excuses is one of the manifest itself.
-        if !found.is_empty() && !old.is_null() && pointer.starts_with("/spec") {
+        // An error that only a value of the former object excuses is one of the manifest itself.
+        let is_ratcheted = pointer.starts_with("/spec") || pointer == "/metadata/annotations";
+        if !found.is_empty() && !old.is_null() && is_ratcheted {
             let own = errors(settings, new, &Value::Null);
             found.retain(|error| {
                 !own.iter().any(|own| (&own.rule, &own.field) == (&error.rule, &error.field))
