@@ -174,7 +174,7 @@ impl fmt::Display for CallError {
             Cause::Client(error) => match &**error {
                 kube::Error::Api(status) if lacks_permission(status) => write!(
                     formatter,
-                    "no permission: grant the verb {:?} on it to the server's service account ({})",
+                    "no permission: grant the verb {:?} on it to this pod's ServiceAccount ({})",
                     target.verb, status.message
                 ),
                 kube::Error::Api(status) => {
@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(
             error,
             "can't patch validatingwebhookconfigurations \"etcd-warden\": no permission: grant the verb \"patch\" on it \
-             to the server's service account (User \"x\" cannot patch it)"
+             to this pod's ServiceAccount (User \"x\" cannot patch it)"
         );
     }
 

@@ -17,7 +17,7 @@ const SILENCE: SignedDuration = SignedDuration::from_mins(2);
 pub(crate) struct ControllerLease {
     renewed: Timestamp,
     namespace: String,
-    managed: Namespaces,
+    pub(super) managed: Namespaces,
 }
 
 impl ControllerLease {

@@ -30,8 +30,8 @@ impl Named {
         };
         let events = self.events(&event_selectors(&etcd, set.as_deref(), &pods)).await?;
         let mut summary = Summary::of(etcd, &pods, events.as_deref());
-        if summary.phase.is_some()
-            && let Some(lease) = ControllerLease::find(&self.cluster.client).await
+        if let Some(lease) = ControllerLease::find(&self.cluster.client).await
+            && (summary.phase.is_some() || !lease.managed.contains(&self.namespace))
         {
             summary.errors.splice(..0, lease.absence(&self.namespace));
         }

@@ -85,6 +85,8 @@ async fn etcd_outside_the_namespaces_is_not_called_healthy() {
     let table = shown(&["-A"]);
     assert!(table.contains(" Unknown ") && table.contains("doesn't list shop"), "{table}");
     assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
+    bed.api.change(ETCD, |new| new["status"] = json!({}));
+    assert!(shown(&["main", "-n", "shop"]).contains("NoController"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

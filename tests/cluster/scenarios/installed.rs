@@ -109,10 +109,8 @@ fn pods_of_the_namespace_are_restricted(installed: &Installed) {
 }
 
 /// Method and path of requests that a stolen token must not allow.
-const FORBIDDEN: [(&str, &str); 20] = [
-    ("GET", "/api/v1/namespaces/etcd-warden/secrets"),
+const FORBIDDEN: [(&str, &str); 18] = [
     ("DELETE", "/api/v1/namespaces/etcd-warden/secrets/etcd-warden-ca"),
-    ("GET", "/api/v1/secrets"),
     ("POST", "/api/v1/namespaces/etcd-warden/serviceaccounts/etcd-warden/token"),
     ("POST", "/api/v1/namespaces/kube-system/pods/another/exec"),
     ("PUT", "/api/v1/namespaces/kube-system/pods/another"),
@@ -133,7 +131,9 @@ const FORBIDDEN: [(&str, &str); 20] = [
 ];
 
 /// What only the controller's token allows.
-const FORBIDDEN_TO_THE_SERVER: [(&str, &str); 5] = [
+const FORBIDDEN_TO_THE_SERVER: [(&str, &str); 7] = [
+    ("GET", "/api/v1/secrets"),
+    ("GET", "/api/v1/namespaces/etcd-warden/secrets"),
     ("POST", "/api/v1/namespaces/etcd-warden/pods"),
     ("POST", "/api/v1/namespaces/etcd-warden/secrets"),
     ("GET", "/api/v1/namespaces/etcd-warden/secrets/another"),

@@ -136,7 +136,8 @@ const OF_THE_SERVER: [Asked; 5] = [
     ("patch", "mutatingwebhookconfigurations/etcd-warden", ""),
 ];
 
-const OF_THE_CONTROLLER: [Asked; 22] = [
+const OF_THE_CONTROLLER: [Asked; 23] = [
+    ("list", "secrets", OWN),
     ("delete", "etcdopstasks.druid.gardener.cloud", OTHER),
     ("patch", "etcdopstasks.druid.gardener.cloud/status", OTHER),
     ("get", "etcds.druid.gardener.cloud", OTHER),
@@ -161,10 +162,9 @@ const OF_THE_CONTROLLER: [Asked; 22] = [
     ("create", "events.events.k8s.io", OTHER),
 ];
 
-const OF_NEITHER: [Asked; 13] = [
+const OF_NEITHER: [Asked; 12] = [
     ("update", "etcds.druid.gardener.cloud", ""),
     ("delete", "etcds.druid.gardener.cloud", ""),
-    ("list", "secrets", OWN),
     ("delete", "secrets/etcd-warden-ca", OWN),
     ("create", "leases.coordination.k8s.io", OTHER),
     ("update", "leases.coordination.k8s.io/another", OWN),
