@@ -3,7 +3,7 @@
 //!
 //! `cargo bench --bench fleet` prints the controller's CPU time and peak memory, its requests while the agents only renew their
 //! reports, how soon it notices a password, the cost of a restart, and the admission server's memory. `ETCDS=20,200` sets the sizes,
-//! and `SECRETS` the number of unrelated Secrets. It needs root and `tests/cluster/bed build`.
+//! and `SECRETS` the number of unrelated Secrets. It needs root, 16 GiB of memory and `tests/cluster/bed build`.
 #![allow(
     missing_docs,
     unreachable_pub,
@@ -38,6 +38,7 @@ const SOON: Duration = Duration::from_mins(15);
 const CORE: &str = "/api/v1/namespaces/default";
 const STARTED: &str = "2026-12-01T00:00:00Z";
 const THREADS: usize = 4;
+const BATCH: usize = 5;
 /// Longer than any interval at which the controller would poll Secrets.
 const IDLE: Duration = Duration::from_mins(1);
 /// The controller's user, by which the audit log tells its requests from the script's.
@@ -101,15 +102,21 @@ fn start_bed(folder: &Path) -> (Bed, String) {
     (bed, path)
 }
 
-fn for_all(bed: &Bed, count: u32, step: fn(&Api, &str)) {
+/// Takes the Etcds through the steps in batches, so that none waits long for its simulated agents.
+fn for_all(bed: &Bed, count: u32, steps: &[fn(&Api, &str)]) {
+    let names: Vec<String> = (0..count).map(|number| format!("etcd-{number}")).collect();
     std::thread::scope(|threads| {
         for first in 0..THREADS {
             let api = bed.api();
+            let batches = names.chunks(BATCH).skip(first).step_by(THREADS);
             threads.spawn(move || {
-                (0..count)
-                    .skip(first)
-                    .step_by(THREADS)
-                    .for_each(|number| step(&api, &format!("etcd-{number}")));
+                for batch in batches {
+                    for step in steps {
+                        for name in batch {
+                            step(&api, name);
+                        }
+                    }
+                }
             });
         }
     });
@@ -121,7 +128,7 @@ fn measure_idle(bed: &Bed, count: u32, controller: &Process, folder: &Path) -> f
     let offset = usize::try_from(log.metadata().unwrap().len()).unwrap();
     let cpu_before = cpu_seconds(controller);
     let began = Instant::now();
-    for_all(bed, count, renew);
+    for_all(bed, count, &[renew]);
     std::thread::sleep(IDLE.saturating_sub(began.elapsed()));
     let took = began.elapsed();
     let mut requests = BTreeMap::<String, u32>::new();
@@ -157,7 +164,7 @@ fn measure(count: u32) -> Figures {
     for_all(
         &bed,
         std::env::var("SECRETS").map_or(10_000, |count| count.parse().unwrap()),
-        create_unrelated_secret,
+        &[create_unrelated_secret],
     );
     let start = || {
         process::spawn_controller(
@@ -167,9 +174,7 @@ fn measure(count: u32) -> Figures {
     };
     let controller = start();
     let began = Instant::now();
-    for step in [create, start_pods, form, enable_authentication, until_ready] {
-        for_all(&bed, count, step);
-    }
+    for_all(&bed, count, &[create, start_pods, form, enable_authentication, until_ready]);
     let cpu = cpu_seconds(&controller);
     println!(
         "{count} Etcds are ready after {:.0?}: {cpu:.1} CPU seconds, {} MiB",
@@ -316,12 +321,18 @@ fn change_reports(api: &Api, name: &str, change: impl Fn(&mut Value, &Value)) {
 }
 
 fn enable_authentication(api: &Api, name: &str) {
-    let request: Value = eventually(SOON, "a member is asked to create the users", || {
-        (0..3).find_map(|ordinal| {
-            let pod = api.get(&format!("{CORE}/pods/{name}-{ordinal}")).body;
-            serde_json::from_str(pod["metadata"]["annotations"][TASK_REQUEST].as_str()?).ok()
-        })
-    });
+    eventually(SOON, "a member is asked to create the users", || answer_request(api, name));
+}
+
+/// Reports that the users exist, if the first member is asked to create them. Returns whether it is.
+fn answer_request(api: &Api, name: &str) -> bool {
+    let pod = api.get(&format!("{CORE}/pods/{name}-0")).body;
+    let annotations = &pod["metadata"]["annotations"];
+    let Some(request) = annotations[TASK_REQUEST].as_str() else { return false };
+    let request: Value = serde_json::from_str(request).unwrap();
+    if annotations[MEMBER_REPORT].as_str().unwrap().contains(request["occasion"].as_str().unwrap()) {
+        return true;
+    }
     change_reports(api, name, |report, annotations| {
         let logins = json!({"revision": request["task"]["syncUsers"]["revision"], "authRevision": 10});
         report["security"] = json!({"authentication": "enabled", "logins": logins});
@@ -329,6 +340,7 @@ fn enable_authentication(api: &Api, name: &str) {
             report["tasks"] = json!([{"kind": "syncUsers", "occasion": request["occasion"], "message": "authentication is enabled"}]);
         }
     });
+    true
 }
 
 /// Renews the members' reports. The first ones have no time, since this script is too slow to keep them valid.
@@ -354,6 +366,7 @@ fn until_ready(api: &Api, name: &str) {
         if status["ready"] == true && is_secure && !is_true(&status, "Reconciling") {
             Ok(())
         } else {
+            answer_request(api, name);
             Err(status.to_string())
         }
     });
