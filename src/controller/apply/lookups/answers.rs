@@ -281,7 +281,7 @@ mod tests {
         answers.release_unused(&name("one"));
         assert_eq!(answers.entries.len(), 2);
         answers.release_unused(&name("one"));
-        assert_eq!(Vec::from_iter(answers.entries.keys()), [&Question::object(SECRET, name("shared"))]);
+        assert_eq!(answers.entries.keys().collect::<Vec<_>>(), [&Question::object(SECRET, name("shared"))]);
         answers.forget(&name("two"));
         assert!(answers.entries.is_empty());
     }
