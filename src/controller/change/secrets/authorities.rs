@@ -16,6 +16,10 @@ use crate::pki::cluster::Authority;
 /// Type of that Secret.
 pub(super) const TYPE: &str = "etcd-warden.dev/ca";
 
+/// The shortest lifetimes of what the controller issues.
+pub(super) const CERTIFICATE_MINUTES_MIN: u64 = 10;
+pub(super) const CA_MINUTES_MIN: u64 = 30;
+
 /// Parses a lifetime. One that admission would reject counts as the shortest.
 pub(super) fn lifetime(text: &str, least_minutes: u64) -> Duration {
     const LONGEST: Duration = Duration::from_hours(100 * 8760);
@@ -102,7 +106,8 @@ impl Planner<'_> {
     ) -> Option<Result<Authority, rcgen::Error>> {
         let (etcd, now) = (&self.observed.etcd, self.observed.now);
         let (_, tls) = etcd.desired().issuer(port).filter(|_| etcd.desired().has_own_ca(port))?;
-        let (title, life) = (format!("etcd {} CA", port.name()), lifetime(&tls.ca_lifetime, 30));
+        let title = format!("etcd {} CA", port.name());
+        let life = lifetime(&tls.ca_lifetime, CA_MINUTES_MIN);
         let Some(stored) = stored else {
             // If the Secret was lost, members and clients still have certificates of the CA that it had.
             let names = self.observed.security.wanted.side(port).secrets()?;

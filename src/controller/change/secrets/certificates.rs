@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde_json::{Value, json};
 
-use super::authorities::lifetime;
+use super::authorities::{CERTIFICATE_MINUTES_MIN, lifetime};
 use super::{Planner, data};
 use crate::controller::change::client_ca::{ISSUER, is_of, issuer_title};
 use crate::controller::diff::with_hash;
@@ -118,8 +118,9 @@ impl Planner<'_> {
         authority: &Authority,
         tls: &OwnedIssuedTls,
     ) -> Option<Data> {
-        let (now, life, bundle) =
-            (self.observed.now, lifetime(&tls.certificate_lifetime, 10), authority.bundle());
+        let now = self.observed.now;
+        let life = lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN);
+        let bundle = authority.bundle();
         let secret = self.secrets.find(name);
         let [ca, certificate, key] =
             [CA_KEY, CERTIFICATE, KEY].map(|key| secret.map_or("", |secret| secret.text(key)));

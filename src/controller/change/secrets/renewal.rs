@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::authorities::lifetime;
+use super::authorities::{CA_MINUTES_MIN, CERTIFICATE_MINUTES_MIN, lifetime};
 use super::bundle::MARGIN;
 use crate::controller::observe::Inputs;
 use crate::pki::cluster::milestones;
@@ -12,7 +12,12 @@ use crate::pki::cluster::milestones;
 pub(in crate::controller) fn time_to_renewal(inputs: &Inputs) -> Option<Duration> {
     let tls = inputs.etcd.spec.security.tls.iter();
     let lives: Vec<Duration> = tls
-        .flat_map(|tls| [lifetime(&tls.certificate_lifetime, 10), lifetime(&tls.ca_lifetime, 30)])
+        .flat_map(|tls| {
+            [
+                lifetime(&tls.certificate_lifetime, CERTIFICATE_MINUTES_MIN),
+                lifetime(&tls.ca_lifetime, CA_MINUTES_MIN),
+            ]
+        })
         .collect();
     let values = inputs.secrets.iter().flatten().flat_map(|secret| secret.data.values());
     let now = inputs.now.as_second();
