@@ -51,7 +51,10 @@ fn names_levels(filter: &str) -> bool {
 /// Installs the process's logger, which also logs panics. `level` is an env filter such as `info` or
 /// `info,etcd_warden::server=debug`. A second call changes nothing.
 pub fn init(format: Format, level: &str) -> Result<(), InvalidFilter> {
-    let mut filter = EnvFilter::try_new(level).ok().filter(|_| names_levels(level)).ok_or(InvalidFilter)?;
+    if !names_levels(level) {
+        return Err(InvalidFilter);
+    }
+    let mut filter = EnvFilter::try_new(level).map_err(|_| InvalidFilter)?;
     // kube warns of a forbidden watch at every attempt. Its callers report that once.
     if !level.contains("kube")
         && let Ok(quiet) = "kube_runtime::watcher=off".parse()
