@@ -65,7 +65,7 @@ const JOIN_UNKNOWN: &str = "join-unknown";
 pub const OWN: &[OwnRule] = &[
     own!("syntax", Level::Error, "A document isn't YAML or JSON that kubectl can read."),
     own!("unreadable", Level::Error, "A file can't be read, or a folder contains no manifests."),
-    own!("left-out", Level::Error, "An object breaks rules at more places than are told one by one."),
+    own!("left-out", Level::Error, "An object has too many violations to list them all."),
     own!(
         "unknown-field",
         Level::Error,
