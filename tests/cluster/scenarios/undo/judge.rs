@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
+use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::plane::Plane;
@@ -24,6 +25,22 @@ fn items(value: &Value) -> impl Iterator<Item = &Value> {
 
 fn owners(object: &Value) -> impl Iterator<Item = &str> {
     items(&object["metadata"]["ownerReferences"]).map(|owner| text(&owner["uid"]))
+}
+
+/// Returns whether Kubernetes is deleting or recycling a PV. The recycler doesn't reopen a closed watch of its pod,
+/// and then leaves the PV released until the API server also ends its watch of events, after half an hour or more.
+fn is_being_reclaimed(volume: &Value) -> bool {
+    if volume["status"]["phase"] != "Released" {
+        return false;
+    }
+    match text(&volume["spec"]["persistentVolumeReclaimPolicy"]) {
+        "Retain" => false,
+        "Recycle" => {
+            let released: Timestamp = text(&volume["status"]["lastPhaseTransitionTime"]).parse().unwrap();
+            Timestamp::now().duration_since(released) < SignedDuration::from_mins(1)
+        }
+        _ => true,
+    }
 }
 
 /// Does the work of a kubelet, and of the controller of a finalizer.
@@ -117,9 +134,7 @@ impl Picture {
     /// Fails while the controllers are still deleting something.
     pub(super) fn at_rest(self) -> Result<Self, String> {
         let is_ending = |it: &Value| {
-            let is_reclaimed = it["status"]["phase"] == "Released"
-                && it["spec"]["persistentVolumeReclaimPolicy"] != "Retain";
-            is_reclaimed
+            is_being_reclaimed(it)
                 || owners(it).chain([text(&it["metadata"]["uid"])]).any(|uid| self.by_uid(uid).is_none())
         };
         // A PVC waits for as long as an orphaned pod uses it.
