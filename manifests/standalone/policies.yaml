@@ -30,6 +30,11 @@ spec:
   # The pod that a token was made for: the kubelet asks for tokens that name it.
   - name: pod
     expression: "request.userInfo.?extra[?'authentication.kubernetes.io/pod-uid'].orValue([])"
+  # The other labels in selectors. A member's pod has the name of its Etcd, a dash and its ordinal.
+  - name: selected
+    expression: >-
+      {'app.kubernetes.io/component': 'etcd-statefulset',
+      'app.kubernetes.io/part-of': request.name.contains('-') ? request.name.substring(0, request.name.lastIndexOf('-')) : request.name}
   validations:
   # Two different bootstrap permits make two clusters, and each of the other requests takes a voter away, if only for a while.
   # `form`, `leave` and `member` are the former names of a permit, a removal request and a report.
@@ -57,6 +62,15 @@ spec:
       || request.userInfo.username == 'system:serviceaccount:etcd-warden:etcd-warden-controller'
     message: >-
       the label app.kubernetes.io/managed-by shows which pods are members of a cluster that etcd-warden runs: leave it as it is
+    reason: Forbidden
+  # Only the right value is protected, so that a wrong one can be corrected.
+  - expression: >-
+      request.operation == 'CREATE' || variables.selected.all(key,
+      oldObject.?metadata.?labels[?key].orValue('') != variables.selected[key]
+      || object.?metadata.?labels[?key] == oldObject.?metadata.?labels[?key])
+    message: >-
+      the controller, the Services and the PodDisruptionBudget of an Etcd find its members by the labels
+      app.kubernetes.io/part-of and app.kubernetes.io/component: leave them as they are
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -114,6 +114,7 @@ fn policies_guard_the_data_and_nothing_else() {
         claims_go_only_with_a_quorum_of_others(&shop);
         needed_secrets_stay(&shop);
         stateful_set_keeps_its_pods_and_pvcs(&shop);
+        members_keep_the_labels_that_select_them(&shop);
         components_decide_who_is_protected(&shop);
         a_deleted_namespace_keeps_them_until_the_etcd_is_gone(&shop);
     }
@@ -157,6 +158,24 @@ fn stateful_set_keeps_its_pods_and_pvcs(shop: &Namespace<'_>) {
     expect_of(shop, "scale", "statefulset/other --replicas=0", Allowed);
     deleted_claim_keeps_its_pod_and_finalizer(shop);
     set_finalizers(&[]);
+}
+
+fn members_keep_the_labels_that_select_them(shop: &Namespace<'_>) {
+    shop.kubectl(&["create", "serviceaccount", "a-b"]).ok();
+    let metadata = json!({"name": "a-b-10", "labels": {"app.kubernetes.io/managed-by": "etcd-warden"}});
+    let spec = json!({"serviceAccountName": "a-b", "containers": [{"name": "etcd", "image": IMAGE_3_6}]});
+    shop.apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}).to_string());
+    for (key, right) in [("part-of", "a-b"), ("component", "etcd-statefulset")] {
+        let label = |change: &str| {
+            shop.kubectl(&["label", "--overwrite", "pod/a-b-10", &format!("app.kubernetes.io/{key}{change}")])
+        };
+        label("=wrong").ok();
+        label(&format!("={right}")).ok();
+        for change in ["=wrong", "-"] {
+            assert!(label(change).rejected().contains("find its members"));
+        }
+    }
+    shop.kubectl(&["label", "pod/a-b-10", "team=storage"]).ok();
 }
 
 fn deleted_claim_keeps_its_pod_and_finalizer(shop: &Namespace<'_>) {
