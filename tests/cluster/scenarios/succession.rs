@@ -103,7 +103,9 @@ fn a_backup_is_restored_without_members_or_quorum_and_never_in_vain() {
     (0..3).for_each(|ordinal| Volume::of(&main, ordinal).empty());
     shop.kubectl(&["delete", "pods", "main-0", "main-1", "main-2"]).ok();
     main.until("Ready", "False", "has lost its data");
-    assert!(run(&["recover", "main", "--yes"]).rejected().contains("restore a backup"));
+    let error = run(&["recover", "main", "--yes"]).rejected();
+    assert!(error.contains("No member has data to recover from"), "{error}");
+    assert!(error.contains("etcd-warden explain docs/recover.md"), "{error}");
     run(&["restore", "main", "--yes"]).ok();
     assert_eq!(main.get(1, "color"), "green");
 
