@@ -3,7 +3,7 @@
 auto-compaction: [below 1000000h]
 bounds: [is below spec.etcd.quota, is above "16Ti"]
 enums: [spec.etcd.metrics, spec.etcd.backendBboltFreelistType]
-env: [is no name of a variable, containerName, knows no such field]
+env: [isn't the name of a variable, containerName, knows no such field]
 etcd-settings: [spec.healthCheck]
 maintenance: ["@every"]
 member-name-prefix: [RFC 1123 label, makes the member name]
