@@ -21,7 +21,7 @@ const ENCRYPTION: &str = "---\n{apiVersion: apiserver.config.k8s.io/v1, kind: En
 /// Returns the UID of each object that is to return.
 fn uids(folder: &Path) -> BTreeMap<String, Value> {
     let kinds = "deployments,replicasets,services,secrets,widgets,configmaps,serviceaccounts";
-    let lists = [format!("get {kinds} -n store -o json"), "get namespaces,ipaddresses -o json".to_owned()];
+    let lists = [format!("get {kinds} -n store -o json"), "get namespaces -o json".to_owned()];
     let items = lists.iter().flat_map(|line| {
         serde_json::from_str::<Value>(&kubectl(folder, line, "").ok()).unwrap()["items"]
             .as_array()
@@ -34,6 +34,22 @@ fn uids(folder: &Path) -> BTreeMap<String, Value> {
             (format!("{}/{}", item["kind"], item["metadata"]["name"]), item["metadata"]["uid"].clone())
         })
         .collect()
+}
+
+/// Lists each cluster IP with the Service for which it is reserved. The API server takes a restored `IPAddress` for leaked if it is
+/// older than a minute, and its Service isn't there yet. It then creates another one within three minutes, so the UID may change.
+fn reservations(folder: &Path) -> String {
+    kubectl(folder, "get ipaddresses -o custom-columns=IP:.metadata.name,OF:.spec.parentRef.name", "").ok()
+}
+
+fn assert_objects_stay(folder: &Path, expected: &BTreeMap<String, Value>) {
+    // The garbage collector acts within a minute.
+    let minutes = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 5 } else { 1 };
+    let until = Instant::now() + Duration::from_mins(minutes);
+    while Instant::now() < until {
+        assert_eq!(&uids(folder), expected);
+        std::thread::sleep(Duration::from_secs(5));
+    }
 }
 
 #[test]
@@ -60,6 +76,8 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
         has_pod() && kubectl("get configmap kube-root-ca.crt -n store").attempt().is_ok()
     });
     let before = uids(folder);
+    let reserved = reservations(folder);
+    assert!(reserved.contains("web"), "{reserved}");
     let backup = |line: &str| {
         let mut command = main.program(&["backup"]);
         command.args(line.split(' ')).args(["--namespace", &shop.name]).current_dir(folder);
@@ -124,14 +142,11 @@ fn a_deleted_namespace_returns_and_later_writes_stay() {
             "{diff}"
         );
 
-        println!("{}", undo(index).ok());
-        // The garbage collector and the repair of addresses act within a minute.
-        let minutes = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 5 } else { 1 };
-        let until = Instant::now() + Duration::from_mins(minutes);
-        while Instant::now() < until {
-            assert_eq!(uids(folder), before);
-            std::thread::sleep(Duration::from_secs(5));
-        }
+        let plan = undo(index).ok();
+        println!("{plan}");
+        assert!(plan.contains("restore  IPAddress"));
+        assert_objects_stay(folder, &before);
+        eventually(2 * SOON, "the cluster IP is reserved", || reservations(folder) == reserved);
         assert!(undo(index).ok().contains("0 keys to write, 0 in conflict"));
         drop(end);
         writer.join().unwrap()
