@@ -2,7 +2,6 @@
 
 use crate::controller::change::deletion::orphaned_members;
 use crate::controller::change::growth::growth;
-use crate::controller::etcd::Etcd;
 use crate::controller::kind::Kind;
 use crate::controller::observe::Observed;
 use crate::controller::observe::membership::{LEARNER, has_vote};
@@ -56,7 +55,7 @@ pub(in crate::controller) fn events(observed: &Observed, after: &OwnedStatus, pl
     });
     let is_gone = |member: &&OwnedMemberStatus| after.members.iter().all(|other| other.name != member.name);
     let departed = before.members.iter().filter(is_gone).filter(|_| !observed.etcd.is_terminating);
-    let departed = departed.map(|member| departed_event(&observed.etcd, &member.name));
+    let departed = departed.map(|member| departed_event(observed, after, &member.name));
     let attempt = after.bootstrap_attempt.filter(|_| after.bootstrap_attempt != before.bootstrap_attempt);
     let attempt = attempt.map(|attempt| {
         let text = format!(
@@ -166,15 +165,20 @@ fn member_changed(before: Option<&OwnedMemberStatus>, member: &OwnedMemberStatus
         .then(|| EtcdEvent::new("MemberPromoted", "Join", format!("{name} ({id}) votes")).about(name))
 }
 
-/// A member's volume stays, as after a hibernation or a deletion. Only a person knows whether it can go.
-fn departed_event(etcd: &Etcd, member: &str) -> EtcdEvent {
-    let pod = etcd.ordinal(member).map_or_else(|| member.to_owned(), |ordinal| etcd.pod_name(ordinal));
-    let claim = claim_name(etcd, &pod);
-    let text = format!(
-        "{member} has left the cluster. Its volume stays, and is used again if you scale out. To delete it: kubectl delete pvc \
-         {claim} -n {}",
-        etcd.namespace
-    );
+/// Names the command that deletes the PVC only after a scale-in, while the others serve. When a cluster is replaced, all its members
+/// leave the status, and one of their volumes has the only copy of the new cluster.
+fn departed_event(observed: &Observed, after: &OwnedStatus, member: &str) -> EtcdEvent {
+    let etcd = &observed.etcd;
+    let others_serve = observed.succession().is_none() && etcd.spec.replicas > 0 && after.is_true("Ready");
+    let text = match etcd.ordinal(member) {
+        Some(ordinal) if others_serve && ordinal >= etcd.spec.replicas => format!(
+            "{member} has left the cluster. Its volume stays, and is used again if you scale out. To delete it: kubectl delete pvc \
+             {} -n {}",
+            claim_name(etcd, &etcd.pod_name(ordinal)),
+            etcd.namespace
+        ),
+        _ => format!("{member} has left the cluster"),
+    };
     EtcdEvent::new("MemberLeft", "Leave", text).about(member)
 }
 
