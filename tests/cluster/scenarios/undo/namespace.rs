@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::plane::{kubectl, start_controllers};
-use crate::harness::{Etcd, Installed, Output, eventually, part};
+use crate::harness::{Etcd, Installed, Output, eventually, is_long, part};
 use crate::scenarios::backups::{backed_up, without_proxy};
 use crate::scenarios::production::{ApiServer, as_store};
 
@@ -44,7 +44,7 @@ fn reservations(folder: &Path) -> String {
 
 fn assert_objects_stay(folder: &Path, expected: &BTreeMap<String, Value>) {
     // The garbage collector acts within a minute.
-    let minutes = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 5 } else { 1 };
+    let minutes = if is_long() { 5 } else { 1 };
     let until = Instant::now() + Duration::from_mins(minutes);
     while Instant::now() < until {
         assert_eq!(&uids(folder), expected);
