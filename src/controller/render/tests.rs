@@ -304,3 +304,21 @@ fn names_lists_every_rendered_object() {
     known.retain(|(kind, name)| (*kind, name.as_str()) != (Kind::ConfigMap, "main-cluster"));
     assert_eq!(objects.into_iter().map(|object| (object.kind, object.name)).collect::<Vec<_>>(), known);
 }
+
+#[test]
+fn policy_protects_each_label_that_selects_members() {
+    let policies = include_str!("../../../manifests/standalone/policies.yaml");
+    let policies: Vec<Value> = serde_saphyr::from_multiple(policies).unwrap();
+    let policy = &policies[0]["spec"];
+    let variables = policy["variables"].as_array().unwrap();
+    let selected = variables.iter().find(|variable| variable["name"] == "selected").unwrap();
+    let selected = selected["expression"].as_str().unwrap();
+    for (key, value) in pod_selector("main") {
+        let entry = match value.as_str().unwrap() {
+            "main" => format!("'{key}': request.name"),
+            constant => format!("'{key}': '{constant}'"),
+        };
+        let selects_policy = policy["matchConstraints"]["objectSelector"]["matchLabels"][&key] == value;
+        assert!(selects_policy || selected.contains(&entry), "add {entry} to {selected}");
+    }
+}

@@ -60,6 +60,16 @@ impl<'a> Namespace<'a> {
         });
     }
 
+    /// Returns the messages of the events with this reason.
+    #[track_caller]
+    pub fn events(&self, reason: &str) -> Vec<String> {
+        let selector = format!("--field-selector=reason={reason}");
+        let list = self.kubectl(&["get", "events", &selector, "--output=json"]).ok();
+        let list: Value = serde_json::from_str(&list).unwrap();
+        let events = list["items"].as_array().unwrap();
+        events.iter().map(|event| event["message"].as_str().unwrap().to_owned()).collect()
+    }
+
     /// Runs a command in a pod.
     pub fn exec(&self, pod: &str, command: &[&str]) -> Output {
         self.kubectl(&[&["exec", pod, "--"], command].concat())

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::harness::{
-    Etcd, IMAGE_3_6, IMAGE_3_7, Installed, Listed, Namespace, Source, Writer, eventually, joining, secure,
+    Etcd, IMAGE_3_6, IMAGE_3_7, Installed, Listed, Source, Writer, eventually, joining, secure,
 };
 
 const SOON: Duration = Duration::from_mins(3);
@@ -27,14 +27,6 @@ fn scale(etcd: &Etcd<'_>, replicas: usize) -> Vec<Listed> {
     members
 }
 
-fn events(shop: &Namespace<'_>, reason: &str) -> Vec<String> {
-    let events: Value =
-        serde_json::from_str(&shop.kubectl(&["get", "events", "--output=json"]).ok()).unwrap();
-    let events = events["items"].as_array().unwrap().iter();
-    let of_reason = events.filter(|event| event["reason"] == reason);
-    of_reason.map(|event| event["message"].as_str().unwrap().to_owned()).collect()
-}
-
 /// The leader goes too, and the controllers are killed meanwhile. Members that come back find the volumes that they left.
 #[test]
 #[ignore = "needs a test bed: tests/run scenarios"]
@@ -50,7 +42,7 @@ fn five_members_become_three_and_one_and_three_again_while_clients_write() {
 
     let three = scale(&main, 3);
     assert_eq!(three, five[..3], "the members that remain are the same");
-    let left = events(&shop, "MemberLeft");
+    let left = shop.events("MemberLeft");
     assert!(left.iter().any(|text| text.contains("kubectl delete pvc main-main-4 -n")), "{left:?}");
     main.lead(1, &urls[..3]);
     shop.kubectl(&["scale", "etcd", "main", "--replicas=1"]).ok();
@@ -116,7 +108,7 @@ fn a_cluster_moves_to_an_etcd_and_leaves_its_former_members_behind() {
     c2.until("SourcesLeft", "True", "belongs to this Etcd alone");
     c2.until(SCALED, "True", "");
     assert_eq!(c2.voters(0), ["c2-0", "c2-1", "c2-2"]);
-    let asked = events(&shop, "EvictionRequested");
+    let asked = shop.events("EvictionRequested");
     assert!(asked.len() >= 3, "{asked:?}");
     source.end();
 

@@ -363,11 +363,6 @@ fn with_the_source_gone_for_ever_a_target_goes_once_its_quorum_is_given_up() {
     shop.kubectl(&["annotate", "etcd", "c2", "etcd-warden.dev/allow-quorum-loss=true"]).ok();
     c2.until("Left", "False", "stay in its list as dead members if that lasts for 60 s");
     c2.until_gone();
-    let events = shop.kubectl(&["get", "events", "--output=json"]).ok();
-    let events: Value = serde_json::from_str(&events).unwrap();
-    let notes =
-        events["items"].as_array().unwrap().iter().filter(|event| event["reason"] == json!("QuorumGivenUp"));
-    let notes: Vec<&Value> = notes.map(|event| &event["message"]).collect();
-    let says = |name: &str| notes.iter().any(|text| text.as_str().is_some_and(|text| text.contains(name)));
-    assert!(says("c2-0"), "{notes:?}");
+    let notes = shop.events("QuorumGivenUp");
+    assert!(notes.iter().any(|note| note.contains("c2-0")), "{notes:?}");
 }

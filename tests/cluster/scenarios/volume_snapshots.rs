@@ -113,7 +113,7 @@ fn snapshot_from_before_a_promotion_names_the_recovery() {
     command(&main, "recover", &["--yes", "--timeout=4m"]).ok();
     main.until_ready();
     assert!(!main.get(0, "moment").is_empty());
-    let left = shop.kubectl(&["get", "events", "--field-selector=reason=MemberLeft"]).ok();
+    let left = shop.events("MemberLeft").join("\n");
     assert!(left.contains("main-0 has left"), "{left}");
     assert!(!left.contains("delete pvc main-main-0"), "{left}");
 }
