@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use crate::harness::api::Api;
 use crate::harness::chart::{Chart, IMAGE};
 use crate::harness::installed::{HOME, manifests, with_image};
-use crate::harness::{Bed, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture};
+use crate::harness::{
+    Bed, Etcd, IMAGE_3_6, Installed, Namespace, Options, Output, Shell, eventually, fixture, spec,
+};
 
 const ETCD: &str = include_str!("../manifests/etcd.yaml");
 
@@ -240,22 +242,28 @@ fn follow(installed: &Installed, chart: &Chart, heading: &str, image: &str, argu
     chart.run(&format!("helm() {{ command helm \"$@\" {arguments}; }}\n{commands}"), Some(&installed.bed))
 }
 
+/// Returns the images of all pods, and those that the controllers give to agents.
+fn images(installed: &Installed) -> String {
+    let agent = "{.items[*].spec.containers[0].env[?(@.name=='ETCD_WARDEN_AGENT_IMAGE')].value}";
+    let output = format!("--output=jsonpath={{.items[*].spec.containers[0].image}} {agent}");
+    installed.kubectl(&["get", "pods", &output]).ok()
+}
+
+fn until_all_have_image(installed: &Installed, image: &str) {
+    eventually(REMOVED, &format!("two servers, two controllers and their agents have {image}"), || {
+        let images = images(installed);
+        if images == [image; 6].join(" ") { Ok(()) } else { Err(images) }
+    });
+}
+
 /// Follows the manual's upgrade, and checks that all pods and the members' agent get the new image.
 fn upgrade_with_helm(installed: &Installed, chart: &Chart, arguments: &str) {
-    let images = || {
-        let agent = "{.items[*].spec.containers[0].env[?(@.name=='ETCD_WARDEN_AGENT_IMAGE')].value}";
-        let output = format!("--output=jsonpath={{.items[*].spec.containers[0].image}} {agent}");
-        installed.kubectl(&["get", "pods", &output]).ok()
-    };
-    let before = images();
+    let before = images(installed);
     assert!(before.contains(OLD_IMAGE) && !before.contains(NEW_IMAGE), "{before}");
     stays(installed, || {
         follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, arguments).ok();
     });
-    eventually(REMOVED, "two servers, two controllers and their agents have the new image", || {
-        let images = images();
-        if images == [NEW_IMAGE; 6].join(" ") { Ok(()) } else { Err(images) }
-    });
+    until_all_have_image(installed, NEW_IMAGE);
 }
 
 /// Checks that each server listens on port 10250, and that the API server reaches one there.
@@ -335,9 +343,23 @@ fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
     let chart = Chart::package();
     upgrade_with_helm(&installed, &chart, "");
     has_both_bundles();
+    go_back_from_a_limited_controller(&installed, &chart);
     follow(&installed, &chart, "Uninstall with Helm", NEW_IMAGE, "").ok();
     nothing_calls_us(bed);
     remove(bed, "crd");
+}
+
+/// The earlier controller ignores `namespaces`, and needs its permissions in all of them.
+fn go_back_from_a_limited_controller(installed: &Installed, chart: &Chart) {
+    follow(installed, chart, "Upgrade with Helm", NEW_IMAGE, "--set 'namespaces={default}'").ok();
+    follow(installed, chart, "Upgrade with Helm", OLD_IMAGE, "--set namespaces=null").ok();
+    until_all_have_image(installed, OLD_IMAGE);
+    installed.validates();
+    let shop = installed.namespace();
+    let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
+    shop.kubectl(&["wait", "etcd/main", "--for=condition=AllMembersReady", "--timeout=180s"]).ok();
+    main.delete();
+    main.until_gone();
 }
 
 /// Those manifests have flags as arguments, so their chart ignores these flags in its values.
