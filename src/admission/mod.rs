@@ -1,7 +1,7 @@
 //! Answers the AdmissionReview requests of the API server.
 //!
 //! The functions here are pure. `reply` takes bytes and the `ReviewSettings`, has `validate` find the `Findings`, and
-//! prints them as the response and the audit record. The server handles sockets, clocks and files. [`review`] does the
+//! prints them as the response and the audit record. The server handles sockets, clocks and files. [`review()`] does the
 //! same for users of the library.
 //!
 //! The API server checks the CRD's schema and CEL rules between `/mutate` and `/validate`. What they reject never reaches
