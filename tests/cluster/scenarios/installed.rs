@@ -357,7 +357,7 @@ fn go_back_from_a_limited_controller(installed: &Installed, chart: &Chart) {
     installed.validates();
     let shop = installed.namespace();
     let main = Etcd::create(&shop, "main", &spec(1, IMAGE_3_6));
-    shop.kubectl(&["wait", "etcd/main", "--for=condition=AllMembersReady", "--timeout=180s"]).ok();
+    main.until_ready();
     main.delete();
     main.until_gone();
 }
