@@ -8,10 +8,11 @@ use std::time::Duration;
 use tokio::time::{Instant, timeout};
 
 use super::report::api::ApiServer;
-use crate::etcd_client::Endpoint;
+use crate::etcd_client::{Endpoint, UNKNOWN_AUTH_REVISION};
 use crate::member::security::Logins;
 
 /// A rejected password is tried again after this time: its Secret may have been changed back before the controller noticed.
+/// So is every password of a cluster that doesn't show when its users change.
 const RETRY: Duration = Duration::from_mins(1);
 /// An API server that doesn't answer must not delay the agent's other checks for longer.
 const API_SERVER: Duration = Duration::from_secs(3);
@@ -55,7 +56,8 @@ impl LoginCheck {
                 break;
             }
         }
-        self.retry = rejected.is_some().then(|| Instant::now() + RETRY);
+        let may_change_unnoticed = rejected.is_some() || auth_revision == UNKNOWN_AUTH_REVISION;
+        self.retry = may_change_unnoticed.then(|| Instant::now() + RETRY);
         self.last = Logins { revision: users.revision, auth_revision, rejected };
         Ok(())
     }

@@ -4,31 +4,28 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use rustls::client::danger::ServerCertVerifier;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
+use tonic::client::Grpc;
 use tonic::transport::{Channel, ClientTlsConfig, Endpoint as Dialled, Identity};
-use tonic::{Request, Status, Streaming};
+use tonic::{Request, Streaming};
+use tonic_prost::ProstCodec;
 
 use crate::member::{Alarm, ClusterId, MemberId};
 
 use crate::crypto::with_any_version;
 use crate::etcd::Release;
-use crate::etcd_client::fault::NO_USER;
 use crate::etcd_client::login::{Login, TokenKey};
+use crate::etcd_client::method::Method;
 use crate::etcd_client::tls::{Files, Trusted};
 use crate::etcd_client::{Fault, Kind, Trust};
-use crate::pb::etcdserverpb::auth_client::AuthClient;
-use crate::pb::etcdserverpb::cluster_client::ClusterClient;
-use crate::pb::etcdserverpb::kv_client::KvClient;
-use crate::pb::etcdserverpb::maintenance_client::MaintenanceClient;
 use crate::pb::etcdserverpb::{
-    AlarmAction, AlarmMember, AlarmRequest, AlarmType, AuthenticateRequest, CompactionRequest,
-    DefragmentRequest, DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest, Member,
-    MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-    MoveLeaderRequest, RangeRequest, ResponseHeader, SnapshotRequest, SnapshotResponse, StatusRequest,
-    StatusResponse,
+    AlarmAction, AlarmMember, AlarmRequest, AlarmResponse, AlarmType, CompactionRequest, DefragmentRequest,
+    DeleteRangeRequest, DowngradeAction, DowngradeRequest, HashKvRequest, HashKvResponse, Member,
+    MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
+    MemberRemoveRequest, MemberUpdateRequest, MoveLeaderRequest, RangeRequest, ResponseHeader,
+    SnapshotRequest, SnapshotResponse, StatusRequest, StatusResponse,
 };
 
 /// Timeout for a connection and its handshake.
@@ -44,28 +41,16 @@ const PIECE: Duration = Duration::from_mins(1);
 /// Timeout for membership changes. It is longer than etcd's own (7 s), so that etcd's answer arrives.
 pub(super) const CHANGE: Duration = Duration::from_secs(10);
 
-/// Calls a method of a generated client, with a timeout and the endpoint's credentials. The message may be needed twice.
-macro_rules! rpc {
-    ($endpoint:ident, $client:ident . $method:ident, $time:expr, $message:expr) => {{
-        let time = $endpoint.patience.max($time);
-        $endpoint
-            .call(
-                time,
-                || bounded($message, time),
-                |channel, request| async move { $client::new(channel).$method(request).await },
-            )
-            .await
-    }};
-}
-pub(super) use rpc;
+/// A connection that is ready for one request.
+pub(super) type Client = Grpc<Channel>;
 
 /// An etcd endpoint, with its connection.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     url: String,
     pub(super) channel: Channel,
-    token_key: Option<TokenKey>,
-    login: Option<Arc<Login>>,
+    pub(super) token_key: Option<TokenKey>,
+    pub(super) login: Option<Arc<Login>>,
     /// No timeout is shorter.
     pub(super) patience: Duration,
 }
@@ -143,9 +128,9 @@ impl Endpoint {
         Self { patience, ..self }
     }
 
-    /// Whether etcd has given it a token for its user.
-    pub(crate) fn has_logged_in(&self) -> bool {
-        self.login.as_ref().is_some_and(|login| login.token.load().is_some())
+    /// Returns a client on the same connection that neither logs in nor signs tokens.
+    pub(super) fn without_tokens(&self) -> Self {
+        Self { token_key: None, login: None, ..self.clone() }
     }
 
     /// Returns the endpoint's URL.
@@ -155,7 +140,7 @@ impl Endpoint {
 
     /// Returns the status of the member behind the endpoint.
     pub async fn status(&self) -> Result<StatusResponse, Fault> {
-        rpc!(self, MaintenanceClient.status, ANSWER, StatusRequest {})
+        self.unary(Method::Status, ANSWER, StatusRequest {}).await
     }
 
     /// Returns the member list, confirmed by a quorum. `release` is the release of the member behind the endpoint:
@@ -164,7 +149,8 @@ impl Endpoint {
         if release.is_none_or(|release| !release.minor.lists_members_linearizably()) {
             self.read().await?;
         }
-        let answer = rpc!(self, ClusterClient.member_list, READ, MemberListRequest { linearizable: true })?;
+        let answer: MemberListResponse =
+            self.unary(Method::MemberList, READ, MemberListRequest { linearizable: true }).await?;
         Ok(List { cluster: self.cluster(answer.header)?, members: answer.members })
     }
 
@@ -172,16 +158,16 @@ impl Endpoint {
     pub async fn read(&self) -> Result<(), Fault> {
         let time = self.patience.max(READ);
         let request = || bounded(RangeRequest { key: b"\0".to_vec(), limit: 1, keys_only: true }, time);
-        let send = |channel, request| async move {
-            match KvClient::new(channel).range(request).await {
+        let send = |mut client: Client, path, request| async move {
+            match client.unary(request, path, ProstCodec::default()).await {
                 // A token that the client has signed names another revision. etcd compares them after the quorum has answered.
                 Err(status) if status.message().contains("revision of auth store is old") => {
                     Ok(tonic::Response::new(()))
                 }
-                answer => answer.map(|answer| answer.map(drop)),
+                answer => answer,
             }
         };
-        self.call(time, request, send).await
+        self.call(Method::Range, time, request, send).await
     }
 
     /// Waits until the member has applied everything that the cluster has acknowledged. Fails without a quorum, but not
@@ -196,18 +182,18 @@ impl Endpoint {
     /// Deletes a key that doesn't exist. That is committed as any write, changes no revision, and also works in a full database.
     pub(crate) async fn write_nothing(&self) -> Result<(), Fault> {
         let key = b"\0etcd-warden/write-check";
-        rpc!(self, KvClient.delete_range, READ, DeleteRangeRequest { key: key.to_vec() }).map(drop)
+        self.unary(Method::DeleteRange, READ, DeleteRangeRequest { key: key.to_vec() }).await
     }
 
     /// Enables or cancels the downgrade to a minor.
     pub(crate) async fn downgrade(&self, action: DowngradeAction, minor: &str) -> Result<(), Fault> {
         let request = DowngradeRequest { action: action.into(), version: minor.to_owned() };
-        rpc!(self, MaintenanceClient.downgrade, CHANGE, request.clone()).map(drop)
+        self.unary(Method::Downgrade, CHANGE, request).await
     }
 
     /// Returns the alarms that are raised in the cluster.
     pub async fn alarms(&self) -> Result<Vec<Alarm>, Fault> {
-        let answer = rpc!(self, MaintenanceClient.alarm, READ, AlarmRequest::default())?;
+        let answer: AlarmResponse = self.unary(Method::Alarm, READ, AlarmRequest::default()).await?;
         let raised = answer.alarms.iter().filter(|alarm| alarm.alarm() != AlarmType::None);
         let alarm = |raised: &AlarmMember| Alarm {
             kind: raised.alarm().as_str_name().to_owned(),
@@ -228,23 +214,23 @@ impl Endpoint {
         let mut request = AlarmRequest { member_id: member.0, ..AlarmRequest::default() };
         request.set_action(AlarmAction::Deactivate);
         request.set_alarm(alarm);
-        rpc!(self, MaintenanceClient.alarm, READ, request).map(drop)
+        self.unary(Method::Alarm, READ, request).await
     }
 
     /// Rewrites the member's database without its gaps. The member answers nothing else meanwhile.
     pub async fn defragment(&self, time: Duration) -> Result<(), Fault> {
-        rpc!(self, MaintenanceClient.defragment, time, DefragmentRequest {}).map(drop)
+        self.unary(Method::Defragment, time, DefragmentRequest {}).await
     }
 
     /// Drops the history before a revision, in the whole cluster. Returns once this member has removed it from its database.
     pub(crate) async fn compact(&self, revision: i64, time: Duration) -> Result<(), Fault> {
-        rpc!(self, KvClient.compact, time, CompactionRequest { revision, physical: true }).map(drop)
+        self.unary(Method::Compact, time, CompactionRequest { revision, physical: true }).await
     }
 
     /// Adds a learner. Returns its id, and the member list that includes it.
     pub async fn add_learner(&self, peer_urls: Vec<String>) -> Result<(MemberId, List), Fault> {
         let request = MemberAddRequest { peer_urls, is_learner: true };
-        let answer = rpc!(self, ClusterClient.member_add, CHANGE, request.clone())?;
+        let answer: MemberAddResponse = self.unary(Method::MemberAdd, CHANGE, request).await?;
         let added = answer.member.ok_or_else(|| Fault::odd(&self.url, "an add without a member"))?;
         let list = List { cluster: self.cluster(answer.header)?, members: answer.members };
         Ok((MemberId(added.id), list))
@@ -252,99 +238,44 @@ impl Endpoint {
 
     /// Promotes a learner to a voter.
     pub async fn promote(&self, member: MemberId) -> Result<(), Fault> {
-        rpc!(self, ClusterClient.member_promote, CHANGE, MemberPromoteRequest { id: member.0 }).map(drop)
+        self.unary(Method::MemberPromote, CHANGE, MemberPromoteRequest { id: member.0 }).await
     }
 
     /// Replaces the peer URLs of a voter.
     pub(crate) async fn update(&self, member: MemberId, peer_urls: Vec<String>) -> Result<(), Fault> {
         let request = MemberUpdateRequest { id: member.0, peer_urls };
-        rpc!(self, ClusterClient.member_update, CHANGE, request.clone()).map(drop)
+        self.unary(Method::MemberUpdate, CHANGE, request).await
     }
 
     /// Removes a member.
     pub async fn remove(&self, member: MemberId) -> Result<(), Fault> {
-        rpc!(self, ClusterClient.member_remove, CHANGE, MemberRemoveRequest { id: member.0 }).map(drop)
+        self.unary(Method::MemberRemove, CHANGE, MemberRemoveRequest { id: member.0 }).await
     }
 
     /// Returns a hash of all keys at a revision. Only voters answer.
     pub async fn hash(&self, revision: i64) -> Result<KeyHash, Fault> {
-        let answer = rpc!(self, MaintenanceClient.hash_kv, HASH, HashKvRequest { revision })?;
+        let answer: HashKvResponse = self.unary(Method::HashKv, HASH, HashKvRequest { revision }).await?;
         Ok(KeyHash { revision, hash: answer.hash, compacted: answer.compact_revision })
     }
 
     /// Begins to read the member's database. If the cluster has authentication enabled, only root may do that.
     pub async fn snapshot(&self) -> Result<Snapshot, Fault> {
         // It may take long, so that only the time between two pieces is limited.
-        let send = |channel, request| async move { MaintenanceClient::new(channel).snapshot(request).await };
-        let pieces = self.call(ANSWER, || Request::new(SnapshotRequest {}), send).await?;
+        let send = |mut client: Client, path, request| async move {
+            client.server_streaming(request, path, ProstCodec::default()).await
+        };
+        let pieces = self.call(Method::Snapshot, ANSWER, || Request::new(SnapshotRequest {}), send).await?;
         Ok(Snapshot { url: self.url.clone(), pieces })
     }
 
     /// Transfers leadership. Only the leader accepts this request.
     pub async fn move_leader(&self, to: MemberId) -> Result<(), Fault> {
-        rpc!(self, MaintenanceClient.move_leader, READ, MoveLeaderRequest { target_id: to.0 }).map(drop)
+        self.unary(Method::MoveLeader, READ, MoveLeaderRequest { target_id: to.0 }).await
     }
 
     fn cluster(&self, header: Option<ResponseHeader>) -> Result<ClusterId, Fault> {
         let id = header.map(|header| header.cluster_id).filter(|id| *id != 0);
         id.map(ClusterId).ok_or_else(|| Fault::odd(&self.url, "an answer without a cluster's id"))
-    }
-
-    /// Sends a request with the token at hand, if there is one. If etcd wants another, logs in and sends it again.
-    pub(super) async fn call<M, T, F: Future<Output = Result<tonic::Response<T>, Status>>>(
-        &self,
-        time: Duration,
-        request: impl Fn() -> Request<M>,
-        send: impl Fn(Channel, Request<M>) -> F,
-    ) -> Result<T, Fault> {
-        let attempt = |token: Option<String>| {
-            let mut request = request();
-            if let Some(token) = token.and_then(|token| token.parse().ok()) {
-                request.metadata_mut().insert("token", token);
-            }
-            Box::pin(self.answer(time, send(self.channel.clone(), request)))
-        };
-        let kept = self.login.as_ref().and_then(|login| login.token.load_full());
-        let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
-        let token = kept.map(|token| token.to_string()).or_else(signed);
-        let has_token = token.is_some();
-        // Without a token, the unknown user is that of the certificate. With one, the request is about a user.
-        let needs_login =
-            |fault: &Fault| fault.kind == Kind::Authentication && !(has_token && fault.says(NO_USER));
-        let login = match (attempt(token).await, &self.login) {
-            (Err(fault), Some(login)) if needs_login(&fault) => login,
-            (answer, _) => return answer,
-        };
-        let password = (login.user.password)().await.map_err(|why| Fault::of_login(&self.url, &why))?;
-        let token = self.log_in(&login.user.name, &password).await?;
-        login.token.store(Some(Arc::new(token.clone())));
-        attempt(Some(token)).await
-    }
-
-    /// Returns a token for a user.
-    pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
-        let request = AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
-        let mut client = AuthClient::new(self.channel.clone());
-        Ok(self.answer(CHANGE, client.authenticate(request)).await?.token)
-    }
-
-    /// Waits at most `time` for a call's answer. The timeout in the request isn't enough: it doesn't count during the
-    /// handshake, and etcd accepts connections long before it answers them.
-    async fn answer<T>(
-        &self,
-        time: Duration,
-        call: impl Future<Output = Result<tonic::Response<T>, Status>>,
-    ) -> Result<T, Fault> {
-        let fault = match timeout(time, call).await {
-            Ok(Ok(answer)) => return Ok(answer.into_inner()),
-            Ok(Err(status)) => Fault::of_status(&self.url, &status),
-            Err(_) => Fault::late(&self.url, time),
-        };
-        // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
-        if let Some(login) = &self.login {
-            login.token.store(None);
-        }
-        Err(fault)
     }
 }
 
@@ -394,7 +325,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         let endpoint = Endpoint::new(&url, Some(&files()), None).unwrap();
-        let fault = timeout(ANSWER * 2, endpoint.status()).await.unwrap().unwrap_err();
+        let fault = timeout(Duration::from_secs(90), endpoint.status()).await.unwrap().unwrap_err();
         assert_eq!(fault.kind, Kind::Unknown);
     }
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use tonic::{Code, Status};
 
+use super::method::Method;
+use crate::etcd::Minor;
 use crate::member::WaitReason;
 use crate::text::{causes, tail};
 
@@ -50,6 +52,9 @@ pub enum Kind {
 
 /// What etcd says of a user that doesn't exist.
 pub(super) const NO_USER: &str = "user name not found";
+
+/// Part of the message for a request that the cluster's version doesn't allow. [`Kind`] is released, and gets no variant.
+const WITHHELD: &str = "wasn't sent";
 
 /// Parts of error messages from etcd and TLS, and the kind of fault that each one shows. The first match counts.
 const WORDS: &[(&str, Kind)] = &[
@@ -131,6 +136,22 @@ impl Fault {
     /// Creates the fault for credentials that can't be read.
     pub(super) fn of_login(url: &str, why: &str) -> Self {
         Self { kind: Kind::Authentication, message: format!("{url}: can't log in: {why}") }
+    }
+
+    /// Creates the fault for a request that the cluster's version doesn't allow.
+    pub(super) fn withheld(url: &str, method: Method, needed: Minor, found: Option<Minor>) -> Self {
+        let why = match found {
+            Some(found) => format!("it is {found}: update or remove the older members"),
+            None => "/version shows none: check that this member answers, and that all members have started"
+                .to_owned(),
+        };
+        let message =
+            format!("{url}: {method:?} {WITHHELD}, since it needs the cluster version {needed}, and {why}");
+        Self { kind: Kind::Unknown, message }
+    }
+
+    pub(super) fn is_withheld(&self) -> bool {
+        self.says(WITHHELD)
     }
 
     /// Creates the fault for a request without an answer in time. It may have taken effect.

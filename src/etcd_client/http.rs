@@ -12,11 +12,20 @@ use tonic::body::Body;
 use tonic::codegen::Service as _;
 
 use super::endpoint::{Endpoint, READ};
+use crate::etcd::{Minor, Release};
 
 /// Longest answer, in bytes.
 const ANSWER_MAX: usize = 8 << 20;
 
 impl Endpoint {
+    /// Returns the version of the member's cluster. `None` if the port serves only gRPC, or the members haven't agreed yet.
+    pub(super) async fn cluster_version(&self) -> Option<Minor> {
+        let answer = timeout(self.patience.max(READ), self.fetch("/version")).await.ok().flatten()?;
+        let versions: serde_json::Value = serde_json::from_str(&answer).ok()?;
+        let version: Release = versions.get("etcdcluster")?.as_str()?.parse().ok()?;
+        (version != Release::UNDECIDED).then_some(version.minor)
+    }
+
     /// Returns the member's quota in bytes. `None` if the port serves no metrics, as behind a gRPC proxy.
     pub(crate) async fn quota(&self) -> Option<i64> {
         let metrics = timeout(self.patience.max(READ), self.fetch("/metrics")).await.ok().flatten()?;

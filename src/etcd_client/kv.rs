@@ -2,14 +2,9 @@
 
 use std::time::Duration;
 
-use hyper::http::uri::PathAndQuery;
 use prost::Message;
-use tonic::Status;
-use tonic::client::Grpc;
-use tonic::transport::Channel;
-use tonic_prost::ProstCodec;
 
-use super::endpoint::bounded;
+use super::method::Method;
 use super::{Endpoint, Fault};
 use crate::member::ClusterId;
 use crate::pb::etcdserverpb::ResponseHeader;
@@ -136,7 +131,7 @@ pub(super) fn prefix_range(from: &[u8], prefix: &[u8]) -> (Vec<u8>, Vec<u8>) {
 impl Endpoint {
     /// Returns the id of the member's cluster, if that has a quorum. It needs no permission for a key.
     pub(crate) async fn cluster_with_quorum(&self) -> Result<ClusterId, Fault> {
-        let answer: TxnResponse = self.unary("/etcdserverpb.KV/Txn", TxnRequest::default()).await?;
+        let answer: TxnResponse = self.unary(Method::Txn, TIMEOUT, TxnRequest::default()).await?;
         Ok(ClusterId(answer.header.cluster_id))
     }
 
@@ -174,36 +169,16 @@ impl Endpoint {
     /// Returns the revision of the write, or `None` if a condition isn't met.
     pub(crate) async fn write_if(&self, compare: Vec<Condition>, write: Write) -> Result<Option<i64>, Fault> {
         let answer: TxnResponse =
-            self.unary("/etcdserverpb.KV/Txn", TxnRequest { compare, success: vec![write] }).await?;
+            self.unary(Method::Txn, TIMEOUT, TxnRequest { compare, success: vec![write] }).await?;
         Ok(answer.succeeded.then_some(answer.header.revision))
     }
 
     /// Creates a lease without keys.
     pub(crate) async fn grant_lease(&self, seconds: i64) -> Result<(), Fault> {
-        self.unary("/etcdserverpb.Lease/LeaseGrant", LeaseGrant { ttl: seconds, id: 0 })
-            .await
-            .map(|Empty {}| ())
+        self.unary(Method::LeaseGrant, TIMEOUT, LeaseGrant { ttl: seconds, id: 0 }).await.map(|Empty {}| ())
     }
 
     async fn range(&self, request: RangeRequest) -> Result<Page, Fault> {
-        self.unary("/etcdserverpb.KV/Range", request).await
+        self.unary(Method::Range, TIMEOUT, request).await
     }
-
-    async fn unary<M: Message + Clone + 'static, A: Message + Default + 'static>(
-        &self,
-        path: &'static str,
-        message: M,
-    ) -> Result<A, Fault> {
-        let time = self.patience.max(TIMEOUT);
-        let send = |channel, request| async move {
-            ready(channel).await?.unary(request, PathAndQuery::from_static(path), ProstCodec::default()).await
-        };
-        self.call(time, || bounded(message.clone(), time), send).await
-    }
-}
-
-pub(super) async fn ready(channel: Channel) -> Result<Grpc<Channel>, Status> {
-    let mut client = Grpc::new(channel).max_decoding_message_size(usize::MAX);
-    client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
-    Ok(client)
 }

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `clients` | the factory of clients |
 //! | `endpoint` | requests to one member |
+//! | `method`, `call` | the cluster version that each request needs, and how it is sent |
 //! | `fault` | what a failed request means |
 //! | `kv`, `watch` | keys, and their past changes |
 //! | `http` | what the client port serves without gRPC |
@@ -11,12 +12,14 @@
 //! | `users` | requests about users and roles |
 //! | `tls` | certificates |
 
+mod call;
 mod clients;
 pub mod endpoint;
 pub mod fault;
 mod http;
 pub(crate) mod kv;
 mod login;
+mod method;
 pub mod tls;
 mod users;
 pub(crate) mod watch;
@@ -26,3 +29,4 @@ pub use endpoint::{Endpoint, List};
 pub use fault::{Fault, Kind};
 pub(crate) use login::User;
 pub(crate) use tls::Trust;
+pub(crate) use users::UNKNOWN_AUTH_REVISION;

@@ -1,19 +1,21 @@
 //! Requests about etcd's users, its roles, and whether it demands a user.
 
-use hyper::http::uri::PathAndQuery;
-use tonic::Status;
-use tonic::client::Grpc;
-use tonic_prost::ProstCodec;
+use std::time::Duration;
 
-use super::endpoint::{CHANGE, READ, bounded, rpc};
+use tokio::time::{Instant, sleep};
+
+use super::endpoint::{CHANGE, READ};
 use super::fault::NO_USER;
 use super::kv::prefix_range;
-use super::{Endpoint, Fault};
-use crate::pb::etcdserverpb::auth_client::AuthClient;
+use super::method::Method;
+use super::{Endpoint, Fault, Kind};
 use crate::pb::etcdserverpb::{
     AuthNameRequest, AuthRequest, AuthRoleGrantPermissionRequest, AuthUserGrantRoleRequest,
     AuthenticateRequest, Permission, PermissionType,
 };
+
+/// Stands for a revision of users and roles that the cluster can't be asked for. etcd's own begin at 1.
+pub(crate) const UNKNOWN_AUTH_REVISION: u64 = 0;
 
 #[derive(prost::Message)]
 struct AuthStatus {
@@ -39,38 +41,67 @@ impl Endpoint {
     /// Enables or disables authentication.
     pub(crate) async fn set_authentication(&self, is_enabled: bool) -> Result<(), Fault> {
         if is_enabled {
-            rpc!(self, AuthClient.auth_enable, CHANGE, AuthRequest {}).map(drop)
+            self.unary(Method::AuthEnable, CHANGE, AuthRequest {}).await
         } else {
-            rpc!(self, AuthClient.auth_disable, CHANGE, AuthRequest {}).map(drop)
+            self.unary(Method::AuthDisable, CHANGE, AuthRequest {}).await
         }
     }
 
-    /// Returns how often users and roles have changed, or `None` if authentication is disabled.
+    /// Returns how often users and roles have changed, or `None` if authentication is disabled. A cluster whose version is
+    /// below 3.5 or unknown has [`UNKNOWN_AUTH_REVISION`].
     pub(crate) async fn auth_revision(&self) -> Result<Option<u64>, Fault> {
-        let status: AuthStatus = self.ask_auth("/etcdserverpb.Auth/AuthStatus", "").await?;
-        Ok(status.enabled.then_some(status.auth_revision))
+        match self.unary(Method::AuthStatus, READ, AuthRequest {}).await {
+            Ok(AuthStatus { enabled, auth_revision }) => Ok(enabled.then_some(auth_revision)),
+            Err(fault) if fault.is_withheld() => {
+                Ok(self.demands_user().await?.then_some(UNKNOWN_AUTH_REVISION))
+            }
+            Err(fault) => Err(fault),
+        }
+    }
+
+    /// Finds out whether authentication is enabled, in a way that every version knows and that writes nothing.
+    async fn demands_user(&self) -> Result<bool, Fault> {
+        let anonymous = self.without_tokens();
+        match anonymous.read().await {
+            Err(fault) if fault.kind == Kind::Authentication => return Ok(true),
+            read => read?,
+        }
+        // The client certificate may name a user. A failed login tells the two cases apart, but etcd logs a warning for it.
+        unless(anonymous.accepts("", "").await, "authentication is not enabled")
+    }
+
+    /// Waits until passwords can be set. The members of a new cluster take some seconds to agree on its version.
+    pub(crate) async fn wait_until_passwords_can_be_set(&self) -> Result<(), Fault> {
+        let deadline = Instant::now() + Duration::from_secs(30);
+        loop {
+            match self.check_version(Method::UserAdd).await {
+                Err(_) if Instant::now() < deadline => sleep(Duration::from_millis(200)).await,
+                checked => return checked,
+            }
+        }
     }
 
     pub(crate) async fn list_users(&self) -> Result<Vec<String>, Fault> {
-        self.ask_auth("/etcdserverpb.Auth/UserList", "").await.map(|Names { names }| names)
+        self.unary(Method::UserList, READ, AuthRequest {}).await.map(|Names { names }| names)
     }
 
     pub(crate) async fn list_roles(&self) -> Result<Vec<String>, Fault> {
-        self.ask_auth("/etcdserverpb.Auth/RoleList", "").await.map(|Names { names }| names)
+        self.unary(Method::RoleList, READ, AuthRequest {}).await.map(|Names { names }| names)
     }
 
     pub(crate) async fn delete_user(&self, name: &str) -> Result<(), Fault> {
-        self.ask_auth("/etcdserverpb.Auth/UserDelete", name).await
+        self.unary(Method::UserDelete, CHANGE, AuthNameRequest { name: name.to_owned() }).await
     }
 
     /// Deletes a role, which takes it from its users.
     pub(crate) async fn delete_role(&self, name: &str) -> Result<(), Fault> {
-        self.ask_auth("/etcdserverpb.Auth/RoleDelete", name).await
+        self.unary(Method::RoleDelete, CHANGE, AuthNameRequest { name: name.to_owned() }).await
     }
 
     /// Creates a role, unless it exists.
     pub(crate) async fn add_role(&self, name: &str) -> Result<(), Fault> {
-        let added = rpc!(self, AuthClient.role_add, CHANGE, AuthNameRequest { name: name.to_owned() });
+        let added: Result<(), _> =
+            self.unary(Method::RoleAdd, CHANGE, AuthNameRequest { name: name.to_owned() }).await;
         unless(added, "already exists").map(drop)
     }
 
@@ -79,23 +110,24 @@ impl Endpoint {
         let (key, range_end) = prefix_range(prefix.as_bytes(), prefix.as_bytes());
         let perm = Some(Permission { perm_type: kind.into(), key, range_end });
         let request = AuthRoleGrantPermissionRequest { name: role.to_owned(), perm };
-        rpc!(self, AuthClient.role_grant_permission, CHANGE, request.clone()).map(drop)
+        self.unary(Method::RoleGrantPermission, CHANGE, request).await
     }
 
     pub(crate) async fn grant_role(&self, user: &str, role: &str) -> Result<(), Fault> {
         let grant = AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() };
-        rpc!(self, AuthClient.user_grant_role, CHANGE, grant.clone()).map(drop)
+        self.unary(Method::UserGrantRole, CHANGE, grant).await
     }
 
     /// Gives a user this password, and creates it if needed. Returns whether the password is new.
     pub(crate) async fn put_user(&self, name: &str, password: &str) -> Result<bool, Fault> {
         let user = || AuthenticateRequest { name: name.to_owned(), password: password.to_owned() };
-        let found = rpc!(self, AuthClient.user_get, READ, AuthNameRequest { name: name.to_owned() });
+        let found: Result<(), _> =
+            self.unary(Method::UserGet, READ, AuthNameRequest { name: name.to_owned() }).await;
         // Every change of a user invalidates the tokens of all clients.
         if !unless(found, NO_USER)? {
-            rpc!(self, AuthClient.user_add, CHANGE, user()).map(|_| true)
+            self.unary(Method::UserAdd, CHANGE, user()).await.map(|()| true)
         } else if self.log_in(name, password).await.is_err() {
-            rpc!(self, AuthClient.user_change_password, CHANGE, user()).map(|_| true)
+            self.unary(Method::UserChangePassword, CHANGE, user()).await.map(|()| true)
         } else {
             Ok(false)
         }
@@ -104,21 +136,6 @@ impl Endpoint {
     /// Whether a user can log in with a password.
     pub(crate) async fn accepts(&self, name: &str, password: &str) -> Result<bool, Fault> {
         unless(self.log_in(name, password).await, "authentication failed")
-    }
-
-    /// Calls a method that takes a name, or nothing. The generated client is public, so it gets no further methods.
-    async fn ask_auth<T: prost::Message + Default + 'static>(
-        &self,
-        method: &'static str,
-        name: &str,
-    ) -> Result<T, Fault> {
-        let time = self.patience.max(if name.is_empty() { READ } else { CHANGE });
-        let send = |channel, request| async move {
-            let mut client = Grpc::new(channel);
-            client.ready().await.map_err(|error| Status::from_error(Box::new(error)))?;
-            client.unary(request, PathAndQuery::from_static(method), ProstCodec::default()).await
-        };
-        self.call(time, || bounded(AuthNameRequest { name: name.to_owned() }, time), send).await
     }
 }
 

@@ -1,13 +1,14 @@
 //! Reads past changes of all keys.
 
 use futures_util::{StreamExt as _, stream};
-use hyper::http::uri::PathAndQuery;
 use prost::Message;
 use tokio::time::timeout;
 use tonic::{Request, Streaming};
 use tonic_prost::ProstCodec;
 
-use super::kv::{KeyValue, TIMEOUT, prefix_range, ready};
+use super::endpoint::Client;
+use super::kv::{KeyValue, TIMEOUT, prefix_range};
+use super::method::Method;
 use super::{Endpoint, Fault};
 
 #[derive(Clone, Message)]
@@ -66,11 +67,13 @@ impl Endpoint {
         let first =
             WatchRequest { create_request: CreateRequest { key, range_end, start_revision, prev_kv } };
         let request = || Request::new(stream::iter([first.clone()]).chain(stream::pending()));
-        let send = |channel, request| async move {
-            let path = PathAndQuery::from_static("/etcdserverpb.Watch/Watch");
-            ready(channel).await?.streaming(request, path, ProstCodec::default()).await
+        let send = |mut client: Client, path, request| async move {
+            client.streaming(request, path, ProstCodec::default()).await
         };
-        Ok(Watch { endpoint: self, answers: self.call(self.patience.max(TIMEOUT), request, send).await? })
+        Ok(Watch {
+            endpoint: self,
+            answers: self.call(Method::Watch, self.patience.max(TIMEOUT), request, send).await?,
+        })
     }
 }
 

@@ -70,11 +70,7 @@ impl Survey {
                 .await
                 .contains(&true),
             alarms: endpoint.alarms().await.map_err(|fault| explain(&[fault]))?,
-            has_authentication: match endpoint.has_authentication().await {
-                // etcd 3.4 lacks the request.
-                Err(fault) if fault.says("unknown method") => endpoint.has_logged_in(),
-                known => known.map_err(|fault| explain(&[fault]))?,
-            },
+            has_authentication: endpoint.has_authentication().await.map_err(|fault| explain(&[fault]))?,
         };
         survey.members.sort_by(|one, other| one.name.cmp(&other.name));
         if let Some(dial) = dial {

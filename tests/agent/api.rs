@@ -102,6 +102,15 @@ impl Api {
         );
     }
 
+    pub fn put_password(&self, secret: &str, password: &str) {
+        let data = json!({ "password": k8s_openapi::ByteString(password.into()) });
+        self.put(
+            "secrets",
+            secret,
+            json!({ "metadata": { "name": secret, "namespace": "shop" }, "data": data }),
+        );
+    }
+
     fn put(&self, plural: &str, name: &str, mut object: Value) {
         let mut store = self.store();
         store.version += 1;
@@ -161,8 +170,11 @@ fn status(code: StatusCode) -> Answer {
 
 fn typed(plural: &str, object: &Value) -> Value {
     // The agent only requests the metadata of pods.
-    let (group, kind) =
-        if plural == "pods" { ("meta.k8s.io/v1", "PartialObjectMetadata") } else { ("v1", "ConfigMap") };
+    let (group, kind) = match plural {
+        "pods" => ("meta.k8s.io/v1", "PartialObjectMetadata"),
+        "secrets" => ("v1", "Secret"),
+        _ => ("v1", "ConfigMap"),
+    };
     let mut object = object.clone();
     object["apiVersion"] = group.into();
     object["kind"] = kind.into();

@@ -39,6 +39,8 @@ mod metrics;
 #[cfg(test)]
 mod network;
 #[cfg(test)]
+mod old_sources;
+#[cfg(test)]
 #[path = "../support/pipe.rs"]
 mod pipe;
 #[cfg(test)]

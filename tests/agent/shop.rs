@@ -39,6 +39,8 @@ pub struct Shop {
     pub etcd: PathBuf,
     /// The user as which agents run, or `None` for root.
     pub user: Option<u32>,
+    /// The Secret that `spec.etcd.authSecretRef` names. With one, the pods also have a key for tokens.
+    pub password_secret: Option<&'static str>,
     /// Lines that another Etcd adds to the hosts files.
     pub more_hosts: String,
     /// Whether the source members can't reach the pods of this Etcd by their names.
@@ -84,6 +86,7 @@ impl Shop {
             config: config(replicas),
             etcd: etcd.to_owned(),
             user: None,
+            password_secret: None,
             more_hosts: String::new(),
             hidden: false,
             service: None,
@@ -271,7 +274,8 @@ impl Shop {
         let file = fs::OpenOptions::new().create(true).append(true).open(&log).unwrap();
         // Like a container, the pod has separate mounts and processes. All of its processes end with the first one, and
         // none outlives the test.
-        let script = "mount --bind \"$1\" /etc/hosts && mount -t tmpfs none /var && mkdir -p /var/etcd/ssl \
+        let script = "mount --bind \"$1\" /etc/hosts && mount -t tmpfs none /var && mkdir -p /var/etcd/ssl /var/etcd/token \
+                      && { [ -z \"$TOKEN_KEY\" ] || echo \"$TOKEN_KEY\" >/var/etcd/token/key; } \
                       && mount --bind \"$2\" /var/etcd/ssl && shift 2 && exec setpriv --pdeathsig KILL $USER_FLAGS -- \"$@\"";
         let Owner { name, namespace, .. } = &self.config.owner;
         let scheme = self.config.endpoints.client_scheme.name();
@@ -295,6 +299,10 @@ impl Shop {
             .arg(&self.kubeconfig);
         command.args(["--service-endpoints", &endpoints.join(","), "--data-dir"]).arg(&volume);
         command.args(["--listen", &self.address(ordinal).to_string()]);
+        command.env_clear();
+        if let Some(secret) = self.password_secret {
+            command.args(["--password-secret", secret]).env("TOKEN_KEY", "the key that all members share");
+        }
         // Every image of etcd has etcdutl; the bed builds it once.
         let tools = etcd("3.6");
         let path = format!("{}:{}:/usr/bin:/bin", self.etcd.display(), tools.display());

@@ -134,7 +134,7 @@ tier_artifacts() {
 }
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
-tier_agent() { run_tests 6 tests/cluster/bed build etcd; }
+tier_agent() { run_tests 6 tests/cluster/bed build etcd debian-etcd-3.4; }
 tier_install() { tests/install; }
 # Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
 tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 
 /// Returns the directory of the etcd of a minor. Panics if it isn't built.
 pub fn etcd(minor: &str) -> PathBuf {
-    part(&format!("etcd-{minor}"))
+    if minor == "3.4" { part("debian-etcd-3.4") } else { part(&format!("etcd-{minor}")) }
 }
 
 /// Returns the directory of a part of a bed, in its pinned version. Panics if it isn't built.

@@ -28,6 +28,7 @@ pub(super) async fn sync(own: Endpoint, api: ApiServer, revision: String) -> Don
 }
 
 async fn apply(own: &Endpoint, api: &ApiServer, wanted: &Users, removes: bool) -> Done {
+    own.wait_until_passwords_can_be_set().await?;
     let present = Present { users: own.list_users().await?, roles: own.list_roles().await? };
     let mut steps = if removes { present.removals(api.etcd(), wanted) } else { Vec::new() };
     steps.extend(present.additions(api.etcd(), wanted));

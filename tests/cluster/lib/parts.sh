@@ -7,7 +7,7 @@
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)
-parts=("${node_parts[@]}" gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
+parts=("${node_parts[@]}" debian-etcd-3.4 gcs azure kubernetes-1.30 kubernetes-1.34 kubernetes-1.36 kubernetes-1.37 helm helm3 registry cert-manager prometheus)
 control_plane_packages=(iproute2 openssl)
 node_packages=(busybox-static ca-certificates conntrack containerd containernetworking-plugins iptables runc)
 # Kubernetes 1.36 built with Go 1.27 serves an OpenAPI document that kubectl can't read.
@@ -86,6 +86,15 @@ recipe_etcd() { # recipe_etcd OUTPUT MINOR
   go_build "etcd-$2" "$1/" '' tool && mv "$1/server" "$1/etcd"
 }
 
+# etcd 3.4 is no Go module. Debian 12 and Ubuntu 24.04 have it. The package is only unpacked, since it would start a service.
+recipe_debian() {
+  if apt_get update && [[ $(LC_ALL=C apt-cache policy etcd-server) == *'Candidate: 3.4.'* ]]; then
+    cd "$1" && apt_get download etcd-server && dpkg-deb --extract etcd-server_*.deb . && ln -s usr/bin/etcd .
+  else
+    link_from_conda "$1" etcd etcd=3.4.16
+  fi
+}
+
 recipe_image() { # recipe_image OUTPUT NAME
   case $2 in
   pause)
@@ -122,7 +131,7 @@ ingredients() {
     cat "$here/lib/image"
     basename -a "$(part_dir "${1#image-}")" "$(part_dir etcd-3.6)"
     ;;
-  prometheus | helm3) ;;
+  prometheus | helm3 | debian-*) ;;
   registry) cat "$here"/modules/helm/* ;;
   *) cat "$here/modules/$1"/* ;;
   esac

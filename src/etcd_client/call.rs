@@ -1,0 +1,150 @@
+//! Sends a request: only if the cluster's version allows it, with a timeout, and with the endpoint's credentials.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hyper::http::uri::PathAndQuery;
+use jiff::Timestamp;
+use prost::Message;
+use tokio::time::timeout;
+use tonic::client::Grpc;
+use tonic::{Request, Response, Status};
+use tonic_prost::ProstCodec;
+
+use super::endpoint::{CHANGE, Client, bounded};
+use super::fault::NO_USER;
+use super::method::{Method, Needs};
+use super::{Endpoint, Fault, Kind};
+use crate::pb::etcdserverpb::{AuthenticateRequest, AuthenticateResponse};
+
+impl Endpoint {
+    /// Sends one message, and returns the answer. The type `()` ignores its content.
+    pub(super) async fn unary<M: Message + Clone + 'static, A: Message + Default + 'static>(
+        &self,
+        method: Method,
+        time: Duration,
+        message: M,
+    ) -> Result<A, Fault> {
+        let time = self.patience.max(time);
+        self.call(method, time, || bounded(message.clone(), time), send_unary).await
+    }
+
+    /// Sends a request with the current token, if there is one. If etcd wants another, logs in and sends it again.
+    pub(super) async fn call<M, T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        method: Method,
+        time: Duration,
+        request: impl Fn() -> Request<M>,
+        send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
+    ) -> Result<T, Fault> {
+        let attempt = |token: Option<String>| {
+            let mut request = request();
+            if let Some(token) = token.and_then(|token| token.parse().ok()) {
+                request.metadata_mut().insert("token", token);
+            }
+            Box::pin(self.send_once(method, time, request, &send))
+        };
+        let kept = self.login.as_ref().and_then(|login| login.token.load_full());
+        let signed = || self.token_key.as_ref().map(|key| key.sign(Timestamp::now()));
+        let token = kept.map(|token| token.to_string()).or_else(signed);
+        let has_token = token.is_some();
+        // Without a token, the unknown user is that of the certificate. With one, the request is about a user.
+        let needs_login =
+            |fault: &Fault| fault.kind == Kind::Authentication && !(has_token && fault.says(NO_USER));
+        let login = match (attempt(token).await, &self.login) {
+            (Err(fault), Some(login)) if needs_login(&fault) => login,
+            (answer, _) => return answer,
+        };
+        let password = (login.user.password)().await.map_err(|why| Fault::of_login(self.url(), &why))?;
+        let token = self.log_in(&login.user.name, &password).await?;
+        login.token.store(Some(Arc::new(token.clone())));
+        attempt(Some(token)).await
+    }
+
+    /// Returns a token for a user.
+    pub(super) async fn log_in(&self, name: &str, password: &str) -> Result<String, Fault> {
+        let request =
+            Request::new(AuthenticateRequest { name: name.to_owned(), password: password.to_owned() });
+        let answer: AuthenticateResponse =
+            Box::pin(self.send_once(Method::Authenticate, CHANGE, request, send_unary)).await?;
+        Ok(answer.token)
+    }
+
+    /// Fails unless the cluster is known to have the version that a method needs.
+    pub(super) async fn check_version(&self, method: Method) -> Result<(), Fault> {
+        let Needs::AtLeast(needed) = method.needs() else { return Ok(()) };
+        match Box::pin(self.cluster_version()).await {
+            Some(found) if found >= needed => Ok(()),
+            found => Err(Fault::withheld(self.url(), method, needed, found)),
+        }
+    }
+
+    /// Sends a request, and waits at most `time` for its answer. The timeout in the request isn't enough: it doesn't count
+    /// during the handshake, and etcd accepts connections long before it answers them.
+    async fn send_once<M, T, F: Future<Output = Result<Response<T>, Status>>>(
+        &self,
+        method: Method,
+        time: Duration,
+        request: Request<M>,
+        send: impl Fn(Client, PathAndQuery, Request<M>) -> F,
+    ) -> Result<T, Fault> {
+        self.check_version(method).await?;
+        let call = async {
+            let mut client = Grpc::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
+            client.ready().await.map_err(|error| Status::unknown(format!("not ready: {error}")))?;
+            send(client, method.path(), request).await
+        };
+        let fault = match timeout(time, call).await {
+            Ok(Ok(answer)) => return Ok(answer.into_inner()),
+            Ok(Err(status)) => Fault::of_status(self.url(), &status),
+            Err(_) => Fault::late(self.url(), time),
+        };
+        // A token expires. With one from before a rewind, etcd doesn't answer until it has reached the token's index.
+        if let Some(login) = &self.login {
+            login.token.store(None);
+        }
+        Err(fault)
+    }
+}
+
+async fn send_unary<M: Message + 'static, A: Message + Default + 'static>(
+    mut client: Client,
+    path: PathAndQuery,
+    request: Request<M>,
+) -> Result<Response<A>, Status> {
+    client.unary(request, path, ProstCodec::default()).await
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::Router;
+    use axum::routing::get;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn request_is_withheld_below_its_cluster_version() {
+        for (versions, is_withheld) in [
+            (r#"{"etcdserver":"3.5.35","etcdcluster":"3.4.0"}"#, true),
+            (r#"{"etcdserver":"3.5.35","etcdcluster":"3.0.0"}"#, true),
+            (r#"{"etcdserver":"3.6.16","etcdcluster":"not_decided"}"#, true),
+            ("404 page not found", true),
+            (r#"{"etcdserver":"3.5.35","etcdcluster":"3.5.0"}"#, false),
+            (r#"{"etcdserver":"3.7.3","etcdcluster":"3.7.0","storage":"3.7.0"}"#, false),
+        ] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let url = format!("http://{}", listener.local_addr().unwrap());
+            let router = Router::new().route("/version", get(move || async move { versions }));
+            tokio::spawn(async move { axum::serve(listener, router).await });
+            let endpoint = Endpoint::new(&url, None, None).unwrap().with_patience(Duration::from_mins(1));
+            // The server knows no gRPC, so a request that is sent fails in another way.
+            let fail = async |method| endpoint.unary::<(), ()>(method, CHANGE, ()).await.unwrap_err();
+            for method in [Method::AuthStatus, Method::Downgrade, Method::UserAdd, Method::UserChangePassword]
+            {
+                assert_eq!(fail(method).await.is_withheld(), is_withheld, "{method:?} with {versions}");
+            }
+            assert!(!fail(Method::Status).await.is_withheld());
+        }
+    }
+}
