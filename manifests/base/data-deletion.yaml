@@ -1,9 +1,10 @@
-# Deleting a PVC or a Secret can't be undone. The first policy rejects it if a protected Etcd needs the object, and the second
+# Deleting a PVC or a Secret can't be undone. These policies reject it if a protected Etcd needs the object, and the last one
 # warns of it if the Etcd isn't protected. The same holds for scaling down its StatefulSet. What would end the volume
-# of a deleted PVC is rejected for every Etcd, since a warning would come too late. They are a List in order to share their variables.
+# of a deleted PVC is rejected for every Etcd, since a warning would come too late. No server of ours is asked.
 #
-# PVCs and Secrets that people create have no label of ours, so the policies see all of them, and find theirs by name. That is
-# why failures are ignored: without the CRD of Etcds, for example, no other deletion may fail. No server of ours is asked.
+# An API server can't resolve the parameters for up to 30 s after its start, or without the CRD of Etcds. It then applies
+# failurePolicy to every request within matchConstraints, whatever the matchConditions say. So the policies share their
+# expressions, and differ in which requests wait during that time.
 apiVersion: v1
 kind: List
 items:
@@ -12,33 +13,35 @@ items:
   metadata:
     name: etcd-warden-data-deletion
   spec:
-    failurePolicy: Ignore
+    # PVCs and Secrets that people create have no label of ours, and a Scale has no labels at all. So all of these requests wait.
+    failurePolicy: Fail
     # Each Etcd of the namespace is a parameter in turn.
     paramKind: &etcds
       apiVersion: druid.gardener.cloud/v1alpha1
       kind: Etcd
-    matchConstraints: &deletions
+    matchConstraints:
       matchPolicy: Equivalent
-      # Matches every namespace that exists. Without it, nobody could delete what a namespace leaves behind whose finalizer was
-      # removed: the API server then fails to read the namespace, whatever the failurePolicy.
-      namespaceSelector:
+      # Matches every namespace that exists. Without it, a policy with failurePolicy Ignore would still reject deleting the
+      # leftovers of a namespace whose finalizer was removed.
+      namespaceSelector: &existing
         matchExpressions:
         - {key: kubernetes.io/metadata.name, operator: Exists}
+      # Helm deletes the Secrets of old revisions during each upgrade.
+      objectSelector:
+        matchExpressions:
+        - {key: owner, operator: NotIn, values: [helm]}
       resourceRules:
-      - apiGroups: [""]
+      - &deletions
+        apiGroups: [""]
         apiVersions: [v1]
         operations: [DELETE]
         resources: [persistentvolumeclaims, secrets]
         scope: Namespaced
-      - apiGroups: [""]
+      - &scaling
+        apiGroups: [apps]
         apiVersions: [v1]
         operations: [UPDATE]
-        resources: [persistentvolumeclaims]
-        scope: Namespaced
-      - apiGroups: [apps]
-        apiVersions: [v1]
-        operations: [UPDATE]
-        resources: [statefulsets, statefulsets/scale]
+        resources: [statefulsets/scale]
         scope: Namespaced
     matchConditions: &exceptions
     - name: deletes-scales-down-or-drops-the-finalizer
@@ -158,7 +161,7 @@ items:
         : variables.hasDeletedClaim
         ? 'the PVC ' + variables.name + ' may have data that the Etcd ' + variables.etcd + ' needs, since another PVC of it is being deleted'
         : ''
-    validations:
+    validations: &rejections
     # The policy etcd-warden-namespace-deletion only sees what has our labels.
     - expression: >-
         !namespaceObject.metadata.?deletionTimestamp.hasValue() || variables.dropsFinalizer
@@ -188,11 +191,77 @@ items:
 - apiVersion: admissionregistration.k8s.io/v1
   kind: ValidatingAdmissionPolicy
   metadata:
+    name: etcd-warden-data-update
+  spec:
+    failurePolicy: Fail
+    paramKind: *etcds
+    matchConstraints:
+      matchPolicy: Equivalent
+      namespaceSelector: *existing
+      objectSelector:
+        matchExpressions:
+        - {key: app.kubernetes.io/managed-by, operator: In, values: [etcd-druid, etcd-warden]}
+      resourceRules:
+      - &claimUpdates
+        apiGroups: [""]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [persistentvolumeclaims]
+        scope: Namespaced
+      - &statefulSetUpdates
+        apiGroups: [apps]
+        apiVersions: [v1]
+        operations: [UPDATE]
+        resources: [statefulsets]
+        scope: Namespaced
+    matchConditions: *exceptions
+    variables: *variables
+    validations: *rejections
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicyBinding
+  metadata:
+    name: etcd-warden-data-update
+  spec:
+    policyName: etcd-warden-data-update
+    paramRef: *all
+    validationActions: [Deny]
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicy
+  metadata:
+    name: etcd-warden-data-update-unlabelled
+  spec:
+    # With Fail, Kubernetes couldn't bind the PVCs of any application.
+    failurePolicy: Ignore
+    paramKind: *etcds
+    matchConstraints:
+      matchPolicy: Equivalent
+      namespaceSelector: *existing
+      objectSelector:
+        matchExpressions:
+        - {key: app.kubernetes.io/managed-by, operator: NotIn, values: [etcd-druid, etcd-warden]}
+      resourceRules: [*claimUpdates, *statefulSetUpdates]
+    matchConditions: *exceptions
+    variables: *variables
+    validations: *rejections
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicyBinding
+  metadata:
+    name: etcd-warden-data-update-unlabelled
+  spec:
+    policyName: etcd-warden-data-update-unlabelled
+    paramRef: *all
+    validationActions: [Deny]
+- apiVersion: admissionregistration.k8s.io/v1
+  kind: ValidatingAdmissionPolicy
+  metadata:
     name: etcd-warden-data-warning
   spec:
     failurePolicy: Ignore
     paramKind: *etcds
-    matchConstraints: *deletions
+    matchConstraints:
+      matchPolicy: Equivalent
+      namespaceSelector: *existing
+      resourceRules: [*deletions, *scaling, *claimUpdates, *statefulSetUpdates]
     matchConditions: *exceptions
     variables: *variables
     validations:

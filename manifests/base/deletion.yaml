@@ -4,24 +4,19 @@
 # - one whose deletion is rejected (protected, or others need its voters) keeps running, and the namespace waits;
 # - one that etcd-warden's controller runs goes once its members have left the cluster that they joined.
 #
-# The API server evaluates this itself, also while no server of ours runs. Failures are ignored: without the CRD of Etcds,
-# the policy would reject every deletion of their leftover objects.
+# The API server evaluates this itself, also while no server of ours runs. It fails closed, as those in data-deletion.yaml.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: etcd-warden-namespace-deletion
 spec:
-  failurePolicy: Ignore
+  failurePolicy: Fail
   # Each Etcd of the namespace is a parameter in turn.
   paramKind:
     apiVersion: druid.gardener.cloud/v1alpha1
     kind: Etcd
   matchConstraints:
     matchPolicy: Equivalent
-    # Leaves out what a namespace has left behind, as in data-deletion.yaml.
-    namespaceSelector:
-      matchExpressions:
-      - {key: kubernetes.io/metadata.name, operator: Exists}
     objectSelector:
       matchExpressions:
       - key: app.kubernetes.io/managed-by

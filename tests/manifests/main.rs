@@ -15,6 +15,8 @@ mod monitoring;
 #[cfg(test)]
 mod pod;
 #[cfg(test)]
+mod policies;
+#[cfg(test)]
 mod registration;
 #[cfg(test)]
 mod rights;

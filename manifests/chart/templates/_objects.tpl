@@ -88,6 +88,9 @@ The objects come from the manifests as `kubectl kustomize` combines them. These 
     "isEnforced" $isEnforced
     "isProtectedByDefault" (regexMatch `(?i)^(true|yes|on|[ty1])$` (dig "deletion-protection" "value" "" .server.settings))
   -}}
+  {{- if and (not $isEnforced) (hasPrefix "etcd-warden-data-" $object.metadata.name) -}}
+    {{- $_ := set $object.spec "failurePolicy" "Ignore" -}}
+  {{- end -}}
   {{- range $variable := $object.spec.variables -}}
     {{- if hasKey $switches .name }}{{ $_ := set $variable "expression" (get $switches .name | toString) }}{{ end -}}
   {{- end -}}

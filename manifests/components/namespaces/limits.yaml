@@ -36,17 +36,16 @@ metadata:
   labels:
     app.kubernetes.io/part-of: etcd-warden
 spec:
-  # Without the CRD, there is no Etcd to wait for.
-  failurePolicy: Ignore
+  # A starting API server may be unable to resolve the parameters. It then ignores matchConditions, but not objectSelector.
+  failurePolicy: Fail
   # Each Etcd of the namespace is a parameter in turn.
   paramKind:
     apiVersion: druid.gardener.cloud/v1alpha1
     kind: Etcd
   matchConstraints:
-    # Skips a namespace whose finalizer was removed, which the API server would fail to read.
-    namespaceSelector:
-      matchExpressions:
-      - {key: kubernetes.io/metadata.name, operator: Exists}
+    objectSelector:
+      matchLabels:
+        app.kubernetes.io/part-of: etcd-warden
     resourceRules:
     - apiGroups: [rbac.authorization.k8s.io]
       apiVersions: [v1]

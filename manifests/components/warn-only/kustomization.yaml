@@ -31,6 +31,9 @@ patches:
   patch: |-
     - {op: test, path: /spec/variables/0/name, value: isEnforced}
     - {op: replace, path: /spec/variables/0/expression, value: "false"}
+- target: {kind: ValidatingAdmissionPolicy, name: etcd-warden-data-.*}
+  patch: |-
+    - {op: replace, path: /spec/failurePolicy, value: Ignore}
 - target: {kind: ValidatingAdmissionPolicyBinding, name: etcd-warden-definition-deletion}
   patch: |-
     - {op: replace, path: /spec/validationActions, value: [Warn]}

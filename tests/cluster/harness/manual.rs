@@ -13,6 +13,7 @@ const PAGES: &str = concat!(
     include_str!("../../../docs/install-settings.md"),
     include_str!("../../../docs/upgrade.md"),
     include_str!("../../../docs/uninstall.md"),
+    include_str!("../../../docs/delete.md"),
     include_str!("../../../docs/migrate.md"),
     include_str!("../../../docs/bitnami.md"),
     include_str!("../../../docs/takeover.md"),

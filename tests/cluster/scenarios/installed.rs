@@ -333,6 +333,7 @@ fn installation_of_89e0e561_upgrades_and_leaves_nothing() {
     bed.stop("kube-apiserver");
     bed.start_again("kube-apiserver");
     eventually(REMOVED, "the API server is back", || bed.kubectl(&["get", "--raw=/readyz"]).attempt());
+    super::protection::disable_policies(&bed.namespace());
     bed.kubectl(&["delete", "namespace", HOME, "--timeout=3m"]).ok();
     remove(bed, "standalone");
     nothing_calls_us(bed);

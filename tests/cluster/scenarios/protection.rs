@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::harness::chart::{kustomized, objects};
-use crate::harness::{Bed, Etcd, IMAGE_3_6, Installed, Namespace, Output, eventually, secure};
+use crate::harness::{Bed, Etcd, IMAGE_3_6, Installed, Namespace, Output, Shell, eventually, secure};
 
 /// The API server looks for the CRD of a policy's parameters every 30 s.
 const SOON: Duration = Duration::from_mins(2);
@@ -19,8 +19,10 @@ enum Verdict {
     Allowed,
     Warned,
     Rejected,
+    /// Rejected, since a policy can't read Etcds.
+    Unconfigured,
 }
-use Verdict::{Allowed, Rejected, Warned};
+use Verdict::{Allowed, Rejected, Unconfigured, Warned};
 
 /// The arguments of `report`, and the verdicts for the PVCs with these ordinals.
 type Row<'a> = (&'a [&'a str], bool, &'a str, &'a [(u32, Verdict)]);
@@ -47,6 +49,7 @@ fn expect_of(shop: &Namespace<'_>, verb: &str, arguments: &str, expected: Verdic
         let verdict = match (output.status.success(), output.stderr.contains("Warning: ")) {
             (true, false) => Some(Allowed),
             (true, true) => Some(Warned),
+            (false, _) if output.stderr.contains("failed to configure") => Some(Unconfigured),
             (false, _) => output.stderr.contains("the Etcd main").then_some(Rejected),
         };
         if verdict == Some(expected) { Ok(()) } else { Err(output.stderr) }
@@ -100,8 +103,9 @@ fn policies_guard_the_data_and_nothing_else() {
         let installed = Installed::on(Bed::control_plane(minor), "");
         let shop = installed.bed.namespace();
         install(&installed.bed, &[]);
-        others_are_deleted_without_the_definition(&shop);
+        leftovers_need_the_manuals_step_without_the_crd(&shop);
         installed.apply_definition();
+        install(&installed.bed, &[]);
         let named = |name: &str| json!({"name": name});
         let spec = json!({
             "replicas": 3, "memberNamePrefix": "p", "volumeClaimTemplate": "data",
@@ -193,7 +197,13 @@ fn deleted_claim_keeps_its_pod_and_finalizer(shop: &Namespace<'_>) {
     expect_of(shop, "patch", &drop_finalizer("data-main-3"), Allowed);
 }
 
-fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
+/// Takes the manual's step for a cluster without the CRD.
+pub(super) fn disable_policies(shop: &Namespace<'_>) {
+    Shell::new(shop, IMAGE_3_6).follow("If a policy can't read Etcds", 0);
+}
+
+/// Without the CRD, the policies are in the same state as in an API server that has just started.
+fn leftovers_need_the_manuals_step_without_the_crd(shop: &Namespace<'_>) {
     create_claim(shop, "other-0", true);
     create_secret(shop, "other", None);
     eventually(SOON, "the policies are heeded", || {
@@ -201,8 +211,25 @@ fn others_are_deleted_without_the_definition(shop: &Namespace<'_>) {
         shop.kubectl(&create.split(' ').collect::<Vec<_>>()).stderr.contains("ValidatingAdmissionPolicy")
     });
     create_claim(shop, "leftover-0", true);
+    create_secret(shop, "leftover", Some("gone"));
+    create_secret(shop, "release", None);
+    shop.kubectl(&["label", "secret/release", "owner=helm"]).ok();
+    let adopt = "pvc/leftover-0 app.kubernetes.io/managed-by=etcd-druid";
+    for object in ["pvc/other-0", "secret/other", "secret/leftover"] {
+        expect(shop, object, Unconfigured);
+    }
+    expect_of(shop, "label", adopt, Unconfigured);
+    expect_of(shop, "label", "pvc/other-0 a=b", Allowed);
+    expect(shop, "secret/release", Allowed);
+    install(shop.bed, &["warn-only"]);
+    expect(shop, "pvc/other-0 secret/other", Allowed);
+    install(shop.bed, &[]);
+    expect(shop, "pvc/other-0", Unconfigured);
+
+    disable_policies(shop);
+    expect_of(shop, "label", adopt, Allowed);
     shop.kubectl(&["label", "pvc/leftover-0", "app.kubernetes.io/managed-by=etcd-druid"]).ok();
-    expect(shop, "pvc/other-0 pvc/leftover-0 secret/other", Allowed);
+    expect(shop, "pvc/other-0 pvc/leftover-0 secret/other secret/leftover", Allowed);
 }
 
 fn claims_go_only_with_a_quorum_of_others(shop: &Namespace<'_>) {

@@ -43,13 +43,17 @@ fn a_cluster_outlives_its_definition_until_that_is_confirmed_and_comes_back_with
         let found = installed.bed.kubectl(&["get", "customresourcedefinition", DEFINITION]);
         if found.stderr.contains("NotFound") { Ok(()) } else { Err(found.stdout) }
     });
-    // The policies look up Etcds. Where there can't be any, they must not block other objects.
+    // The policies look up Etcds. Where there can't be any, the manual's step frees the leftovers.
     let label = "app.kubernetes.io/managed-by=etcd-warden";
     shop.kubectl(&["create", "configmap", "other"]).ok();
     shop.kubectl(&["label", "configmap", "other", label]).ok();
-    shop.kubectl(&["delete", "configmap", "other"]).ok();
+    super::protection::disable_policies(&shop);
+    eventually(SOON, "a leftover can be deleted", || {
+        shop.kubectl(&["delete", "configmap", "other"]).attempt()
+    });
 
     installed.apply("crd");
+    installed.apply_again();
     installed.validates();
     let main = Etcd::create(&shop, "main", &secure(3, IMAGE_3_6));
     main.until_ready();
