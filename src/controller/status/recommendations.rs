@@ -104,12 +104,19 @@ fn stranded(of: Evidence<'_>) -> impl Iterator<Item = (&Pod, String)> {
     })
 }
 
+/// Says what shows that a member has lost its data or its node.
+fn describe_loss(of: Evidence<'_>, member: &str) -> Option<String> {
+    let ordinal = of.etcd.ordinal(member)?;
+    let pod = of.pods.iter().find(|pod| pod.ordinal == ordinal)?;
+    if pod.wait_reason() == Some(WaitReason::DataLost) {
+        return Some(format!("{} has lost its data", pod.name));
+    }
+    stranded(of).find(|(pod, _)| pod.ordinal == ordinal).map(|(_, why)| why)
+}
+
 fn quorum_lost(of: Evidence<'_>) -> Found {
-    let without_data = of.pods.iter().filter(|pod| pod.wait_reason() == Some(WaitReason::DataLost));
-    let lost: Vec<String> = stranded(of)
-        .map(|(_, why)| why)
-        .chain(without_data.map(|pod| format!("{} has lost its data", pod.name)))
-        .collect();
+    let lost: Vec<String> =
+        of.status.members.iter().filter_map(|member| describe_loss(of, &member.name)).collect();
     let voters = of.status.members.len();
     let is_lost =
         voters > 0 && voters.saturating_sub(lost.len()) < quorum(voters) && !of.status.is_true("Ready");

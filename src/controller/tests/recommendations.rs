@@ -1,6 +1,7 @@
 //! Each recommendation appears with its evidence, and not without.
 
 use super::*;
+use crate::controller::observe::node::Placement;
 use crate::controller::status::recommend;
 
 #[test]
@@ -76,4 +77,26 @@ fn expiring_certificate_leads_to_its_own_secret() {
             "{file}: {found:?}"
         );
     }
+}
+
+#[test]
+fn member_without_node_and_data_is_lost_only_once() {
+    let advise = |without_node: &[usize], without_data: &[usize], members: usize| {
+        let mut world = at_rest(&three());
+        for ordinal in without_node {
+            world.pods[*ordinal].node = Some(format!("node-{ordinal}"));
+            world.pods[*ordinal].placement = Placement::Lost;
+        }
+        for ordinal in without_data {
+            of(&mut world.pods[*ordinal]).waiting = waits(WaitReason::DataLost);
+        }
+        world.etcd.status.conditions.clear();
+        world.etcd.status.members.truncate(members);
+        let found = recommend(&world, &Target::of(&world.etcd), &world.etcd.status);
+        found.into_iter().find(|it| it.kind == "QuorumLost").map(|it| it.action)
+    };
+    assert!(advise(&[1, 2], &[1], 3).unwrap().contains("a surviving member"));
+    assert!(advise(&[1, 2], &[0], 3).unwrap().contains("start empty"));
+    assert_eq!(advise(&[1], &[1], 3), None);
+    assert_eq!(advise(&[1, 2], &[], 1), None, "pods that haven't joined are no members");
 }
