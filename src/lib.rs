@@ -1,6 +1,6 @@
 //! etcd-warden protects etcd clusters on Kubernetes from manifests that would break them, and can run the clusters.
 //!
-//! Each module depends only on those that its row names, which are all above it, and on `text`. `tests/layers.rs` checks
+//! Each module depends only on those that its row names, which are all above it, and on `text`. `tests/project/layers.rs` checks
 //! that.
 //!
 //! | module | contents | depends on |

@@ -52,7 +52,7 @@ jobs:
     - uses: actions/cache@v4
       with:
         path: ~/.cache/etcd-warden
-        key: parts-${{ matrix.tiers }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/lib/**') }}
+        key: parts-${{ matrix.tiers }}-${{ hashFiles('tests/cluster/modules/**', 'tests/cluster/lib/**', 'tests/scripts/**') }}
         restore-keys: parts-${{ matrix.tiers }}-
     - name: Run the tests
       run: |

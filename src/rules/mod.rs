@@ -1,6 +1,6 @@
 //! The catalogue of rules: pure functions from (old, new, settings) to findings.
 //!
-//! Each part imports only those above it, and no rule imports another. `tests/layers.rs` checks both.
+//! Each part imports only those above it, and no rule imports another. `tests/project/layers.rs` checks both.
 //!
 //! | part | contents |
 //! |---|---|

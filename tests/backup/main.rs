@@ -34,11 +34,12 @@ mod gateway;
 #[cfg(test)]
 mod history;
 #[cfg(test)]
-mod identity;
-#[cfg(test)]
 mod import;
 #[cfg(test)]
 mod independent;
+#[cfg(test)]
+#[path = "../support/listener.rs"]
+mod listener;
 #[cfg(test)]
 mod members;
 #[cfg(test)]

@@ -9,7 +9,7 @@ import { launch } from './chromium.mjs';
 import { HOSTILE, log, record } from './log.mjs';
 import { look, start, tabTo } from './ui.mjs';
 
-const SAMPLE = '../audit/sample.log';
+const SAMPLE = '../webhook/audit/sample.log';
 let browser;
 let folder;
 let sent = 0;

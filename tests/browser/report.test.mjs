@@ -139,7 +139,7 @@ test('fifty thousand records open at once', async () => {
 
 test('on a telephone, the chart has all columns and readable labels', async () => {
   const sample = join(folder, 'sample.html');
-  execFileSync(process.env.ETCD_WARDEN, ['audit', 'report', '--html', sample, '../audit/sample.log']);
+  execFileSync(process.env.ETCD_WARDEN, ['audit', 'report', '--html', sample, '../webhook/audit/sample.log']);
   for (const path of [sample, report(2), report(3), report(200)]) {
     const { page, close } = await open(path, { viewport: { width: 390, height: 844 } });
     const boxes = (selector) => page.locator(selector).evaluateAll((all) => all.map((it) => it.getBoundingClientRect().toJSON()));

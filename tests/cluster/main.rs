@@ -3,6 +3,8 @@
 
 // Clippy recognizes helpers as test code only under this attribute.
 #[cfg(test)]
+mod druid;
+#[cfg(test)]
 #[path = "../support/etcds.rs"]
 mod etcds;
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Tests what the server does with a Kubernetes cluster, with an API server in memory.
+//! Tests the server, the controller and the commands against stand-ins: an API server in memory, and the clouds' token services.
 #![allow(unreachable_pub, reason = "the crate is a test")]
 
 #[cfg(test)]
@@ -7,6 +7,8 @@ mod api;
 mod backup;
 #[cfg(test)]
 mod certificates;
+#[cfg(test)]
+mod identity;
 #[cfg(test)]
 mod joining;
 #[cfg(test)]

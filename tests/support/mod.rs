@@ -2,9 +2,13 @@
 #![allow(dead_code, unreachable_pub, reason = "each test program uses its part of what is shared")]
 
 pub mod client;
+pub mod listener;
+pub mod long;
 pub mod pem;
 pub mod pipe;
 pub mod process;
+pub mod reviews;
+pub mod spec_values;
 pub mod stored;
 pub mod strangers;
 

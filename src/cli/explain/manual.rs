@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn every_section_that_a_release_names_is_found() {
-        let released = include_str!("../../../tests/released-pages.txt");
+        let released = include_str!("../../../tests/project/released-pages.txt");
         for reference in released.lines().filter(|line| !line.starts_with('#')) {
             assert!(excerpt(reference).is_ok(), "{reference}");
         }

@@ -17,8 +17,6 @@ mod history;
 pub mod installed;
 mod kubectl;
 mod load;
-#[path = "../../support/long.rs"]
-mod long;
 mod manual;
 mod namespace;
 mod source;
@@ -29,6 +27,7 @@ mod wait;
 mod warden;
 mod writer;
 
+pub use crate::support::long::is_long;
 pub use audit::{Mark, Write};
 pub use bed::{Bed, FOLDER, Options, part};
 pub use dice::Dice;
@@ -37,7 +36,6 @@ pub use follow::Follow;
 pub use installed::Installed;
 pub use kubectl::Output;
 pub use load::Load;
-pub use long::is_long;
 pub use manual::Shell;
 pub use namespace::Namespace;
 pub use source::Source;

@@ -2,8 +2,8 @@
 # What a bed is made of. A part is named <recipe>-<argument>; it lies in a folder that carries the hash of everything
 # that it was made from, so that a changed pin or recipe is a new folder and an unchanged one is never made twice.
 
-# shellcheck source=tests/lib/install.sh
-. "$here/../lib/install.sh"
+# shellcheck source=tests/scripts/install.sh
+. "$here/../scripts/install.sh"
 
 etcd_parts=(etcd-3.5 etcd-3.6 etcd-3.7)
 node_parts=("${etcd_parts[@]}" coredns s3 image-pause image-s3 image-etcd-3.5 image-etcd-3.6 image-etcd-3.7)

@@ -7,8 +7,6 @@
 mod embedded;
 mod member;
 mod runner;
-#[path = "../../../support/spec_values.rs"]
-mod spec_values;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,7 +20,7 @@ use crate::harness::{Bed, Dice, Installed, Warden, is_long};
 use crate::seed::seed;
 use crate::support::process::spawn_controller;
 use runner::Runner;
-use spec_values::{FILE, Sample, kubernetes_type, samples, spec_with};
+use crate::support::spec_values::{self, FILE, Sample, kubernetes_type, samples, spec_with};
 
 fn manifest(spec: &Value) -> Value {
     json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec})

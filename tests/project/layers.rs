@@ -1,0 +1,233 @@
+//! Tests that the modules depend on each other as the table in `src/lib.rs` says, and that no files import each other in a cycle.
+
+#[cfg(test)]
+mod tests {
+    use std::collections::{BTreeMap, BTreeSet};
+    use std::fs;
+    use std::path::Path;
+
+    use walkdir::WalkDir;
+
+    /// Modules that only tests use.
+    const FOR_TESTS: &[&str] = &["tests", "testing", "invariants", "sample", "simulation"];
+
+    /// The parts of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
+    type Parts = Vec<String>;
+
+    fn parts(path: &str) -> Parts {
+        path.split("::").map(str::to_owned).collect()
+    }
+
+    /// What a file names, apart from comments and tests.
+    #[derive(Default)]
+    struct File {
+        /// The paths that it imports or re-exports, by the names that they get.
+        uses: BTreeMap<String, Parts>,
+        /// All paths in it.
+        paths: Vec<Parts>,
+    }
+
+    impl File {
+        fn read(text: &str) -> Self {
+            let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+            let mut lines = code.lines().map(str::trim).filter(|line| !line.starts_with("//"));
+            let mut file = Self::default();
+            while let Some(line) = lines.next() {
+                let restricted = line.strip_prefix("pub(").and_then(|rest| Some(rest.split_once(") ")?.1));
+                let line = restricted.or_else(|| line.strip_prefix("pub ")).unwrap_or(line);
+                if let Some(tree) = line.strip_prefix("use ") {
+                    let mut tree = tree.to_owned();
+                    while !tree.ends_with(';') {
+                        tree += lines.next().unwrap();
+                    }
+                    file.add_uses(&tree);
+                } else {
+                    let words = line.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c));
+                    file.paths.extend(words.filter(|word| word.contains("::")).map(parts));
+                }
+            }
+            file
+        }
+
+        /// Adds each path of a tree such as `a::{self, b::{c, d as e}};`.
+        fn add_uses(&mut self, tree: &str) {
+            let mut groups = Vec::new();
+            for piece in tree.split_inclusive(['{', '}', ',', ';']).map(str::trim) {
+                let (item, end) = piece.split_at(piece.len() - 1);
+                if end == "{" {
+                    groups.push(item);
+                } else if !item.is_empty() {
+                    let (item, alias) = item.split_once(" as ").map_or((item, None), |(a, b)| (a, Some(b)));
+                    let path = parts((groups.concat() + item).trim_end_matches("::self"));
+                    self.uses.insert(alias.unwrap_or(&path[path.len() - 1]).to_owned(), path.clone());
+                    self.paths.push(path);
+                }
+                if end == "}" {
+                    groups.pop();
+                }
+            }
+        }
+    }
+
+    /// The files of the library, by their modules.
+    struct Source(BTreeMap<Parts, File>);
+
+    impl Source {
+        fn read() -> Self {
+            let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+            let mut files = BTreeMap::new();
+            for file in WalkDir::new(&root).into_iter().map(Result::unwrap) {
+                let path = file.path().strip_prefix(&root).unwrap().to_str().unwrap();
+                let Some(path) = path.strip_suffix(".rs") else { continue };
+                let module = parts(&path.trim_end_matches("/mod").replace('/', "::"));
+                if !["lib", "main"].contains(&path) && !module.iter().any(|part| FOR_TESTS.contains(&&**part))
+                {
+                    files.insert(module, File::read(&fs::read_to_string(file.path()).unwrap()));
+                }
+            }
+            Self(files)
+        }
+
+        /// Returns the module that defines what a path names within `module`.
+        fn resolve(&self, module: &[String], path: &[String], follows_exports: bool) -> Parts {
+            let Some((first, rest)) = path.split_first() else { return module.to_vec() };
+            let child = [module, &path[..1]].concat();
+            let used = self.0.get(module).and_then(|file| file.uses.get(first));
+            match (first.as_str(), used) {
+                ("crate", _) => self.resolve(&[], rest, follows_exports),
+                ("self", _) => self.resolve(module, rest, follows_exports),
+                ("super", _) => self.resolve(&module[..module.len() - 1], rest, follows_exports),
+                _ if self.0.contains_key(&child) => self.resolve(&child, rest, follows_exports),
+                // A path such as `serde_json::json` or `walkdir::{self}` leaves the crate.
+                (_, Some(used)) if follows_exports && used[0] != *first => {
+                    self.resolve(module, &[used, rest].concat(), follows_exports)
+                }
+                _ => module.to_vec(),
+            }
+        }
+
+        /// Lists each file with each file that it imports from.
+        fn imports(&self, follows_exports: bool) -> BTreeSet<(&Parts, Parts)> {
+            let paths =
+                self.0.iter().flat_map(|(module, file)| file.paths.iter().map(move |path| (module, path)));
+            paths.map(|(module, path)| (module, self.resolve(module, path, follows_exports))).collect()
+        }
+    }
+
+    /// Returns the names in a cell of a table.
+    fn names(cell: &str) -> impl Iterator<Item = &str> {
+        cell.split('`').skip(1).step_by(2)
+    }
+
+    /// Returns the rows of the table: each module, with those that it depends on.
+    fn documented() -> Vec<(&'static str, BTreeSet<&'static str>)> {
+        let rows = include_str!("../../src/lib.rs").lines().filter_map(|line| line.strip_prefix("//! |"));
+        let row = |row: &'static str| {
+            let cells: Vec<&str> = row.split('|').collect();
+            Some((names(cells[0]).next()?, names(cells[2]).collect()))
+        };
+        rows.filter_map(row).collect()
+    }
+
+    #[test]
+    fn modules_depend_on_those_that_the_table_names() {
+        let (rows, source) = (documented(), Source::read());
+        assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
+        let imports = source.imports(false);
+        for (module, named) in rows.iter().filter(|(module, _)| *module != "cli") {
+            let used = imports.iter().filter(|(from, _)| from[0] == *module).filter_map(|(_, to)| to.first());
+            let found = used.map(String::as_str).filter(|other| other != module && *other != "text");
+            assert_eq!(&found.collect::<BTreeSet<_>>(), named, "{module}");
+        }
+    }
+
+    #[test]
+    fn modules_depend_only_on_those_above_them() {
+        let mut above = BTreeSet::new();
+        for (module, named) in documented() {
+            assert!(named.is_subset(&above), "{module} depends on {:?}", named.difference(&above));
+            above.insert(module);
+        }
+    }
+
+    /// Checks a module whose comment has a table of its parts.
+    fn assert_parts_import_only_those_above_them(name: &str, source_of_module: &str) {
+        let cells = source_of_module.lines().filter_map(|line| line.strip_prefix("//! |")?.split('|').next());
+        let order: Vec<&str> = cells.flat_map(names).collect();
+        let rank = |module: &[String]| match module {
+            [top, part, ..] if top == name => Some(order.iter().position(|name| name == part).expect(part)),
+            _ => None,
+        };
+        let source = Source::read();
+        let mut upward = source.imports(true);
+        upward.retain(|(from, to)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
+        assert!(upward.is_empty(), "{upward:?}");
+    }
+
+    #[test]
+    fn parts_of_the_controller_import_only_those_above_them() {
+        assert_parts_import_only_those_above_them("controller", include_str!("../../src/controller/mod.rs"));
+    }
+
+    #[test]
+    fn parts_of_the_rules_import_only_those_above_them() {
+        assert_parts_import_only_those_above_them("rules", include_str!("../../src/rules/mod.rs"));
+    }
+
+    /// What two rules share belongs in `rules::input` or `rules::common`.
+    #[test]
+    fn no_rule_imports_another() {
+        // A file of rules is `rules::catalogue::CHAPTER::FILE`, and may have parts of its own.
+        let file_of_rules = |module: &[String]| match module {
+            [top, catalogue, chapter, file, ..] if top == "rules" && catalogue == "catalogue" => {
+                Some(format!("{chapter}::{file}"))
+            }
+            _ => None,
+        };
+        let source = Source::read();
+        assert!(source.0.keys().filter_map(|module| file_of_rules(module)).count() > 30);
+        for (from, to) in source.imports(true) {
+            if let Some((from, to)) = file_of_rules(from).zip(file_of_rules(&to)) {
+                assert_eq!(from, to, "one rule imports another");
+            }
+        }
+    }
+
+    /// A directory counts as one with all that is in it, so a cycle that passes through it is found too. Imports between a
+    /// module and its own parts don't count: `mod.rs` has what its parts share, and it puts them together.
+    #[test]
+    fn no_files_import_each_other_in_a_cycle() {
+        let source = Source::read();
+        let mut left = BTreeMap::new();
+        for (from, to) in source.imports(true) {
+            let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else { continue };
+            let import = format!("{} imports {}", from.join("::"), to.join("::"));
+            left.insert((from[..=shared].to_vec(), to[..=shared].to_vec()), import);
+        }
+        assert!(left.len() > 1000, "only {} imports were found", left.len());
+        // An import is in no cycle if nothing leads to it, or nothing leads on from it.
+        loop {
+            let (importing, imported): (BTreeSet<_>, BTreeSet<_>) = left.keys().cloned().unzip();
+            let before = left.len();
+            left.retain(|(from, to), _| imported.contains(from) && importing.contains(to));
+            if left.len() == before {
+                break;
+            }
+        }
+        assert!(left.is_empty(), "{:#?}", left.values());
+    }
+
+    #[test]
+    fn imports_are_followed_through_groups_and_exports() {
+        let files = [
+            ("a", "mod b;\npub(crate) use self::b::B as Renamed;"),
+            ("a::b", "use serde_json::{self, json};\nfn f() { super::super::c::d::f(); }"),
+            ("c", "// crate::a::f()\n#[cfg(test)]\nmod tests {\nuse crate::a::f;"),
+            ("c::d", "use crate::{\n    a::{Renamed},\n    c::{self},\n};"),
+        ];
+        let source = Source(files.map(|(module, text)| (parts(module), File::read(text))).into());
+        let imports = source.imports(true).into_iter().filter(|(from, to)| *from != to);
+        let imports: Vec<String> = imports.map(|(from, to)| [from.concat(), to.concat()].join(" ")).collect();
+        assert_eq!(imports, ["a ab", "ab cd", "cd ab", "cd c"]);
+    }
+}

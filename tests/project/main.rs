@@ -1,0 +1,13 @@
+//! Tests that the repository agrees with the program: the manual, the manifests, and what releases have promised.
+#![cfg(test)]
+#![allow(unreachable_pub, reason = "the crate is a test")]
+
+mod compat;
+mod documentation;
+mod history;
+mod layers;
+mod links;
+mod manifests;
+mod released;
+#[path = "../support/mod.rs"]
+mod support;

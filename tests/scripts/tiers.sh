@@ -1,0 +1,163 @@
+# shellcheck shell=bash
+# The tiers of tests/run, in the order in which they run: one row, and one function tier_NAME.
+# shellcheck disable=SC2154 # tests/run sets arguments, results and words
+
+# tier     | group    | needs, next to Rust   | test programs       | checks
+tier_table="\
+basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
+lints      |          |                       |                     | rustfmt, clippy, features of dependencies
+model      |          |                       | etcd_warden         | the long searches of the model, and more random changes
+scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
+backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
+agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
+artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
+smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
+scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
+druid      |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
+rollouts   | release  | Linux root go         | cluster             | upgrades, outages and load, with the optimised image
+apps       | extras   | Linux root go python3 | cluster             | Patroni, kube-apiserver and etcd's Go client during maintenance
+trials     | extras   | Linux root go         |                     | the safety promises under random actions, on real Kubernetes
+kubernetes | extras   | Linux root go         | cluster             | admission on Kubernetes 1.34 and 1.37
+rustdoc    | extras   |                       |                     | documentation of the source
+alerts     | extras   |                       |                     | Prometheus alerts
+browser    | extras   | Linux root go npm     | cluster             | ui, audit report and manual in Chromium
+install    | release  | git curl              |                     | cargo install from the package and from Git
+semver     | release  | git                   |                     | that the library's API breaks no user of the last release
+macos      | extras   | rustup                |                     | that program and tests compile for macOS
+fuzz       | extras   | nightly               |                     | a minute of fuzzing each for reviews and databases"
+
+tiers_named() { # tiers_named TIER|GROUP|all
+  awk -F ' *[|] *' -v name="$1" 'name == "all" || name == $1 || name == $2 { print $1 }' <<<"$tier_table"
+}
+
+column_of() { # column_of TIER needs|programs|checks
+  awk -F ' *[|] *' -v tier="$1" -v name="$2" \
+    '$1 == tier { print (name == "needs" ? $3 : name == "programs" ? $4 : $5) }' <<<"$tier_table"
+}
+
+check_needs() { # check_needs TIER
+  local need missing=''
+  for need in cargo $(column_of "$1" needs); do
+    case $need in
+    Linux) [ "$(uname)" = Linux ] || missing+=', Linux' ;;
+    root) ((EUID == 0)) || missing+=", root (sudo -E env \"PATH=\$PATH\" tests/run $arguments)" ;;
+    nightly) cargo +nightly --version >/dev/null 2>&1 || missing+=', nightly Rust (rustup toolchain install nightly)' ;;
+    data) [ -d "${ETCD_WARDEN_DRUID_DATA:-}" ] || missing+=", etcd-druid's files in ETCD_WARDEN_DRUID_DATA (see CONTRIBUTING.md)" ;;
+    *) command -v "$need" >/dev/null || missing+=", $need in PATH" ;;
+    esac
+  done
+  [ -z "$missing" ] || {
+    echo "tests/run: the tier $1 needs${missing#,}" >&2
+    exit 1
+  }
+}
+
+tier_basic() {
+  # Many tests wait for a server, so two at a time would leave two cores idle.
+  (($(getconf _NPROCESSORS_ONLN) >= 4)) || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
+  cargo test --locked --no-fail-fast --color never -- ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/basic"
+  ((${#words[@]})) || check_tiers_add_up
+}
+
+tier_model() {
+  # Unoptimised, the searches spend half their time in the standard library's generics. A few tests don't repay another build.
+  local build=(--locked --color never --lib)
+  ((${#words[@]})) || build+=(--config profile.dev.package.etcd-warden.opt-level=1)
+  ETCD_WARDEN_DEEP=1 cargo test "${build[@]}" -- --include-ignored "${words[@]:-model::}" \
+    "${words[0]:-any_change_does}" 2>&1 | tee "$results/model"
+  (($(count_passed "$results/model") + ${#words[@]} > 0))
+}
+
+list_features() { cargo tree --locked --edges "$1" --prefix none --format '{p} {f}' | sed 's/ (\*)//' | sort -u; }
+
+tier_lints() {
+  local of_program of_tests
+  cargo fmt --check
+  cargo clippy --locked --all-targets -- -D warnings
+  of_program=$(list_features no-dev)
+  of_tests=$(list_features normal,build,dev)
+  if grep -vxF "$of_tests" <<<"$of_program"; then
+    echo "a dev-dependency adds features to these crates, so tests can't reuse the build of cargo run" >&2
+    return 1
+  fi
+}
+
+tier_scripts() {
+  provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
+  provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+  shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/scripts/* tests/{alerts,browser}/run \
+    tests/scripts/json-schema tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/build,chart/package}
+  tests/scripts/json-schema
+  go -C tests/cluster/client vet .
+  go -C tests/cluster/trials vet .
+  actionlint .github/workflows/*.yml
+  tests/browser/packages
+  tests/browser/node_modules/.bin/eslint --config tests/browser/eslint.config.mjs src/ui src/audit/report tests/browser/{eslint.config,joining,picture,rejected.test,ui,ui.test}.mjs
+}
+
+# Scenarios use the optimised image if this run needs it anyway.
+prepare_beds() { # prepare_beds PART…
+  tests/cluster/bed build node kubernetes-1.36 "$@"
+  [ -z "${ETCD_WARDEN_IMAGE:-}" ] || return 0
+  if is_selected artifacts || { is_selected rollouts && [[ ${#words[@]} = 0 || $tier = rollouts ]]; }; then
+    [ -e "$results/.image" ] || manifests/image/build
+    touch "$results/.image"
+    # This tier keeps the default waits between members, and so runs the released image itself.
+    [ "$tier" != apps ] || return 0
+    tests/cluster/quick-image target/image/etcd-warden
+  else
+    tests/cluster/quick-image
+  fi
+  export ETCD_WARDEN_IMAGE=$PWD/target/image/quick.tar
+}
+
+prepare_rollouts() {
+  prepare_beds helm helm3 cert-manager "$@"
+  tests/cluster/later-image
+  tests/cluster/earlier-images
+}
+
+prepare_apps() {
+  prepare_beds
+  install_packages postgresql python3-venv
+  [ -x target/patroni/bin/patroni ] || {
+    echo 'installing Patroni from PyPI in target/patroni' >&2
+    /usr/bin/python3 -m venv target/patroni
+    target/patroni/bin/pip install --quiet 'patroni[etcd3,psycopg3]==4.1.5'
+  }
+}
+
+tier_artifacts() {
+  tests/scripts/release
+  tests/scripts/image
+  touch "$results/.image"
+}
+
+tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }
+tier_agent() { run_tests 6 tests/cluster/bed build etcd debian-etcd-3.4; }
+tier_install() { tests/scripts/install; }
+# Scenarios wait and work in turns. With more at once, two cores are so busy that each takes longer than it may.
+tier_smoke() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
+tier_scenarios() { run_tests 2 prepare_beds kubernetes-1.30 helm cert-manager prometheus; }
+tier_druid() { run_tests 2 prepare_beds kubernetes-1.30 helm; }
+# Every single write must be answered in time, so each scenario has the machine to itself.
+tier_rollouts() { run_tests 1 prepare_rollouts; }
+tier_apps() { run_tests 1 prepare_apps; }
+tier_trials() {
+  local first=${ETCD_WARDEN_SEED:-1} count=20
+  [ -z "${ETCD_WARDEN_LONG:-}" ] || count=150
+  go -C tests/cluster/trials test .
+  cargo build --locked
+  prepare_beds
+  tests/cluster/trials/run "$ETCD_WARDEN_IMAGE" manifests target/debug/etcd-warden --seeds "$first-$((first + count - 1))" --time 3h
+}
+tier_kubernetes() { run_tests 2 tests/cluster/bed build control-plane kubernetes-1.{34,36,37}; }
+tier_rustdoc() { RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --document-private-items; }
+tier_alerts() { tests/alerts/run; }
+tier_browser() {
+  ((${#words[@]})) || tests/browser/run
+  run_tests 1 prepare_beds
+}
+tier_semver() { tests/scripts/semver; }
+tier_macos() { tests/scripts/macos; }
+tier_fuzz() { tests/scripts/fuzz; }

@@ -1,0 +1,17 @@
+//! Tests `etcd-warden audit` with logs that the server wrote.
+
+mod collectors;
+mod credentials;
+mod follow;
+mod levels;
+mod logs;
+mod memory;
+mod messages;
+mod pairs;
+mod printed;
+mod queries;
+mod released;
+mod replay;
+mod selection;
+mod sources;
+mod wrappings;

@@ -1,0 +1,13 @@
+//! Tests the admission server and what shares its rules: fixtures over HTTPS, `lint`, and the audit log.
+#![cfg(test)]
+#![allow(unreachable_pub, reason = "the crate is a test")]
+
+mod audit;
+mod fixtures;
+mod lint;
+mod overlaps;
+mod properties;
+mod scale;
+mod server;
+#[path = "../support/mod.rs"]
+mod support;

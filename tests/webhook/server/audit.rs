@@ -1,0 +1,210 @@
+//! Tests that every rejection is in the audit log, and that no failure of the log changes a response.
+#![allow(deprecated, reason = "the library has no other validator")]
+
+use std::collections::HashSet;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
+
+use etcd_warden::admission::{Audited, Enforcement};
+use etcd_warden::audit::{Format, Rotation, Target};
+use etcd_warden::rules::Settings;
+use etcd_warden::server::{Config, Rules};
+
+use crate::support::client::{Options, connect, connect_with, post};
+use crate::support::process::spawn;
+use crate::support::{accepted, rejected, review_of, start, until};
+
+fn records(log: &str) -> Vec<serde_json::Value> {
+    log.lines().map(|line| serde_json::from_str(line).expect(line)).collect()
+}
+
+fn target(config: &mut Config, target: Target, required: bool) {
+    config.audit = Some(etcd_warden::server::Audit { target, format: Format::Json, required });
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_rejections_are_written_before_the_answer() {
+    let server = start(|_| {});
+    let mut client = connect(server.addresses.https, &server.ca).await;
+    client.post("/validate", &accepted()).await.unwrap();
+    client.post("/validate", &rejected()).await.unwrap();
+    let log = records(&server.audit());
+    assert_eq!(log.len(), 1);
+    let record = &log[0];
+    assert_eq!((&record["stage"], &record["decision"]), (&"validate".into(), &"rejected".into()));
+    assert_eq!(record["object"]["name"], "main");
+    let time = record["time"].as_str().unwrap();
+    assert!(time.len() == 24 && time.ends_with('Z'), "milliseconds and UTC: {time}");
+    assert!(record["durationMicros"].as_u64().unwrap() > 0);
+    assert_eq!(server.metric("etcd_warden_audit_records_written_total").await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_decision_is_written_if_all_are_audited() {
+    let validate = Arc::new(Rules::new(Settings::default(), Audited::All));
+    let server = start(|config| config.validate = validate);
+    for body in [accepted(), rejected()] {
+        post(server.addresses.https, &server.ca, "/validate", &body).await;
+    }
+    assert_eq!(records(&server.audit()).len(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn mutate_writes_an_object_once() {
+    let server = start(|_| {});
+    let mut client = connect(server.addresses.https, &server.ca).await;
+    for _ in 0..3 {
+        assert!(client.post("/mutate", &rejected()).await.unwrap().allowed());
+    }
+    let log = records(&server.audit());
+    assert_eq!((log.len(), &log[0]["decision"]), (1, &"found".into()));
+    for _ in 0..3 {
+        client.post("/validate", &rejected()).await.unwrap();
+    }
+    assert_eq!(records(&server.audit()).len(), 4, "every rejection is written");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+async fn a_full_disk_changes_no_answer() {
+    for required in [false, true] {
+        let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
+        let server = start(|config| target(config, Target::File("/dev/full".into(), rotation), required));
+        assert_eq!(server.probe("/readyz").await.status, 200);
+        assert!(!post(server.addresses.https, &server.ca, "/validate", &rejected()).await.allowed());
+        let report = server.probe("/readyz?verbose").await;
+        assert_eq!(report.status, if required { 503 } else { 200 });
+        assert!(report.body.contains("audit: degraded") != required, "{report:?}");
+        assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"io\"}").await, 1);
+        assert!(post(server.addresses.https, &server.ca, "/validate", &accepted()).await.allowed());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_disk_that_hangs_stops_no_review() {
+    let directory = tempfile::tempdir().unwrap();
+    // Nothing reads from this pipe: it accepts 64 KiB, then every write blocks.
+    let pipe = directory.path().join("pipe");
+    rustix_mkfifo(&pipe);
+    let reader = fs::OpenOptions::new().read(true).write(true).open(&pipe).unwrap();
+    let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
+    let server = start(|config| target(config, Target::File(pipe, rotation), true));
+    let mut client = connect(server.addresses.https, &server.ca).await;
+    let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
+    let began = Instant::now();
+    assert!(!client.post("/validate", &long).await.unwrap().allowed());
+    assert!(began.elapsed() >= Duration::from_millis(900), "it waits a second");
+    assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"timeout\"}").await, 1);
+    assert_eq!(server.probe("/readyz").await.status, 503);
+    for _ in 0..10 {
+        assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
+    }
+    let began = Instant::now();
+    let answer = client.post("/validate?timeout=400ms", &rejected()).await.unwrap();
+    assert!(!answer.allowed());
+    assert!(began.elapsed() < Duration::from_millis(900), "no longer than its deadline");
+    std::thread::spawn(move || std::io::copy(&mut &reader, &mut std::io::sink()));
+    until("it is written in the end", async || server.probe("/readyz").await.status == 200).await;
+}
+
+fn rustix_mkfifo(path: &std::path::Path) {
+    let made = std::process::Command::new("mkfifo").arg(path).status().unwrap();
+    assert!(made.success());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_is_rotated_under_load() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("audit.log");
+    let rotation = Rotation { max_bytes: 20_000, max_files: 100 };
+    let server = start(|config| target(config, Target::File(log, rotation), false));
+    let mut client = connect(server.addresses.https, &server.ca).await;
+    for number in 0..100 {
+        client.post("/validate", &review_of(-1, &format!("number-{number}"), "")).await.unwrap();
+    }
+    let mut seen = HashSet::new();
+    for entry in fs::read_dir(directory.path()).unwrap() {
+        let text = fs::read_to_string(entry.unwrap().path()).unwrap();
+        seen.extend(records(&text).into_iter().map(|record| record["uid"].to_string()));
+    }
+    assert_eq!(seen.len(), 100);
+    assert!(server.metric("etcd_warden_audit_rotations_total").await >= 1);
+}
+
+/// Sends rejected reviews until the server is killed. Returns the UIDs of those that the server answered.
+async fn reject_until_killed(
+    number: usize,
+    https: SocketAddr,
+    ca: PathBuf,
+    answers: Arc<AtomicUsize>,
+) -> Vec<String> {
+    let tls = Arc::new(Options::new(&ca).config());
+    let mut client = connect_with(tls, "localhost", https).await.unwrap();
+    let mut answered = Vec::new();
+    loop {
+        let uid = format!("{number}-{}", answered.len());
+        let Ok(answer) = client.post("/validate", &review_of(-1, &uid, "")).await else { return answered };
+        assert!(!answer.allowed());
+        answered.push(uid);
+        answers.fetch_add(1, Ordering::SeqCst);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_answered_rejection_survives_kill() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("audit.log");
+    let arguments = ["--audit-log", "audit.log"];
+    let mut server = spawn(directory.path(), &arguments);
+    let answers = Arc::new(AtomicUsize::new(0));
+    let clients: Vec<_> = (0..16)
+        .map(|number| {
+            tokio::spawn(reject_until_killed(number, server.https, server.ca.clone(), Arc::clone(&answers)))
+        })
+        .collect();
+    until("there is load", async || answers.load(Ordering::SeqCst) > 1000).await;
+    server.child.kill().unwrap();
+    let mut answered = Vec::new();
+    for client in clients {
+        answered.extend(client.await.unwrap());
+    }
+    server.child.wait().unwrap();
+    let text = fs::read_to_string(&log).unwrap();
+    let whole = &text[..=text.rfind('\n').unwrap()];
+    let written: HashSet<String> =
+        records(whole).into_iter().map(|record| record["uid"].as_str().unwrap().to_owned()).collect();
+    for uid in &answered {
+        assert!(written.contains(uid), "{uid} was answered");
+    }
+    // The next start removes an incomplete last line.
+    fs::write(&log, format!("{whole}{{\"torn\":")).unwrap();
+    let _again = spawn(directory.path(), &arguments);
+    assert_eq!(fs::read_to_string(&log).unwrap(), whole);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn enforcement_warn_allows_and_records_violations() {
+    let rules =
+        Rules { enforcement: Enforcement::Warn, ..Rules::new(Settings::default(), Audited::Rejections) };
+    let server = start(|config| config.validate = Arc::new(rules));
+    let answer = post(server.addresses.https, &server.ca, "/validate", &rejected()).await;
+    assert!(
+        answer.allowed() && answer.body.contains("would be rejected: spec.replicas: "),
+        "{}",
+        answer.body
+    );
+    let labels = |decision: &str| {
+        format!(
+            "etcd_warden_decisions_total{{webhook=\"/validate\",operation=\"CREATE\",resource=\"etcds\",decision=\"{decision}\"}}"
+        )
+    };
+    assert_eq!(server.metric(&labels("warned")).await, 1);
+    assert_eq!(server.metric(&labels("rejected")).await, 0);
+    let record: serde_json::Value = serde_json::from_str(server.audit().trim()).unwrap();
+    assert_eq!((record["decision"].as_str(), record["enforcement"].as_str()), (Some("warned"), Some("warn")));
+    assert_eq!(record["violations"][0]["rule"], "replicas-range");
+}
