@@ -7,17 +7,14 @@ use serde_json::Value;
 
 use super::logs::Logged;
 
-const LOG: &str = include_str!("../../compat/89e0e561/audit.log");
-const PRINTED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/compat/89e0e561/audit-printed");
-
 /// Returns the name of each golden file, with the arguments of `audit` that printed it.
-fn list_commands() -> BTreeMap<String, String> {
+fn list_commands(log: &str) -> BTreeMap<String, String> {
     let mut commands = BTreeMap::from([
         ("list.txt".to_owned(), "list".to_owned()),
         ("list-wide.txt".to_owned(), "list --output=wide".to_owned()),
         ("list.jsonl".to_owned(), "list --output=json".to_owned()),
     ]);
-    for line in LOG.lines() {
+    for line in log.lines() {
         let record: Value = serde_json::from_str(line).unwrap();
         let name = record["object"]["name"].as_str().unwrap();
         let uid = record["uid"].as_str().unwrap();
@@ -27,15 +24,27 @@ fn list_commands() -> BTreeMap<String, String> {
     commands
 }
 
-#[test]
-fn log_of_89e0e561_is_printed_as_that_release_printed_it() {
-    let log = Logged::of(LOG);
-    let commands = list_commands();
-    assert_eq!(fs::read_dir(PRINTED).unwrap().count(), commands.len(), "each golden file has a command");
+fn assert_printed_as_by(release: &str) {
+    let folder = format!("{}/tests/compat/{release}", env!("CARGO_MANIFEST_DIR"));
+    let printed = format!("{folder}/audit-printed");
+    let text = fs::read_to_string(format!("{folder}/audit.log")).unwrap();
+    let log = Logged::of(&text);
+    let commands = list_commands(&text);
+    assert_eq!(fs::read_dir(&printed).unwrap().count(), commands.len(), "each golden file has a command");
     for (file, command) in commands {
         let arguments: Vec<&str> = command.split(' ').chain(["audit.log"]).collect();
         let run = log.audit(&arguments);
         assert_eq!((run.status, run.err.as_str()), (0, ""), "{command}");
-        assert_eq!(run.out, fs::read_to_string(format!("{PRINTED}/{file}")).unwrap(), "{file}");
+        assert_eq!(run.out, fs::read_to_string(format!("{printed}/{file}")).unwrap(), "{file}");
     }
+}
+
+#[test]
+fn log_of_89e0e561_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("89e0e561");
+}
+
+#[test]
+fn log_of_54c50447_is_printed_as_that_release_printed_it() {
+    assert_printed_as_by("54c50447");
 }
