@@ -7,7 +7,10 @@ fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-env-changed=ETCD_WARDEN_COMMIT");
     let version = env!("CARGO_PKG_VERSION");
-    let version = match given().or_else(checked_out) {
+    // A development build names no commit, or each commit would compile it again.
+    let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
+    let commit = if is_release { given().or_else(checked_out) } else { given() };
+    let version = match commit {
         Some(commit) => format!("{version} ({commit})"),
         None => version.to_owned(),
     };
