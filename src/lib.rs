@@ -76,3 +76,7 @@ pub mod text;
 mod time;
 mod tree;
 mod ui;
+
+#[cfg(test)]
+#[path = "../tests/support/long.rs"]
+mod long;

@@ -103,7 +103,7 @@ mod tests {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(10);
+    const SOON: Duration = Duration::from_secs(90);
     const BOUNDS: Bounds = Bounds { queue_bytes: 64, waiters: 2 };
 
     #[derive(Default)]

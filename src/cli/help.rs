@@ -92,7 +92,8 @@ mod tests {
             assert!(serve.get_arguments().any(|flag| flag.get_id() == id), "{id} is no flag");
         }
         let help = |flag: &str| {
-            let error = command().try_get_matches_from(["etcd-warden", "serve", flag]).unwrap_err();
+            let error =
+                command().term_width(100).try_get_matches_from(["etcd-warden", "serve", flag]).unwrap_err();
             error.to_string()
         };
         let shown = |help: &str| help.lines().filter(|line| line.trim_start().starts_with("--")).count();

@@ -263,9 +263,10 @@ fn with_variables(command: clap::Command) -> clap::Command {
 }
 
 /// Ignores the variable of a flag if it is empty: templates leave an empty variable for a value that was not given.
+/// Unit tests ignore every variable, since they can't clear those of their user.
 fn unset_if_empty(argument: clap::Arg) -> clap::Arg {
     let empty = argument.get_env().and_then(std::env::var_os).is_some_and(|value| value.is_empty());
-    if empty { argument.env(None::<&str>) } else { argument }
+    if empty || cfg!(test) { argument.env(None::<&str>) } else { argument }
 }
 
 #[cfg(test)]

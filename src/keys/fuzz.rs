@@ -84,7 +84,7 @@ fn damaged_snapshot_is_an_error_and_no_panic() {
     flate2::read::GzDecoder::new(SNAPSHOT).read_to_end(&mut whole).unwrap();
     let (expected, _) = read(&whole).unwrap();
     assert_eq!(expected.values().filter_map(|version| version.uid()).count(), 10);
-    let cases = if std::env::var_os("ETCD_WARDEN_LONG").is_some() { 50_000 } else { 500 };
+    let cases = crate::long::by_depth(60, 500, 50_000);
     let mut rejected = 0;
     for seed in 0..cases {
         let mut random = Rng::with_seed(seed);

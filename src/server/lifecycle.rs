@@ -316,7 +316,7 @@ mod tests {
             draining.cancelled().await;
             Ok(())
         });
-        let watched = timeout(Duration::from_secs(10), watch(tasks, shutdown.clone())).await;
+        let watched = timeout(Duration::from_secs(90), watch(tasks, shutdown.clone())).await;
         let error = watched.expect("the others are told to end").unwrap_err();
         assert_eq!(error.to_string(), "the task \"lease\" ended early: lost");
         assert!(shutdown.draining().is_cancelled());

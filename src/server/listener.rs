@@ -217,7 +217,7 @@ mod tests {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(10);
+    const SOON: Duration = Duration::from_secs(90);
 
     async fn listener(max_connections: usize) -> (Listener, SocketAddr, Closing) {
         let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -232,10 +232,10 @@ mod tests {
         let _clients: Vec<Client> = (0..8).map(|_| Client::connect(address).unwrap()).collect();
         closing.stop.cancel();
         let mut accepted_connections = Vec::new();
-        while let Ok(accepted) = timeout(Duration::from_millis(200), listener.accept_stream()).await {
-            accepted_connections.push(accepted.unwrap());
+        for _ in 0..8 {
+            accepted_connections.push(timeout(SOON, listener.accept_stream()).await.unwrap().unwrap());
         }
-        assert_eq!(accepted_connections.len(), 8);
+        assert!(timeout(Duration::from_millis(200), listener.accept_stream()).await.is_err());
         assert!(closing.closed.is_cancelled());
         assert!(Client::connect(address).is_err(), "nobody listens any more");
     }

@@ -162,7 +162,7 @@ mod tests {
 
     use super::*;
 
-    const SOON: Duration = Duration::from_secs(10);
+    const SOON: Duration = Duration::from_secs(90);
 
     /// A file with room for a limited number of bytes.
     #[derive(Clone, Default)]

@@ -261,7 +261,7 @@ async fn deleted_secret_keeps_served_leaf_trusted() {
     let fixture = Fixture::start();
     install(&fixture.api);
     let replica =
-        Replica::start(&fixture, Settings { leaf_life: Duration::from_secs(4), ..settings() }, true).await;
+        Replica::start(&fixture, Settings { leaf_life: Duration::from_secs(20), ..settings() }, true).await;
     replica.until_good().await;
     let first = fixture.secret("ca.crt").unwrap();
     fixture.api.delete(SECRET);
@@ -283,7 +283,7 @@ async fn deleted_secret_keeps_served_leaf_trusted() {
 async fn leaf_is_kept_until_bundles_trust_the_new_ca() {
     let fixture = Fixture::start();
     install(&fixture.api);
-    let settings = Settings { leaf_life: Duration::from_secs(8), ..settings() };
+    let settings = Settings { leaf_life: Duration::from_secs(24), ..settings() };
     let leader = Replica::start(&fixture, settings.clone(), true).await;
     let replica = Replica::start(&fixture, settings, false).await;
     leader.until_good().await;
@@ -300,9 +300,14 @@ async fn leaf_is_kept_until_bundles_trust_the_new_ca() {
 async fn rotations_never_serve_an_untrusted_leaf() {
     let fixture = Fixture::start();
     install(&fixture.api);
-    let settle = Duration::from_millis(500);
-    let settings =
-        Settings { ca_life: Duration::from_secs(4), leaf_life: Duration::from_secs(2), settle, ..settings() };
+    // Certificates expire by the system's clock, which a test can't stop. So each step has seconds to spare.
+    let settle = Duration::from_secs(2);
+    let settings = Settings {
+        ca_life: Duration::from_secs(20),
+        leaf_life: Duration::from_secs(10),
+        settle,
+        ..settings()
+    };
     let replicas = [
         Replica::start(&fixture, settings.clone(), true).await,
         Replica::start(&fixture, settings, false).await,
@@ -312,7 +317,10 @@ async fn rotations_never_serve_an_untrusted_leaf() {
         .await;
     let (mut announced, mut signing, mut rotations) =
         (None::<(Vec<u8>, Instant)>, fixture.secret("ca.crt").unwrap(), 0);
+    let mut checked = Instant::now();
     until("three rotations", async || {
+        tokio::time::sleep(10 * STEP).await;
+        let checked_before = std::mem::replace(&mut checked, Instant::now());
         for replica in &replicas {
             let leaf = replica.leaf().unwrap();
             assert!(fixture.bundles().iter().all(|bundle| trusts(bundle, &leaf)), "not trusted");
@@ -320,14 +328,14 @@ async fn rotations_never_serve_an_untrusted_leaf() {
         if let Some(next) = fixture.secret("next.crt")
             && announced.as_ref().is_none_or(|(known, _)| *known != next)
         {
-            announced = Some((next, Instant::now()));
+            announced = Some((next, checked_before));
         }
         if let Some(current) = fixture.secret("ca.crt")
             && current != signing
         {
             let (next, since) = announced.as_ref().expect("announced first");
             assert_eq!(*next, current, "what was announced signs");
-            assert!(since.elapsed() + Duration::from_millis(50) >= settle, "after {:?}", since.elapsed());
+            assert!(since.elapsed() >= settle, "after {:?}", since.elapsed());
             (signing, rotations) = (current, rotations + 1);
         }
         rotations == 3

@@ -5,11 +5,12 @@ mod tests {
     use std::collections::{BTreeMap, BTreeSet};
     use std::fs;
     use std::path::Path;
+    use std::sync::LazyLock;
 
     use walkdir::WalkDir;
 
     /// Modules that only tests use.
-    const FOR_TESTS: &[&str] = &["tests", "testing", "invariants", "sample", "simulation"];
+    const FOR_TESTS: &[&str] = &["tests", "testing", "fuzz", "invariants", "sample", "simulation"];
 
     /// The parts of a path, such as `["super", "plan", "Write"]`. That of a module begins below the crate.
     type Parts = Vec<String>;
@@ -72,6 +73,8 @@ mod tests {
     /// The files of the library, by their modules.
     struct Source(BTreeMap<Parts, File>);
 
+    static SOURCE: LazyLock<Source> = LazyLock::new(Source::read);
+
     impl Source {
         fn read() -> Self {
             let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
@@ -131,7 +134,7 @@ mod tests {
 
     #[test]
     fn modules_depend_on_those_that_the_table_names() {
-        let (rows, source) = (documented(), Source::read());
+        let (rows, source) = (documented(), &*SOURCE);
         assert_eq!(rows.len(), source.0.keys().filter(|module| module.len() == 1).count());
         let imports = source.imports(false);
         for (module, named) in rows.iter().filter(|(module, _)| *module != "cli") {
@@ -158,7 +161,7 @@ mod tests {
             [top, part, ..] if top == name => Some(order.iter().position(|name| name == part).expect(part)),
             _ => None,
         };
-        let source = Source::read();
+        let source = &*SOURCE;
         let mut upward = source.imports(true);
         upward.retain(|(from, to)| rank(from).zip(rank(to)).is_some_and(|(from, to)| from < to));
         assert!(upward.is_empty(), "{upward:?}");
@@ -184,7 +187,7 @@ mod tests {
             }
             _ => None,
         };
-        let source = Source::read();
+        let source = &*SOURCE;
         assert!(source.0.keys().filter_map(|module| file_of_rules(module)).count() > 30);
         for (from, to) in source.imports(true) {
             if let Some((from, to)) = file_of_rules(from).zip(file_of_rules(&to)) {
@@ -197,7 +200,7 @@ mod tests {
     /// module and its own parts don't count: `mod.rs` has what its parts share, and it puts them together.
     #[test]
     fn no_files_import_each_other_in_a_cycle() {
-        let source = Source::read();
+        let source = &*SOURCE;
         let mut left = BTreeMap::new();
         for (from, to) in source.imports(true) {
             let Some(shared) = from.iter().zip(&to).position(|(from, to)| from != to) else { continue };

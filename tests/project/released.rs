@@ -6,12 +6,13 @@
 mod tests {
     use std::ffi::OsStr;
     use std::os::unix::ffi::OsStrExt as _;
-    use std::path::Path;
-    use std::process::{Command, Output};
+    use std::process::Output;
 
     use serde_json::Value;
 
-    use crate::support::{accepted, client, process, start};
+    use crate::support::long::stride;
+    use crate::support::process::program;
+    use crate::support::{accepted, client, start};
 
     /// Returns the words of each line of a kind.
     fn released(kind: &str) -> Vec<Vec<&'static str>> {
@@ -23,17 +24,13 @@ mod tests {
         found
     }
 
-    fn program() -> Command {
-        process::command(Path::new(env!("CARGO_MANIFEST_DIR")))
-    }
-
     fn run(arguments: &[&str]) -> Output {
         program().args(arguments).output().unwrap()
     }
 
     #[test]
     fn commands_and_flags_stay() {
-        for words in released("command") {
+        for words in released("command").into_iter().step_by(stride(8)) {
             let (command, flags) = words.split_at(words.partition_point(|word| !word.starts_with('-')));
             assert!(run(&[command, &["--help"]].concat()).status.success(), "{command:?}");
             for flag in flags {

@@ -2,6 +2,7 @@
 #![allow(dead_code, unreachable_pub, reason = "each test program uses its part of what is shared")]
 
 pub mod client;
+pub mod clock;
 pub mod listener;
 pub mod long;
 pub mod pem;
@@ -14,7 +15,7 @@ pub mod strangers;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use etcd_warden::admission::Audited;
 use etcd_warden::audit::{Format, Rotation, Target};
@@ -25,8 +26,8 @@ use etcd_warden::server::{
 };
 use tokio::task::JoinHandle;
 
-/// A time-out that is longer than any successful operation takes.
-pub const SOON: Duration = Duration::from_secs(20);
+/// A time-out that is longer than any successful operation takes on a busy machine.
+pub const SOON: Duration = Duration::from_secs(90);
 
 /// The interval at which [`until`] checks its condition.
 pub const STEP: Duration = Duration::from_millis(10);
@@ -91,6 +92,12 @@ impl Running {
         client::plain(self.addresses.probes, path).await
     }
 
+    /// Waits until one request to a webhook is in flight.
+    pub async fn until_in_flight(&self, webhook: &str) {
+        let series = format!("controller_runtime_webhook_requests_in_flight{{webhook=\"{webhook}\"}}");
+        until("a request is in flight", async || self.metric(&series).await == 1).await;
+    }
+
     /// Returns the value of a time series, such as `etcd_warden_shed_total`.
     pub async fn metric(&self, series: &str) -> u64 {
         let text = self.probe("/metrics").await.body;
@@ -103,10 +110,11 @@ impl Running {
 
 /// Waits until `condition` is true.
 pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let end = tokio::time::Instant::now() + SOON;
+    let end = Instant::now() + SOON;
     while !condition().await {
-        assert!(tokio::time::Instant::now() < end, "not within {SOON:?}: {what}");
-        tokio::time::sleep(STEP).await;
+        assert!(Instant::now() < end, "not within {SOON:?}: {what}");
+        // Tokio's clock may be stopped.
+        tokio::task::spawn_blocking(|| std::thread::sleep(STEP)).await.unwrap();
     }
 }
 

@@ -1,5 +1,6 @@
 //! Runs the program as a child process.
 
+use std::ffi::OsStr;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,22 +20,27 @@ pub struct Process {
     pub ca: PathBuf,
 }
 
-/// Returns the command that runs the program in `directory`, without any environment variable that the program reads.
+/// Returns the command that runs the program in `directory`, without the user's settings.
 pub fn command(directory: &Path) -> Command {
-    clean(Command::new(env!("CARGO_BIN_EXE_etcd-warden")), directory)
+    isolated(env!("CARGO_BIN_EXE_etcd-warden"), directory)
 }
 
-fn clean(mut command: Command, directory: &Path) -> Command {
-    for (name, _) in std::env::vars_os() {
-        if name.to_string_lossy().starts_with("ETCD_WARDEN_") {
-            command.env_remove(name);
-        }
-    }
+/// Does the same in the project's folder.
+pub fn program() -> Command {
+    command(Path::new(env!("CARGO_MANIFEST_DIR")))
+}
+
+/// Returns the command that runs any program in `directory`, without the user's variables and configuration files.
+pub fn isolated(program: impl AsRef<OsStr>, directory: &Path) -> Command {
+    const KEPT: [&str; 4] = ["PATH", "TMPDIR", "LD_LIBRARY_PATH", "LLVM_PROFILE_FILE"];
+    let mut command = Command::new(program);
+    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| KEPT.iter().any(|kept| name == kept)));
+    command.env("HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/home")).env("GIT_CONFIG_NOSYSTEM", "1");
     // The program's clients must use no proxy for loopback and for the beds. A connection to this one would fail.
     for name in ["HTTPS_PROXY", "https_proxy", "HTTP_PROXY", "http_proxy", "ALL_PROXY"] {
         command.env(name, "http://127.0.0.1:1");
     }
-    command.env("NO_PROXY", "10.200.0.0/16").env_remove("no_proxy");
+    command.env("NO_PROXY", "10.200.0.0/16");
     command.current_dir(directory);
     command
 }
@@ -54,15 +60,15 @@ pub fn spawn(directory: &Path, arguments: &[&str]) -> Process {
 
 /// Starts another build of the program in the same way.
 pub fn spawn_program(program: &Path, directory: &Path, arguments: &[&str]) -> Process {
-    listen(clean(Command::new(program), directory), directory, "127.0.0.1", arguments)
+    listen(isolated(program, directory), directory, "127.0.0.1", arguments)
 }
 
 /// Starts the program on another address of this machine. The process ends together with the thread that starts it,
 /// in any case: a server that other machines can reach must not outlive a test that was killed.
 pub fn spawn_on(host: &str, directory: &Path, arguments: &[&str]) -> Process {
-    let mut command = Command::new("setpriv");
+    let mut command = isolated("setpriv", directory);
     command.args(["--pdeathsig", "KILL", "--", env!("CARGO_BIN_EXE_etcd-warden")]);
-    listen(clean(command, directory), directory, host, arguments)
+    listen(command, directory, host, arguments)
 }
 
 /// Starts a controller and waits until it listens. It only listens for probes.

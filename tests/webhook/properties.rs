@@ -12,6 +12,7 @@ use etcd_warden::rules::Settings;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
+use crate::support::long::by_depth;
 use crate::support::reviews::{create, delete, etcd, joining, update};
 
 fn ask(stage: Stage, body: &[u8]) -> Result<Outcome, NoReview> {
@@ -252,7 +253,7 @@ fn druid_manifest() -> impl Strategy<Value = Value> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: by_depth(32, 512, 512), failure_persistence: None, ..ProptestConfig::default() })]
 
     /// Arbitrary bytes cause no panic, and are never allowed.
     #[test]

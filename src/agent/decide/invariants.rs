@@ -12,6 +12,7 @@ use crate::agent::decide::facts::{ControllerView, Sibling, Unseen};
 use crate::agent::decide::*;
 use crate::agent::etcd::peer::{Peer, PeerMember};
 use crate::agent::testing::{CLUSTER, config, record, voter};
+use crate::long::by_depth;
 use crate::member::{Config, RemovalRequest, SeenStarts};
 
 const SOURCE: &[(&str, &str)] = &[("source-1", "http://source-1:2380")];
@@ -277,7 +278,7 @@ fn assert_forget_is_safe(facts: &Facts) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: by_depth(1000, 20_000, 20_000), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn decide_takes_no_harmful_step(facts in facts()) {

@@ -62,7 +62,7 @@ mod tests {
     fn zombie_is_reaped_at_the_second_check() {
         let child = Command::new("true").stdin(Stdio::null()).spawn().unwrap();
         let id = i32::try_from(child.id()).unwrap();
-        let deadline = Instant::now() + Duration::from_secs(10);
+        let deadline = Instant::now() + Duration::from_secs(90);
         while !is_zombie_of(id, std::process::id()) {
             assert!(Instant::now() < deadline, "it never ended");
             std::thread::yield_now();

@@ -204,7 +204,8 @@ mod tests {
         };
         (0..=KEPT).for_each(rotate);
         std::thread::scope(|scope| {
-            let rotating = scope.spawn(|| (KEPT + 1..3000).for_each(rotate));
+            let rotating =
+                scope.spawn(|| (KEPT + 1..crate::long::by_depth(300, 3000, 3000)).for_each(rotate));
             while !rotating.is_finished() {
                 let files = open(&path).unwrap();
                 // The newest file may still be empty.

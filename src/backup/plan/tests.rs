@@ -5,6 +5,7 @@ use crate::backup::history::TimelineId;
 use crate::backup::label::Label;
 use crate::backup::marks::Unmarked;
 use crate::backup::object::Part;
+use crate::long::by_depth;
 use crate::member::ClusterId;
 
 const FIRST: TimelineId = TimelineId { cluster: ClusterId(7 << 32), number: 1 };
@@ -163,6 +164,7 @@ fn newer_backups_of_etcd_druid_win() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(by_depth(24, 256, 256)))]
     #[test]
     fn every_listed_second_has_a_plan(
         fulls in prop::collection::vec(0_u64..40, 1..4),

@@ -48,7 +48,10 @@ impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let allows_http =
             options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
-        let client = reqwest::Client::builder()
+        // Unit tests can't clear the proxy variables of their user.
+        let builder =
+            if cfg!(test) { reqwest::Client::builder().no_proxy() } else { reqwest::Client::builder() };
+        let client = builder
             .tls_backend_preconfigured(self.0.clone())
             .user_agent(concat!("etcd-warden/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)

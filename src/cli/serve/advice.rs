@@ -29,6 +29,7 @@ impl Server {
     fn of(folder: &Path) -> Self {
         let flags = fs::read_to_string(folder.join("FLAGS")).unwrap_or_default();
         let command = Args::augment_args(clap::Command::new("serve").no_binary_name(true));
+        let command = command.mut_args(|flag| flag.env(None::<&str>));
         let args = Args::from_arg_matches(&command.get_matches_from(flags.split_whitespace())).unwrap();
         let settings = ReviewSettings { rules: args.rules.settings(None), ..args.review_settings().unwrap() };
         let stored = args.stored_etcds.map(|file| {

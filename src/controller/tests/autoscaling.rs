@@ -94,7 +94,7 @@ fn with_compute() -> World {
 /// Five busy days with spikes, and a quiet weekend. Members report the peak of the last hour.
 #[test]
 fn a_week_has_few_changes_and_none_is_undone_at_once() {
-    for seed in 0..4 {
+    for seed in 0..by_depth(1, 4, 4) {
         let (mut world, mut dice) = (with_compute(), fastrand::Rng::with_seed(seed));
         let (mut load, mut changes, mut short) = (Vec::new(), Vec::new(), 0);
         let requests = |world: &World| {

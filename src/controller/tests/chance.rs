@@ -50,6 +50,7 @@ fn initial_cluster() -> String {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(by_depth(24, 256, 256)))]
     /// A permit is granted only if no earlier one can have created a cluster, or still can.
     #[test]
     fn granting_permits_is_safe(

@@ -39,6 +39,7 @@ use super::plan::Write;
 use super::problem::{Problem, ProblemCode};
 use super::render::{Hold, Installation, Settings, Target, config, render_for};
 use crate::etcd::LEAVE_FINALIZER;
+use crate::long::{by_depth, stride};
 use crate::member::{
     BootstrapPermit, ClusterId, Config, Listed, MemberId, RemovalRequest, Report, Role, SeenStarts, Volume,
     WaitReason, Waiting,
@@ -346,13 +347,4 @@ fn given(steps: &[Write]) -> Vec<(String, String)> {
         _ => None,
     };
     steps.iter().filter_map(grant).collect()
-}
-
-/// Chooses for the short form, for the tier `model`, or for the long form.
-fn by_depth<T>(short: T, deep: T, long: T) -> T {
-    match ["ETCD_WARDEN_LONG", "ETCD_WARDEN_DEEP"].map(|name| std::env::var_os(name).is_some()) {
-        [true, _] => long,
-        [_, true] => deep,
-        _ => short,
-    }
 }

@@ -27,7 +27,7 @@ mod wait;
 mod warden;
 mod writer;
 
-pub use crate::support::long::is_long;
+pub(crate) use crate::support::long::is_long;
 pub use audit::{Mark, Write};
 pub use bed::{Bed, FOLDER, Options, part};
 pub use dice::Dice;

@@ -30,7 +30,7 @@ mod tests {
     use etcd_warden::{controller, kubernetes, lease, telemetry};
 
     use super::generated::{blesses, check_part, path};
-    use crate::support::{client, start};
+    use crate::support::{client, process, start};
 
     /// Returns tables of all rules and warnings, by chapter.
     fn tables() -> String {
@@ -148,8 +148,7 @@ mod tests {
     fn manifests_contain_the_current_definition() {
         const FILE: &str = "manifests/crd/etcds.yaml";
         let command = ["crd", "--validation", "structural"];
-        let output =
-            std::process::Command::new(env!("CARGO_BIN_EXE_etcd-warden")).args(command).output().unwrap();
+        let output = process::program().args(command).output().unwrap();
         let head = format!("# Made by: etcd-warden {}\n", command.join(" "));
         let printed = head + &String::from_utf8(output.stdout).unwrap();
         if blesses() {
@@ -161,9 +160,9 @@ mod tests {
 
     /// Returns the exit status and the output of `lint` about an example.
     fn lint(example: &str) -> (Option<i32>, String) {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
+        let mut command = process::program();
         let command = command.args(["lint", &format!("examples/{example}")]);
-        let output = command.current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
+        let output = command.output().unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap())
     }
 
@@ -205,8 +204,8 @@ mod tests {
         let mut words = held[0]["entry"].as_str().unwrap().split(' ').skip(1).collect::<Vec<_>>();
         words.extend(used["hooks"][0]["args"].as_array().unwrap().iter().map(|word| word.as_str().unwrap()));
         words.push("fixtures/manifests/one-member.yaml");
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-        let status = command.args(words).current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap();
+        let mut command = process::program();
+        let status = command.args(words).status().unwrap();
         assert!(status.success());
     }
 
@@ -264,7 +263,7 @@ mod tests {
             function=$(complete -p etcd-warden | sed 's/.* -F \([^ ]*\) .*/\1/')
             "$function" "$1" "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD - 1]}"
             printf '%s\n' "${COMPREPLY[@]}""#;
-        let mut bash = std::process::Command::new("bash");
+        let mut bash = process::isolated("bash", &path(""));
         let output = bash.args(["-c", ask, env!("CARGO_BIN_EXE_etcd-warden")]).args(words).output().unwrap();
         String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
     }
@@ -304,7 +303,7 @@ mod tests {
         // Only the program has levels, and checks stored Etcds.
         let (directory, stored) = (tempfile::tempdir().unwrap(), path("fixtures/druid-prefix/STORED.json"));
         let flags = ["--rule-levels=ports=warn", "--stored-etcds", stored.to_str().unwrap()];
-        let program = crate::support::process::spawn(directory.path(), &flags);
+        let program = process::spawn(directory.path(), &flags);
         let more = client::plain(program.probes, "/metrics").await.body;
         let is_missing =
             |line: &&str| line.contains("etcd_warden_stored_") || line.contains("etcd_warden_rule_level");

@@ -2,16 +2,16 @@
 
 use std::fmt::Write;
 use std::fs;
-use std::process::Command;
 use std::sync::LazyLock;
 
 use etcd_warden::etcd::{ALLOW_QUORUM_LOSS, ANNOTATIONS, OwnedCondition};
 use serde_json::Value;
 
 use super::generated::{blesses, check_part, path};
+use crate::support::process;
 
 fn run(words: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_etcd-warden")).args(words).output().unwrap();
+    let output = process::program().args(words).output().unwrap();
     String::from_utf8(output.stdout).unwrap()
 }
 

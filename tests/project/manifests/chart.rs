@@ -3,11 +3,11 @@
 //! `BLESS=1 cargo test --test manifests` writes it again.
 
 use super::yaml::{help_of, path};
+use crate::support::process;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
-use std::process::Command;
 
 const FILE: &str = "manifests/chart/program.yaml";
 const BLESS: &str = "BLESS=1 cargo test --test manifests";
@@ -17,8 +17,8 @@ const UNBOUNDED: u64 = 1 << 31;
 
 /// Returns the parser's error for an argument. With `--help`, the command never runs.
 fn parse_error(command: &str, argument: &str) -> Option<String> {
-    let mut program = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
-    let output = program.env_clear().args([command, argument, "--help"]).output().expect("a run");
+    let mut program = process::program();
+    let output = program.args([command, argument, "--help"]).output().expect("a run");
     (!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
@@ -101,6 +101,17 @@ fn find_former_names(flags: &BTreeMap<String, Value>) -> BTreeMap<&'static str, 
     renamed.collect()
 }
 
+/// Returns the ids that `--rule-levels` accepts. Most are accepted, so it asks for many at once.
+fn select_ids_with_levels<'a>(ids: &[&'a str]) -> Vec<&'a str> {
+    if parse_error("serve", &format!("--rule-levels={}=warn", ids.join("=warn,"))).is_none() {
+        return ids.to_vec();
+    }
+    if ids.len() == 1 {
+        return Vec::new();
+    }
+    ids.chunks(ids.len().div_ceil(2)).flat_map(select_ids_with_levels).collect()
+}
+
 #[test]
 fn chart_knows_the_programs_flags_and_rule_ids() {
     let mut text = format!("# Made by: {BLESS}\n");
@@ -112,8 +123,7 @@ fn chart_knows_the_programs_flags_and_rule_ids() {
         }
     }
     let _ = writeln!(text, "formerNames: {}\nids:", json!(find_former_names(&server)));
-    let has_level = |id: &&str| parse_error("serve", &format!("--rule-levels={id}=warn")).is_none();
-    for id in etcd_warden::rules::ids().filter(has_level) {
+    for id in select_ids_with_levels(&etcd_warden::rules::ids().collect::<Vec<_>>()) {
         let _ = writeln!(text, "- {id}");
     }
     if std::env::var_os("BLESS").is_some() {

@@ -1,9 +1,9 @@
 //! Tests the server's pod: its flags, limits and security settings.
 
 use super::yaml::{NAME, documents, flags, help_of, list, object, objects, path, text};
+use crate::support::process;
 use serde_json::{Value, json};
 use std::fs;
-use std::process::Command;
 
 /// Memory for the longest review and everything derived from it, as `src/server/limits.rs` calculates it.
 const REVIEW_BYTES: u64 = 48 * 1024 * 1024;
@@ -92,7 +92,7 @@ fn no_flag_is_an_argument() {
 /// in which the pod would run, and the program doesn't read it before.
 #[test]
 fn variables_are_valid() {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_etcd-warden"));
+    let mut command = process::program();
     command.args(["serve", "--kubeconfig=no-such-file", "--log-level=["]);
     for (name, value) in variables(&deployment()) {
         command.env(name, value.unwrap_or_else(|| NAME.to_owned()));

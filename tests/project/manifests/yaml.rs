@@ -1,10 +1,10 @@
 //! Reads the manifests.
 
+use crate::support::process;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// Name of the server's objects, unless Kubernetes demands another one.
 pub const NAME: &str = "etcd-warden";
@@ -54,7 +54,7 @@ pub fn help() -> String {
 
 /// Returns the output of a command's `--help`.
 pub fn help_of(command: &str) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_etcd-warden")).args(["help", command]).output();
+    let output = process::program().args(["help", command]).output();
     String::from_utf8(output.expect("help").stdout).expect("UTF-8")
 }
 

@@ -12,6 +12,7 @@ use etcd_warden::etcd::crd::{self, Strength};
 use serde_json::{Value, json};
 
 use super::logs::Logged;
+use crate::support::long::stride;
 use crate::support::process::command;
 use crate::support::reviews::{create, delete, etcd, update};
 use crate::support::{SOON, STEP};
@@ -118,7 +119,7 @@ fn reviews() -> Vec<(&'static str, Vec<u8>)> {
     assert!(count("env") >= 2 && count("annotations") >= 3 && fields.len() > 150, "{}", fields.len());
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     let (mut random, mut reviews) = (fastrand::Rng::with_seed(seed), Vec::new());
-    for (path, plant) in fields {
+    for (path, plant) in fields.into_iter().step_by(stride(3)) {
         let mut forms: Vec<_> =
             plant(&secret(&mut random)).into_iter().zip(plant(&secret(&mut random))).collect();
         // Hundreds of fields can hold a URL, so each gets one of its forms.
@@ -188,7 +189,7 @@ fn assert_page_shows_no_secret(log: &Logged, count: usize) {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_planted_secret_is_recorded_or_changes_a_replay() {
     let reviews = reviews();
-    for flags in [&CONTROLLER[..], &[]] {
+    for flags in [&CONTROLLER[..], &[]].into_iter().step_by(stride(2)) {
         let log = Logged::new(&[&["--audit", "all"], flags].concat(), &reviews).await;
         let text = fs::read_to_string(log.path("audit.log")).unwrap();
         assert!(text.lines().count() > reviews.len() * 3 / 4);

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::logs::{Logged, said, validated_with};
 use crate::support::client::{self, connect};
+use crate::support::long::stride;
 use crate::support::process::{command, spawn, spawn_with_log};
 use crate::support::reviews::{create, etcd, joining, update};
 
@@ -315,7 +316,7 @@ async fn promoted_warning_rejects_only_what_is_new() {
 #[tokio::test(flavor = "multi_thread")]
 async fn each_rule_follows_its_own_level_alone() {
     let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
-    for rule in RULES {
+    for rule in RULES.iter().step_by(stride(25)) {
         let mut flags = validated_with(&fixtures.join(rule.id)).unwrap();
         flags.truncate(flags.iter().position(|flag| flag == "--rule-levels").unwrap_or(flags.len()));
         let files = fs::read_dir(fixtures.join(rule.id)).unwrap().map(|entry| entry.unwrap().path());

@@ -114,5 +114,9 @@ pub(crate) fn fixtures() -> BTreeMap<Vec<String>, Vec<Vec<u8>>> {
             }
         }
     }
+    // The same in every file system, for the tests that take a share.
+    for bodies in by_flags.values_mut() {
+        bodies.sort();
+    }
     by_flags
 }

@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write;
 use std::process::{Child, Stdio};
 
-use crate::support::long::is_long;
+use crate::support::long::{by_depth, is_long};
 use crate::support::process::command;
 
 /// Upper limit of the command's resident memory, without the pages of its code: a debug build has over 30 MiB of those.
@@ -19,9 +19,9 @@ const UNPAIRED: u64 = 16 * 1024;
 /// Upper limit of what the last quarter of the long log adds: 8 bytes for each record.
 const GROWTH_MAX: u64 = 1024;
 
-/// Returns the size of the log: a gigabyte if `ETCD_WARDEN_LONG` is set.
+/// Returns the size of the log. Only from the tier `cases` on, it is longer than what the commands may hold.
 fn mebibytes() -> u64 {
-    if is_long() { 1024 } else { 64 }
+    by_depth(4, 64, 1024)
 }
 
 /// Returns a size in the status of a process, in KiB.

@@ -5,13 +5,14 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::logs::{Logged, fixtures, said};
+use crate::support::long::{by_depth, stride};
 use crate::support::process::command;
 
 /// Returns the reviews of the fixtures that a server with default flags gets, each with a uid of its own.
 fn reviews() -> Vec<Value> {
     let bodies = fixtures().remove(&Vec::new()).unwrap();
     let mut reviews: Vec<Value> =
-        bodies.iter().filter_map(|body| serde_json::from_slice(body).ok()).collect();
+        bodies.iter().step_by(stride(10)).filter_map(|body| serde_json::from_slice(body).ok()).collect();
     for (number, review) in reviews.iter_mut().enumerate() {
         review["request"]["uid"] = json!(format!("review-{number}-"));
     }
@@ -76,7 +77,7 @@ async fn link_in_an_annotation_leaves_every_message_whole() {
     }
     let linked = log(&with_links).await;
     let records = linked.records();
-    assert!(linked.answers.len() > 300, "{} reviews", linked.answers.len());
+    assert!(linked.answers.len() > by_depth(20, 300, 300), "{} reviews", linked.answers.len());
     for answer in &linked.answers {
         let record = record_of(answer, &records).unwrap();
         assert!(
@@ -133,7 +134,7 @@ async fn response_record_report_and_lint_show_the_same_fix() {
             compared += 1;
         }
     }
-    assert!(compared > 400, "{compared} fixes");
+    assert!(compared > by_depth(20, 400, 400), "{compared} fixes");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -5,6 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::logs::{Logged, fixtures};
+use crate::support::long::{by_depth, stride};
 use crate::support::reviews::{create, delete, etcd, update};
 
 fn summary(output: &str) -> Value {
@@ -29,8 +30,9 @@ fn rule_flags(flags: &[String]) -> Vec<&str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn replay_repeats_the_decision_on_every_fixture() {
     let mut validated = 0;
-    for (flags, bodies) in fixtures() {
-        let reviews: Vec<_> = bodies.into_iter().map(|body| ("/validate", body)).collect();
+    for (flags, bodies) in fixtures().into_iter().step_by(stride(5)) {
+        let reviews: Vec<_> =
+            bodies.into_iter().step_by(stride(10)).map(|body| ("/validate", body)).collect();
         let words: Vec<&str> = flags.iter().map(String::as_str).collect();
         let log = Logged::new(&[&["--audit", "all"], words.as_slice()].concat(), &reviews).await;
         let arguments = ["replay", "--output", "json", "audit.log"];
@@ -44,7 +46,7 @@ async fn replay_repeats_the_decision_on_every_fixture() {
         assert!(summary["notValidated"]["stored"].is_null(), "{summary}");
         validated += summary["same"].as_u64().unwrap();
     }
-    assert!(validated > 300, "{validated} fixtures are validated");
+    assert!(validated > by_depth(30, 300, 300), "{validated} fixtures are validated");
 }
 
 /// Logs one review for each way in which settings or time can change a decision.

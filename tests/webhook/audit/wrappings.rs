@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::collectors::{SERVER, TIME, parse};
 use super::logs::{Logged, SAMPLE};
+use crate::support::long::stride;
 
 /// What a collector makes of a line.
 const LAYERS: [fn(&str) -> String; 7] = [
@@ -58,7 +59,7 @@ fn document_may_be_longer_than_any_record() {
     let events: Vec<Value> =
         SAMPLE.lines().flat_map(|line| [other.clone(), json!({"message": line})]).collect();
     let document = json!({"events": events, "nextToken": "a"});
-    for export in [document.to_string(), format!("{document:#}")] {
+    for export in [document.to_string(), format!("{document:#}")].into_iter().step_by(stride(2)) {
         assert!(list(&Logged::sample(), &export) == parse(SAMPLE));
     }
 }

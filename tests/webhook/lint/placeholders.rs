@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use super::program::{etcd, folder, lint, project};
 use super::streams::compare;
 use super::verdicts::{Fixture, fixtures, manifest_request};
+use crate::support::long::{by_depth, stride};
 use crate::support::spec_values::{samples, spec_with};
 
 const ENCRYPTED: &str = "ENC[AES256_GCM,data:qw==,iv:aFNzlgXz,tag:MgVyHpV+,type:str]";
@@ -40,7 +41,7 @@ fn errors(settings: &Settings, new: &Value, old: &Value) -> Vec<Finding> {
 }
 
 /// Returns the valid manifests among the fixtures, and those with a value of `spec-values.yaml`.
-fn valid_cases() -> Vec<Case> {
+fn valid_cases(step: usize) -> Vec<Case> {
     let of_fixtures = fixtures().into_iter().filter_map(|Fixture { path, settings }| {
         let request = manifest_request(&path).filter(|request| request.to_string().len() < 10_000)?;
         Some(Case { settings: settings(), new: request["object"].clone(), old: request["oldObject"].clone() })
@@ -54,6 +55,7 @@ fn valid_cases() -> Vec<Case> {
     });
     of_fixtures
         .chain(of_values)
+        .step_by(step)
         .filter(|case| errors(&case.settings, &case.new, &case.old).is_empty())
         .collect()
 }
@@ -117,7 +119,8 @@ impl Case {
 fn placeholder_in_any_field_causes_no_error() {
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(1, |seed| seed.parse().unwrap());
     let chance = std::env::var("PLACEHOLDER_CHANCE").map_or(0.05, |chance| chance.parse().unwrap());
-    let (mut random, mut cases) = (fastrand::Rng::with_seed(seed), valid_cases());
+    let step = if chance < 1.0 { stride(60) } else { 1 };
+    let (mut random, mut cases) = (fastrand::Rng::with_seed(seed), valid_cases(step));
     let (mut reported, mut wrong) = (HashMap::<String, HashSet<String>>::new(), BTreeMap::new());
     random.shuffle(&mut cases);
     for case in &cases {
@@ -149,7 +152,7 @@ fn placeholder_in_any_field_causes_no_error() {
         }
     }
     assert!(wrong.is_empty(), "seed {seed}: these findings lack `.reads(…)`: {wrong:#?}");
-    assert!(reported.len() > 500, "{}", reported.len());
+    assert!(reported.len() > by_depth(30, 500, 500), "{}", reported.len());
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
+
+use crate::support::process;
 
 /// The result of a run.
 #[derive(Debug)]
@@ -34,12 +36,9 @@ pub fn lint(folder: &Path, arguments: &[&str], stdin: &str) -> Run {
 
 /// Runs `etcd-warden lint` in a folder, with environment variables.
 pub fn lint_with(folder: &Path, arguments: &[&str], stdin: &str, variables: &[(&str, &str)]) -> Run {
-    let mut child = Command::new(env!("CARGO_BIN_EXE_etcd-warden"))
+    let mut child = process::command(folder)
         .arg("lint")
         .args(arguments)
-        .current_dir(folder)
-        .env_remove("NO_COLOR")
-        .env_remove("CLICOLOR_FORCE")
         .envs(variables.iter().copied())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
@@ -78,7 +77,6 @@ pub fn write(folder: &Path, file: &str, text: impl AsRef<[u8]>) {
 /// Runs Git in a folder.
 pub fn git(folder: &Path, arguments: &[&str]) {
     let settings = ["-c", "user.name=x", "-c", "user.email=x@example.com", "-c", "init.defaultBranch=main"];
-    let output =
-        Command::new("git").arg("-C").arg(folder).args(settings).args(arguments).output().expect("git");
+    let output = process::isolated("git", folder).args(settings).args(arguments).output().expect("git");
     assert!(output.status.success(), "git {arguments:?}: {output:?}");
 }

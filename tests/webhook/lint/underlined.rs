@@ -1,6 +1,7 @@
 //! Tests that `lint` underlines exactly the value, however the manifest is written and wherever the value is.
 
 use super::written::{Written, json as as_json, yaml};
+use crate::support::long::by_depth;
 use crate::support::reviews::joining;
 use etcd_warden::diagnostics::text::{Style, render};
 use etcd_warden::diagnostics::{Finding, Level, Source};
@@ -89,7 +90,7 @@ fn check(violation: &Violation, written: &Written) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(600) })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(by_depth(40, 600, 600)) })]
 
     #[test]
     fn the_underlined_text_is_the_value_in_yaml(violation in prop::sample::select(violations()), seed: u64) {

@@ -1,6 +1,7 @@
 //! Tests that `lint` decides like the server on every fixture, as a review and as a manifest.
 
 use super::program::project;
+use crate::support::long::{by_depth, stride};
 use etcd_warden::admission::{Audited, Policy, review};
 use etcd_warden::audit::Stage;
 use etcd_warden::diagnostics::{Level, Source};
@@ -87,7 +88,10 @@ const TAKEN: [&str; 5] = [
 #[test]
 fn every_review_gets_the_servers_verdict() {
     let mut taken = Vec::new();
-    for Fixture { path, settings } in fixtures() {
+    for (number, Fixture { path, settings }) in fixtures().into_iter().enumerate() {
+        if number % stride(10) != 0 && !TAKEN.iter().any(|name| path.ends_with(name)) {
+            continue;
+        }
         let bytes = fs::read(&path).unwrap();
         // The server rejects text that isn't UTF-8 before it parses it.
         let Ok(text) = String::from_utf8(bytes.clone()) else { continue };
@@ -169,7 +173,7 @@ pub fn manifest_request(path: &PathBuf) -> Option<Value> {
 #[test]
 fn every_object_gets_the_servers_verdict_as_a_manifest() {
     let mut validated = 0;
-    for Fixture { path, settings } in fixtures() {
+    for Fixture { path, settings } in fixtures().into_iter().step_by(stride(10)) {
         let Some(request) = manifest_request(&path) else { continue };
         let reference = review_in_cluster(&request, &settings());
         let Some((allowed, rules)) = server(reference.to_string().as_bytes(), &settings()) else { continue };
@@ -194,5 +198,5 @@ fn every_object_gets_the_servers_verdict_as_a_manifest() {
         }
         validated += 1;
     }
-    assert!(validated > 200, "{validated}");
+    assert!(validated > by_depth(20, 200, 200), "{validated}");
 }

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use etcd_warden::admission::{Audited, Enforcement};
 use etcd_warden::audit::{Format, Rotation, Target};
@@ -15,6 +15,8 @@ use etcd_warden::rules::Settings;
 use etcd_warden::server::{Config, Rules};
 
 use crate::support::client::{Options, connect, connect_with, post};
+use crate::support::clock::StoppedClock;
+use crate::support::long::by_depth;
 use crate::support::process::spawn;
 use crate::support::{accepted, rejected, review_of, start, until};
 
@@ -26,8 +28,9 @@ fn target(config: &mut Config, target: Target, required: bool) {
     config.audit = Some(etcd_warden::server::Audit { target, format: Format::Json, required });
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn only_rejections_are_written_before_the_answer() {
+    let clock = StoppedClock::new();
     let server = start(|_| {});
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.post("/validate", &accepted()).await.unwrap();
@@ -39,12 +42,18 @@ async fn only_rejections_are_written_before_the_answer() {
     assert_eq!(record["object"]["name"], "main");
     let time = record["time"].as_str().unwrap();
     assert!(time.len() == 24 && time.ends_with('Z'), "milliseconds and UTC: {time}");
-    assert!(record["durationMicros"].as_u64().unwrap() > 0);
     assert_eq!(server.metric("etcd_warden_audit_records_written_total").await, 1);
+
+    drop(clock);
+    client.post("/validate", &rejected()).await.unwrap();
+    until("it is written", async || server.metric("etcd_warden_audit_records_written_total").await == 2)
+        .await;
+    assert!(records(&server.audit())[1]["durationMicros"].as_u64().unwrap() > 0);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn every_decision_is_written_if_all_are_audited() {
+    let _clock = StoppedClock::new();
     let validate = Arc::new(Rules::new(Settings::default(), Audited::All));
     let server = start(|config| config.validate = validate);
     for body in [accepted(), rejected()] {
@@ -53,8 +62,9 @@ async fn every_decision_is_written_if_all_are_audited() {
     assert_eq!(records(&server.audit()).len(), 2);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn mutate_writes_an_object_once() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let mut client = connect(server.addresses.https, &server.ca).await;
     for _ in 0..3 {
@@ -68,9 +78,10 @@ async fn mutate_writes_an_object_once() {
     assert_eq!(records(&server.audit()).len(), 4, "every rejection is written");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
 async fn a_full_disk_changes_no_answer() {
+    let _clock = StoppedClock::new();
     for required in [false, true] {
         let rotation = Rotation { max_bytes: 1 << 20, max_files: 1 };
         let server = start(|config| target(config, Target::File("/dev/full".into(), rotation), required));
@@ -84,8 +95,9 @@ async fn a_full_disk_changes_no_answer() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_disk_that_hangs_stops_no_review() {
+    let _clock = StoppedClock::new();
     let directory = tempfile::tempdir().unwrap();
     // Nothing reads from this pipe: it accepts 64 KiB, then every write blocks.
     let pipe = directory.path().join("pipe");
@@ -95,18 +107,26 @@ async fn a_disk_that_hangs_stops_no_review() {
     let server = start(|config| target(config, Target::File(pipe, rotation), true));
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(-1, "hangs", &"x".repeat(200 * 1024));
-    let began = Instant::now();
-    assert!(!client.post("/validate", &long).await.unwrap().allowed());
-    assert!(began.elapsed() >= Duration::from_millis(900), "it waits a second");
+    let pass = async {
+        until("the write has begun", async || rustix::io::ioctl_fionread(&reader).unwrap() > 0).await;
+        tokio::time::advance(Duration::from_millis(900)).await;
+        // It waits a second.
+        server.until_in_flight("/validate").await;
+        tokio::time::advance(Duration::from_millis(200)).await;
+    };
+    assert!(!tokio::join!(client.post("/validate", &long), pass).0.unwrap().allowed());
     assert_eq!(server.metric("etcd_warden_audit_records_failed_total{reason=\"timeout\"}").await, 1);
     assert_eq!(server.probe("/readyz").await.status, 503);
     for _ in 0..10 {
         assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
     }
-    let began = Instant::now();
-    let answer = client.post("/validate?timeout=400ms", &rejected()).await.unwrap();
-    assert!(!answer.allowed());
-    assert!(began.elapsed() < Duration::from_millis(900), "no longer than its deadline");
+    let pass = async {
+        server.until_in_flight("/validate").await;
+        tokio::time::advance(Duration::from_millis(400)).await;
+    };
+    let short = rejected();
+    let (answer, ()) = tokio::join!(client.post("/validate?timeout=400ms", &short), pass);
+    assert!(!answer.unwrap().allowed(), "it waits no longer than its deadline");
     std::thread::spawn(move || std::io::copy(&mut &reader, &mut std::io::sink()));
     until("it is written in the end", async || server.probe("/readyz").await.status == 200).await;
 }
@@ -116,8 +136,9 @@ fn rustix_mkfifo(path: &std::path::Path) {
     assert!(made.success());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn the_log_is_rotated_under_load() {
+    let _clock = StoppedClock::new();
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("audit.log");
     let rotation = Rotation { max_bytes: 20_000, max_files: 100 };
@@ -166,7 +187,7 @@ async fn every_answered_rejection_survives_kill() {
             tokio::spawn(reject_until_killed(number, server.https, server.ca.clone(), Arc::clone(&answers)))
         })
         .collect();
-    until("there is load", async || answers.load(Ordering::SeqCst) > 1000).await;
+    until("there is load", async || answers.load(Ordering::SeqCst) > by_depth(200, 1000, 1000)).await;
     server.child.kill().unwrap();
     let mut answered = Vec::new();
     for client in clients {
@@ -186,8 +207,9 @@ async fn every_answered_rejection_survives_kill() {
     assert_eq!(fs::read_to_string(&log).unwrap(), whole);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn enforcement_warn_allows_and_records_violations() {
+    let _clock = StoppedClock::new();
     let rules =
         Rules { enforcement: Enforcement::Warn, ..Rules::new(Settings::default(), Audited::Rejections) };
     let server = start(|config| config.validate = Arc::new(rules));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::validators::{Gate, Gated, Panicking};
 use crate::support::client::{Answer, Client, connect, post};
+use crate::support::clock::StoppedClock;
 use crate::support::{accepted, rejected, review_of, start, until};
 
 const BODY_BYTES: usize = 7 * 1024 * 1024;
@@ -30,8 +31,9 @@ async fn reviews_are_answered_on_one_connection() {
     assert_eq!(answer.header("content-type"), Some("application/json"));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn wrong_paths_methods_and_types_get_a_remedy() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let mut client = connect(server.addresses.https, &server.ca).await;
     for path in ["/", "/validate/", "/healthz", "/Validate"] {
@@ -90,8 +92,9 @@ async fn body_with_too_large_length_is_not_read() {
     check(&client.answer().await.unwrap(), 413, "7340032");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn chunked_body_is_bounded_too() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.send(CHUNKED).await.unwrap();
@@ -122,8 +125,9 @@ async fn chunks_make_a_whole_review() {
     assert!(!client.answer().await.unwrap().allowed());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_body_of_nearly_7_mib_is_validated() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let note = "x".repeat(BODY_BYTES - 2000);
     let answer = post(server.addresses.https, &server.ca, "/validate", &review_of(-1, "long", &note)).await;
@@ -144,33 +148,43 @@ async fn a_body_that_comes_too_slowly_gets_408() {
     assert_eq!(server.metric("etcd_warden_deadline_exceeded_total").await, 1);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn slow_first_request_has_until_its_own_deadline() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.first_request = Duration::from_secs(3));
     let mut client = connect(server.addresses.https, &server.ca).await;
     client.send(b"POST /validate?timeout=7s HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 500\r\n\r\n{").await.unwrap();
+    // The first step passes the limit of the connection, and the second the request's deadline.
+    for _ in 0..2 {
+        server.until_in_flight("/validate").await;
+        tokio::time::advance(Duration::from_secs(5)).await;
+    }
     check(&client.answer().await.unwrap(), 408, "timeout");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_decision_past_the_deadline_is_a_rejection_with_504() {
+    let _clock = StoppedClock::new();
     let gate = Arc::new(Gate::default());
     let validate = Arc::new(Gated(Arc::clone(&gate)));
     let server = start(|config| config.validate = validate);
     // A long review is validated on a thread of its own. A short one would block a worker thread at the gate.
     let body = review_of(1, "late", &"x".repeat(300 * 1024));
-    let answer = post(server.addresses.https, &server.ca, "/validate?timeout=300ms", &body).await;
+    let post_late =
+        |path| gate.delay(Duration::from_millis(300), post(server.addresses.https, &server.ca, path, &body));
+    let answer = post_late("/validate?timeout=300ms").await;
     assert_eq!(answer.status, 200);
     let review: serde_json::Value = serde_json::from_str(&answer.body).unwrap();
     assert_eq!(review["response"]["status"]["code"], 504, "{review}");
     assert_eq!(review["response"]["uid"], "late");
-    assert!(post(server.addresses.https, &server.ca, "/mutate?timeout=300ms", &body).await.allowed());
+    assert!(post_late("/mutate?timeout=300ms").await.allowed());
     assert_eq!(server.metric("etcd_warden_deadline_exceeded_total").await, 2);
     gate.open();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_panic_costs_one_answer() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.validate = Arc::new(Panicking));
     let mut client = connect(server.addresses.https, &server.ca).await;
     for note in ["panic".to_owned(), format!("panic{}", "x".repeat(300 * 1024))] {
@@ -197,25 +211,29 @@ async fn too_long_headers_get_431() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn first_request_times_out() {
     let server = start(|config| config.limits.first_request = Duration::from_millis(200));
     let mut silent = connect(server.addresses.https, &server.ca).await;
     assert!(silent.closed().await);
+    let clock = StoppedClock::new();
     let mut slow = connect(server.addresses.https, &server.ca).await;
     slow.send(b"POST /validate HTTP/1.1\r\nHo").await.unwrap();
+    drop(clock);
     assert!(slow.closed().await);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn idle_connection_times_out() {
     let server = start(|config| config.limits.idle = Duration::from_millis(200));
+    let clock = StoppedClock::new();
     let mut idle = connect(server.addresses.https, &server.ca).await;
     assert!(idle.post("/validate", &accepted()).await.unwrap().allowed());
-    assert!(idle.closed().await, "nothing comes");
     let mut slow = connect(server.addresses.https, &server.ca).await;
     assert!(slow.post("/validate", &accepted()).await.unwrap().allowed());
     slow.send(b"POST /validate HTTP/1.1\r\nHo").await.unwrap();
+    drop(clock);
+    assert!(idle.closed().await, "nothing comes");
     assert!(slow.closed().await, "a head that never ends");
 }
 

@@ -3,7 +3,6 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use rustix::process::Signal;
@@ -12,6 +11,7 @@ use tokio::time::timeout;
 
 use super::validators::{Gate, Gated};
 use crate::support::client::{Client, Options, connect, connect_with, plain, post};
+use crate::support::clock::StoppedClock;
 use crate::support::process::spawn;
 use crate::support::{SOON, accepted, review_of, start, until};
 
@@ -23,50 +23,38 @@ struct Shared {
     first: SocketAddr,
     second: SocketAddr,
     tls: Arc<rustls::ClientConfig>,
-    over: AtomicBool,
-    moved: AtomicUsize,
 }
 
 /// Sends reviews without a pause. Connects to the second server when the first one answers with `Connection: close`.
-async fn client(shared: Arc<Shared>) -> usize {
+async fn client(shared: Arc<Shared>) {
     let mut connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.first).await.unwrap();
-    let mut answered = 0;
-    while !shared.over.load(Ordering::SeqCst) {
+    loop {
         let answer =
             connection.post("/validate", &accepted()).await.expect("an accepted request is answered");
         assert!(answer.allowed());
-        answered += 1;
         if answer.closes() {
-            connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.second).await.unwrap();
-            shared.moved.fetch_add(1, Ordering::SeqCst);
+            break;
         }
     }
-    answered
+    let mut connection = connect_with(Arc::clone(&shared.tls), "localhost", shared.second).await.unwrap();
+    assert!(connection.post("/validate", &accepted()).await.unwrap().allowed());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_loses_no_request_of_64_clients() {
     let directory = tempfile::tempdir().unwrap();
-    let arguments = ["--drain-time", "1s", "--audit", "off"];
+    let arguments = ["--drain-time", "15s", "--audit", "off"];
     let mut first = spawn(directory.path(), &arguments);
     let second = spawn(directory.path(), &arguments);
     let tls = Arc::new(Options::new(&first.ca).config());
-    let shared = Arc::new(Shared {
-        first: first.https,
-        second: second.https,
-        tls,
-        over: false.into(),
-        moved: 0.into(),
-    });
+    let shared = Arc::new(Shared { first: first.https, second: second.https, tls });
     let clients: Vec<_> = (0..CLIENTS).map(|_| tokio::spawn(client(Arc::clone(&shared)))).collect();
     until("all are at work", async || connections(first.probes).await == CLIENTS).await;
     first.signal(Signal::TERM);
-    until("all have moved", async || shared.moved.load(Ordering::SeqCst) == CLIENTS).await;
-    assert!(tokio::task::spawn_blocking(move || first.status()).await.unwrap().success());
-    shared.over.store(true, Ordering::SeqCst);
     for client in clients {
-        assert!(client.await.unwrap() > 1);
+        timeout(SOON, client).await.expect("it moves to the second server").unwrap();
     }
+    assert!(tokio::task::spawn_blocking(move || first.status()).await.unwrap().success());
 }
 
 async fn connections(probes: SocketAddr) -> usize {
@@ -75,18 +63,17 @@ async fn connections(probes: SocketAddr) -> usize {
     line.unwrap().parse().unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_request_in_flight_is_answered_after_accepting_has_ended() {
+    let clock = StoppedClock::new();
     let gate = Arc::new(Gate::default());
     let validate = Arc::new(Gated(Arc::clone(&gate)));
     let server = start(|config| config.validate = validate);
     let (https, ca) = (server.addresses.https, server.ca.clone());
     let long = review_of(1, "held", &"x".repeat(200 * 1024));
     let held = tokio::spawn(async move { post(https, &ca, "/validate?timeout=30s", &long).await });
-    until("it is in flight", async || {
-        server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await == 1
-    })
-    .await;
+    gate.until_reached_by(1).await;
+    drop(clock);
     server.shutdown.drain();
     until("nobody listens", async || TcpStream::connect(https).await.is_err()).await;
     assert_eq!(server.probe("/livez").await.status, 200, "the plain port stays to the end");
@@ -97,7 +84,10 @@ async fn a_request_in_flight_is_answered_after_accepting_has_ended() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shutdown_waits_for_first_requests() {
-    let server = start(|_| {});
+    let server = start(|config| {
+        config.limits.handshake = SOON;
+        config.limits.first_request = SOON;
+    });
     let https = server.addresses.https;
     let shaken = connect(https, &server.ca).await;
     let silent = TcpStream::connect(https).await.unwrap();
@@ -119,14 +109,16 @@ async fn handshake(socket: TcpStream, ca: &Path) -> Client {
     Client { stream: connector.connect(name, socket).await.unwrap() }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn silent_connections_delay_shutdown_only_briefly() {
+    let clock = StoppedClock::new();
     let server = start(|config| {
         config.limits.handshake = Duration::from_millis(200);
         config.limits.first_request = Duration::from_millis(200);
     });
     let _silent = TcpStream::connect(server.addresses.https).await.unwrap();
     let _shaken = connect(server.addresses.https, &server.ca).await;
+    drop(clock);
     server.shutdown.drain();
     assert!(timeout(SOON, server.done).await.unwrap().unwrap().is_ok());
 }
@@ -166,8 +158,9 @@ fn interrupt_drains_too() {
     assert_eq!(server.status().code(), Some(0));
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn request_beyond_the_grace_period_is_aborted() {
+    let clock = StoppedClock::new();
     let gate = Arc::new(Gate::default());
     let validate = Arc::new(Gated(Arc::clone(&gate)));
     let server = start(|config| {
@@ -179,10 +172,8 @@ async fn request_beyond_the_grace_period_is_aborted() {
     let mut client = connect(server.addresses.https, &server.ca).await;
     let long = review_of(1, "held", &"x".repeat(200 * 1024));
     let held = tokio::spawn(async move { client.post("/validate?timeout=30s", &long).await });
-    until("it is in flight", async || {
-        server.metric("controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}").await == 1
-    })
-    .await;
+    gate.until_reached_by(1).await;
+    drop(clock);
     // This is the connection's first request, so the time that the server waits for it is limited too.
     server.shutdown.drain();
     let ended = timeout(SOON * 2, server.done).await.unwrap().unwrap();

@@ -6,6 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use crate::support::client::{Options, connect, post};
+use crate::support::clock::StoppedClock;
 use crate::support::{Running, accepted, start, until};
 
 async fn still_answers(server: &Running) {
@@ -68,8 +69,9 @@ async fn unknown_server_name_gets_the_only_certificate() {
     assert!(without_name.post("/validate", &accepted()).await.unwrap().allowed());
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn thousand_silent_connections_delay_no_review() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let mut silent = Vec::new();
     for _ in 0..1000 {

@@ -2,9 +2,8 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::Command;
 
-use crate::support::process::{Process, command};
+use crate::support::process::{Process, command, isolated};
 use crate::support::until;
 
 /// Without extensions, OpenSSL before 3.2 writes version 1.
@@ -58,8 +57,9 @@ async fn spawn_logging(folder: &Path, flags: &[&str]) -> Process {
 }
 
 fn is_answered(server: &Process, folder: &Path, certificate: &str, version: &str) -> bool {
-    let mut curl = Command::new("curl");
+    let mut curl = isolated("curl", folder);
     curl.args([
+        "--disable",
         "--noproxy",
         "*",
         "--cacert",
@@ -69,10 +69,10 @@ fn is_answered(server: &Process, folder: &Path, certificate: &str, version: &str
         "--tls-max",
         version,
         "--max-time",
-        "20",
+        "90",
     ]);
     curl.args(["--cert", &format!("{certificate}.crt"), &format!("https://{}/validate", server.https)]);
-    curl.current_dir(folder).output().unwrap().status.success()
+    curl.output().unwrap().status.success()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -80,7 +80,7 @@ fn is_answered(server: &Process, folder: &Path, certificate: &str, version: &str
 async fn certificates_work_or_the_log_names_the_cause() {
     let directory = tempfile::tempdir().unwrap();
     let folder = directory.path();
-    let made = Command::new("bash").args(["-ec", CERTIFICATES]).current_dir(folder).output().unwrap();
+    let made = isolated("bash", folder).args(["-ec", CERTIFICATES]).output().unwrap();
     assert!(made.status.success(), "{made:?}");
     let flags = [
         "--tls-cert=server.crt",

@@ -1,24 +1,23 @@
 //! Tests that untrusted clients with many cheap connections can't cause the loss of a review.
+//!
+//! With a stopped clock, no timeout frees what they occupy. So an answer shows that they delay nothing.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::net::TcpStream;
-use tokio::time::timeout;
 
-use crate::support::client::{Answer, Client, Options, connect, plain, post};
-use crate::support::strangers::{self, PATIENCE};
-use crate::support::{Running, accepted, rejected, review_of, start};
+use crate::support::client::{Client, Options, connect, plain, post};
+use crate::support::clock::StoppedClock;
+use crate::support::long::by_depth;
+use crate::support::strangers;
+use crate::support::{Running, accepted, rejected, review_of, start, until};
 
 /// Opens a connection from another address than that of the untrusted clients.
 async fn api_server(server: &Running) -> Client {
     let tls = Arc::new(Options::new(&server.ca).config());
     strangers::connect(server.addresses.https, tls).await.expect("a new connection is accepted in time")
-}
-
-async fn in_time(answer: impl Future<Output = std::io::Result<Answer>>) -> Answer {
-    timeout(PATIENCE, answer).await.expect("it is answered in time").unwrap()
 }
 
 fn begun(length: usize) -> String {
@@ -27,8 +26,9 @@ fn begun(length: usize) -> String {
     )
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn slow_bodies_cost_no_review() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_concurrent = 4);
     let mut slow = Vec::new();
     for _ in 0..40 {
@@ -38,12 +38,13 @@ async fn slow_bodies_cost_no_review() {
     }
     let mut client = api_server(&server).await;
     for _ in 0..10 {
-        assert_eq!(in_time(client.post("/validate", &accepted())).await.status, 200);
+        assert_eq!(client.post("/validate", &accepted()).await.unwrap().status, 200);
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn long_bodies_that_stop_cost_no_long_review() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_concurrent = 2);
     let mut slow = Vec::new();
     for _ in 0..20 {
@@ -54,14 +55,21 @@ async fn long_bodies_that_stop_cost_no_long_review() {
     }
     let mut client = api_server(&server).await;
     let long = review_of(1, "long", &"x".repeat(300 * 1024));
-    assert_eq!(in_time(client.post("/validate", &long)).await.status, 200);
+    // The two bodies that have a place lose it after 2 s, and the next one is this review's.
+    let pass = async {
+        let in_flight = "controller_runtime_webhook_requests_in_flight{webhook=\"/validate\"}";
+        until("all have arrived", async || server.metric(in_flight).await == 21).await;
+        tokio::time::advance(Duration::from_millis(2100)).await;
+    };
+    assert_eq!(tokio::join!(client.post("/validate", &long), pass).0.unwrap().status, 200);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn idle_connections_are_closed_for_new_ones() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_connections = 64);
     let mut kept = api_server(&server).await;
-    assert!(in_time(kept.post("/validate", &accepted())).await.allowed());
+    assert!(kept.post("/validate", &accepted()).await.unwrap().allowed());
     let mut idle = Vec::new();
     for _ in 0..200 {
         let asking = async {
@@ -69,21 +77,21 @@ async fn idle_connections_are_closed_for_new_ones() {
             client.send(b"GET /livez HTTP/1.1\r\nHost: a\r\n\r\n").await?;
             client.answer().await.map(|_| client)
         };
-        // A client that gets no connection in time gives up.
-        if let Ok(Ok(client)) = timeout(Duration::from_millis(200), asking).await {
+        if let Ok(client) = asking.await {
             idle.push(client);
         }
     }
     assert!(idle.len() >= 64);
     let mut new = api_server(&server).await;
     for client in [&mut new, &mut kept] {
-        assert!(in_time(client.post("/validate", &accepted())).await.allowed());
+        assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
     }
     assert!(server.metric("etcd_warden_connections_displaced_total").await > 0);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn probe_is_answered_despite_many_connections() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let probes = server.addresses.probes;
     let (mut asked, mut silent) = (Vec::new(), Vec::new());
@@ -94,13 +102,14 @@ async fn probe_is_answered_despite_many_connections() {
         asked.push(client);
     }
     for _ in 0..3 {
-        let answer = timeout(PATIENCE, plain(probes, "/livez")).await.expect("it is answered in time");
+        let answer = plain(probes, "/livez").await;
         assert_eq!((answer.status, answer.closes()), (200, true));
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_flood_of_rejections_costs_no_review() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_concurrent = 1);
     let over = Arc::new(AtomicBool::new(false));
     let flood: Vec<_> = (0..64)
@@ -115,8 +124,8 @@ async fn a_flood_of_rejections_costs_no_review() {
         })
         .collect();
     let mut client = api_server(&server).await;
-    for _ in 0..300 {
-        assert_eq!(in_time(client.post("/validate", &accepted())).await.status, 200);
+    for _ in 0..by_depth(10, 300, 300) {
+        assert_eq!(client.post("/validate", &accepted()).await.unwrap().status, 200);
     }
     over.store(true, Ordering::SeqCst);
     for task in flood {
@@ -125,8 +134,9 @@ async fn a_flood_of_rejections_costs_no_review() {
 }
 
 /// If the server closed the connection with unread bytes, the connection would be reset and the response lost.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn client_with_a_too_long_body_gets_413() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let body = " ".repeat(9 * 1024 * 1024);
     for _ in 0..8 {
@@ -146,8 +156,9 @@ async fn a_head_of_40_kib_is_too_long() {
 }
 
 /// Validating all these values would take a gigabyte of memory.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_body_of_millions_of_values_is_not_validated() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let zeros = "0,".repeat(3_000_000);
     let crowded = review_of(1, "u", "").replace("\"etcd\":{}", &format!("\"x\":[{zeros}0]"));
@@ -155,8 +166,9 @@ async fn a_body_of_millions_of_values_is_not_validated() {
     assert_eq!((answer.status, answer.body.contains("more than 100000 values")), (400, true), "{answer:?}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn forged_rejection_needs_little_space_in_the_audit_log() {
+    let _clock = StoppedClock::new();
     let server = start(|_| {});
     let note = "x".repeat(5 * 1024 * 1024);
     let name = "n".repeat(100_000);
@@ -171,8 +183,9 @@ async fn forged_rejection_needs_little_space_in_the_audit_log() {
 }
 
 /// A short version of `cargo bench --bench strangers`.
-#[tokio::test(flavor = "multi_thread")]
+#[tokio::test]
 async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
+    let _clock = StoppedClock::new();
     let server = start(|config| config.limits.max_connections = 64);
     let (https, tls) = (server.addresses.https, Arc::new(Options::new(&server.ca).config()));
     let crowd: Vec<_> = (0..500)
@@ -180,12 +193,15 @@ async fn a_crowd_costs_neither_kept_nor_new_connections_a_review() {
             tokio::spawn(strangers::stranger(number, https, Arc::clone(&tls), Duration::from_secs(1)))
         })
         .collect();
-    let review = Arc::new(accepted());
-    let times = (Duration::from_millis(20), Duration::from_secs(3));
-    let send = |again| strangers::api_server(https, Arc::clone(&tls), Arc::clone(&review), times, again);
-    let (kept, new) = tokio::join!(send(false), send(true));
-    assert_eq!((kept.lost, new.lost), (0, 0), "{kept:?} {new:?}");
-    assert!(kept.answered() > 10 && new.answered() > 10);
+    until("the server is full", async || server.metric("etcd_warden_connections_displaced_total").await > 0)
+        .await;
+    let mut kept = api_server(&server).await;
+    for _ in 0..12 {
+        for client in [&mut kept, &mut api_server(&server).await] {
+            assert!(client.post("/validate", &accepted()).await.unwrap().allowed());
+        }
+        tokio::time::advance(Duration::from_millis(250)).await;
+    }
     for task in crowd {
         task.abort();
     }

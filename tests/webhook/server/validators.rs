@@ -1,5 +1,6 @@
 //! Replacements for the rules in tests: validators that wait or panic.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use etcd_warden::audit::Stage;
 use etcd_warden::rules::Settings;
 use etcd_warden::server::Validator;
 
-use crate::support::SOON;
+use crate::support::{SOON, until};
 
 /// Makes every long review wait until the gate is opened. Short reviews don't wait, since they would block a worker
 /// thread.
@@ -16,13 +17,30 @@ use crate::support::SOON;
 pub struct Gate {
     open: Mutex<bool>,
     opened: Condvar,
+    arrived: AtomicUsize,
 }
 
 impl Gate {
     fn wait(&self) {
+        self.arrived.fetch_add(1, Ordering::SeqCst);
         // If a test fails with a closed gate, the server must be able to end all the same.
         let open = self.open.lock().unwrap();
         drop(self.opened.wait_timeout_while(open, SOON * 2, |open| !*open).unwrap());
+    }
+
+    /// Waits until so many reviews have reached the gate.
+    pub async fn until_reached_by(&self, count: usize) {
+        until("the review is at the gate", async || self.arrived.load(Ordering::SeqCst) >= count).await;
+    }
+
+    /// Sends a request, and advances the stopped clock once its review has reached the gate.
+    pub async fn delay<T>(&self, time: Duration, request: impl Future<Output = T>) -> T {
+        let next = self.arrived.load(Ordering::SeqCst) + 1;
+        let pass = async {
+            self.until_reached_by(next).await;
+            tokio::time::advance(time).await;
+        };
+        tokio::join!(request, pass).0
     }
 
     pub fn open(&self) {

@@ -34,9 +34,9 @@ fn clients_have_an_hour_also_if_the_change_is_taken_back() {
         spec
     };
     let of_client = |cluster: &Cluster| files(cluster, "main-binding", "main-binding");
-    for [from, to] in [["", "a"], ["a", ""], ["a", "b"]] {
+    for [from, to] in [["", "a"], ["a", ""], ["a", "b"]].into_iter().step_by(stride(3)) {
         let before = Cluster::at_rest(&source(from));
-        for back in [Some(1), Some(3), Some(5), Some(7), None] {
+        for back in [Some(1), Some(3), Some(5), Some(7), None].into_iter().step_by(stride(4)) {
             let mut cluster = before.clone();
             cluster.world.etcd.annotations.clear();
             let (mut members, mut clients) = (vec![of_member(&cluster)], vec![of_client(&cluster)]);

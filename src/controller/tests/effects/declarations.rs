@@ -9,6 +9,7 @@ use super::{SINGLE_CHANGES, spec_schema};
 use crate::etcd::json::path::is_within;
 use crate::etcd::raw::at;
 use crate::etcd::{Effect, declared};
+use crate::long::is_short;
 
 /// Returns the ids of the warnings that announce an effect.
 const fn warnings(effect: Effect) -> &'static [&'static str] {
@@ -74,7 +75,9 @@ fn fields_declare_all_that_they_do_and_no_more() {
             seen.entry(path).or_default().extend(&trial.deserved);
         }
     }
-    for field in declared() {
+    // Only the changes of all fields show that an effect never occurs.
+    let complete = if is_short() { &[] } else { declared() };
+    for field in complete {
         let seen = seen.get(field.path.as_str());
         let is_true = |effect: &&Effect| match effect {
             Effect::OfFields | Effect::OfParent => true,

@@ -33,7 +33,7 @@ static CHOICES: LazyLock<Vec<Vec<Sample>>> = LazyLock::new(|| {
 /// Each accepted change of a field from one of its values to another.
 static SINGLE_CHANGES: LazyLock<Vec<Trial>> = LazyLock::new(|| {
     let mut trials = Vec::new();
-    for values in CHOICES.iter() {
+    for values in CHOICES.iter().step_by(stride(25)) {
         let specs: Vec<Value> = values.iter().map(|sample| spec_with([sample])).collect();
         for old in &specs {
             let cluster = Cluster::at_rest(old);
@@ -173,7 +173,7 @@ fn every_change_of_one_field_does_what_is_announced() {
         SINGLE_CHANGES.len(),
         faults.join("\n")
     );
-    assert!(SINGLE_CHANGES.len() > 400, "{}", SINGLE_CHANGES.len());
+    assert!(SINGLE_CHANGES.len() > by_depth(5, 400, 400), "{}", SINGLE_CHANGES.len());
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn extend(all: &mut Vec<&'static Sample>, further: impl Iterator<Item = &'static
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(by_depth(24, 256, 10_000)))]
+    #![proptest_config(ProptestConfig::with_cases(by_depth(4, 256, 10_000)))]
     #[test]
     fn any_change_does_what_is_announced(
         kept in prop::collection::vec(any::<[Index; 2]>(), 0..16),

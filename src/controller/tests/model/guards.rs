@@ -20,19 +20,19 @@ use crate::admission::Enforcement;
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
 use crate::controller::safeguard::Safeguard;
-use crate::controller::tests::by_depth;
+use crate::long::{at_most, is_short};
 
 /// Takes away what the gate knows or does, one thing at a time.
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn without_a_part_of_the_gate_a_promise_is_broken() {
-    for (guard, scenario, changes, wrong) in [
+    let parts = [
         ("open_requests", BOOTSTRAP, [DEFRAGMENT, Change::Update], "two voters are away"),
         ("held_evictions", BOOTSTRAP, [DEFRAGMENT, Change::Drain], "two voters are away"),
         ("neighbours", TWO_ETCDS, [DEFRAGMENT, Change::Drain], "two voters are away"),
         ("other_voters", one(3, 1, None), [RESTORE, Change::Update], "there are 2 clusters"),
         ("remedy", BOOTSTRAP, [Change::Fill, Change::LoseDisk], "never comes about"),
-    ] {
+    ];
+    for (guard, scenario, changes, wrong) in parts.into_iter().take(at_most(1)) {
         find_without(guard, scenario, changes, wrong);
     }
 }
@@ -50,11 +50,10 @@ fn find_without(guard: &'static str, scenario: Scenario, changes: [Change; 2], w
 }
 
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn without_a_safeguard_of_the_controller_a_promise_is_broken() {
     use Change::{Lasting, Nothing};
     let single = one(0, 1, None);
-    for guard in Safeguard::iter() {
+    for guard in Safeguard::iter().take(at_most(1)) {
         let find = |scenario, changes, wrong| find_without(guard.into(), scenario, changes, wrong);
         match guard {
             Safeguard::CountVoters => {
@@ -193,15 +192,17 @@ const AROUND: [(&str, Past, Incident, Change, &str); 13] = {
 };
 
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn without_a_guard_against_others_a_promise_is_broken() {
     let first_line =
         |found: Result<_, String>| found.err().and_then(|found| found.lines().next().map(str::to_owned));
-    for (guard, past, incident, change, wrong) in AROUND {
+    for (guard, past, incident, change, wrong) in AROUND.into_iter().take(at_most(1)) {
         let run = Surrounded { past, incident, change };
         let found = first_line(run.run(guard));
         assert!(found.as_ref().is_some_and(|found| found.contains(wrong)), "without {guard}: {found:?}");
         run.run("").unwrap_or_else(|too| panic!("with {guard}, too: {too}"));
+    }
+    if is_short() {
+        return;
     }
     let found = first_line(hibernate_former_source("ProveConnection"));
     assert!(found.as_ref().is_some_and(|found| found.contains("blocks a restart")), "{found:?}");
@@ -236,7 +237,6 @@ fn without_rules_in_a_deletion_a_forbidden_image_runs() {
 
 /// The gate reads the `StatefulSets` of the other Etcds, whose pods may outlast the grant of a hibernation.
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn without_the_other_sets_two_hibernations_cost_a_quorum() {
     let kinds = &[Edit::Hibernate];
     let edits = Edits { seed: 2, cluster: Cluster::TwoEtcdsJoin, enforcement: Enforcement::Deny, kinds };
@@ -273,11 +273,9 @@ fn without_a_guard_a_promise_is_broken() {
         wanted.as_ref().is_none_or(|name| GUARDS.iter().any(|guard| guard.0 == name)),
         "no guard {wanted:?}"
     );
-    for (guard, scenario, fault, wrong, first) in GUARDS.into_iter().take(if wanted.is_some() {
-        usize::MAX
-    } else {
-        by_depth(2, usize::MAX, usize::MAX)
-    }) {
+    for (guard, scenario, fault, wrong, first) in
+        GUARDS.into_iter().take(if wanted.is_some() { usize::MAX } else { at_most(1) })
+    {
         if wanted.as_ref().is_some_and(|wanted| wanted != guard) {
             continue;
         }

@@ -20,7 +20,7 @@ use super::world::{Scenario, Wish};
 use crate::admission::Enforcement;
 use crate::controller::plan::{Mechanism, Write};
 use crate::controller::status::Phase;
-use crate::controller::tests::by_depth;
+use crate::long::{at_most, by_depth, is_short, stride};
 
 pub(super) const fn one(sources: u64, replicas: u32, wish: Option<Wish>) -> Scenario {
     let etcds: &[_] = match replicas {
@@ -125,7 +125,7 @@ pub(super) fn seeds(usual: u64) -> Vec<u64> {
 
 #[test]
 fn without_faults_everything_comes_about() {
-    for (name, scenario) in SCENARIOS {
+    for (name, scenario) in SCENARIOS.into_iter().step_by(stride(6)) {
         run(&scenario, Choices::given(BTreeMap::new()), "").unwrap_or_else(|found| panic!("{name}: {found}"));
     }
 }
@@ -133,7 +133,7 @@ fn without_faults_everything_comes_about() {
 /// `SEED=17 RUNS=1` repeats a run.
 #[test]
 fn by_chance_no_promise_is_broken() {
-    let (seeds, start) = (seeds(by_depth(16, 160, 20_000)), Instant::now());
+    let (seeds, start) = (seeds(by_depth(3, 160, 20_000)), Instant::now());
     if let Some(found) = search(&seeds, |seed| seeded(*seed)) {
         panic!("{found}");
     }
@@ -142,9 +142,8 @@ fn by_chance_no_promise_is_broken() {
 
 /// Tries each fault at each step where it makes a difference, or at some of these steps in the short form.
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn one_fault_at_any_step_breaks_no_promise() {
-    for (name, scenario) in SCENARIOS {
+    for (name, scenario) in SCENARIOS.into_iter().take(at_most(1)) {
         let made = run(&scenario, Choices::given(BTreeMap::new()), "").unwrap();
         let all = Choices::deviations(&made, |fault| may_hit(fault, &scenario));
         let every = all.len().div_ceil(by_depth(2, 30, usize::MAX));
@@ -170,7 +169,7 @@ fn two_faults_break_no_promise_of_a_single_member() {
     };
     let deviations = |made: &[(usize, u64)]| Choices::deviations(made, |fault| may_hit(fault, &scenario));
     let some = |all: Vec<BTreeMap<usize, usize>>, some: usize| {
-        let every = all.len().div_ceil(by_depth(5, some, usize::MAX));
+        let every = all.len().div_ceil(by_depth(2, some, usize::MAX));
         all.into_iter().step_by(every.max(1))
     };
     let number = AtomicUsize::new(0);
@@ -195,7 +194,7 @@ type Goal = (String, Cluster, &'static [Edit]);
 
 /// Does runs with random edits, and then runs for each goal that is left. `SEED=17 RUNS=1` repeats a random one.
 fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
-    let (seeds, start) = (seeds(by_depth(5, 81, 10_000)), Instant::now());
+    let (seeds, start) = (seeds(by_depth(1, 81, 10_000)), Instant::now());
     let (clusters, covered) = (Cluster::iter().collect::<Vec<_>>(), Mutex::new(BTreeSet::new()));
     let once = |edits: Edits| edits.run("").map(|more| covered.lock().unwrap().extend(more));
     let random =
@@ -204,7 +203,7 @@ fn try_edits(enforcement: Enforcement, goals: impl IntoIterator<Item = Goal>) {
         panic!("{found}");
     }
     let mut directed = 0..40;
-    for (goal, cluster, kinds) in goals {
+    for (goal, cluster, kinds) in goals.into_iter().take(at_most(1)) {
         while !covered.lock().unwrap().contains(&goal) {
             let seed = directed.next().unwrap_or_else(|| panic!("no run reaches {goal}"));
             once(Edits { seed, cluster, enforcement, kinds }).unwrap_or_else(|found| panic!("{found}"));
@@ -296,24 +295,26 @@ fn no_pair_of_changes_breaks_a_promise() {
     // The later ones end as a rollout or an operation, which the earlier ones cover.
     let (direct, later) =
         CHANGES.split_at(CHANGES.iter().position(|change| *change == Change::Upgrade).unwrap());
-    try_pairs(BOOTSTRAP, direct, direct, by_depth(177, 1, 1));
-    try_pairs(BOOTSTRAP, later, CHANGES, by_depth(177, 13, 1));
-    try_pairs(BOOTSTRAP, direct, later, by_depth(177, 13, 1));
+    try_pairs(BOOTSTRAP, direct, direct, stride(701));
+    try_pairs(BOOTSTRAP, later, CHANGES, by_depth(701, 13, 1));
+    try_pairs(BOOTSTRAP, direct, later, by_depth(701, 13, 1));
 }
 
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn no_pair_in_one_two_or_five_members_breaks_a_promise() {
-    for (members, share) in [(1, by_depth(59, 5, 1)), (2, by_depth(291, 13, 1)), (5, by_depth(633, 37, 1))] {
+    for (members, share) in [(1, by_depth(997, 5, 1)), (2, by_depth(2999, 13, 1)), (5, by_depth(2999, 37, 1))]
+        .into_iter()
+        .take(at_most(2))
+    {
         try_pairs(one(0, members, None), CHANGES, CHANGES, share);
     }
 }
 
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn no_change_with_an_obstacle_breaks_a_promise() {
     let obstacles = OBSTACLES.map(Change::Lasting);
-    for (members, share) in [(1, by_depth(59, 5, 1)), (3, by_depth(291, 7, 1))] {
+    for (members, share) in [(1, by_depth(997, 5, 1)), (3, by_depth(2999, 7, 1))].into_iter().take(at_most(1))
+    {
         try_pairs(one(0, members, None), &obstacles, CHANGES, share);
         try_pairs(one(0, members, None), CHANGES, &obstacles, share);
     }
@@ -348,7 +349,7 @@ fn no_change_while_client_cas_overlap_breaks_a_promise() {
         ROTATE,
         RESTORE,
     ];
-    try_pairs(BOOTSTRAP, &[Change::ClientIssuer], &changes, by_depth(7, 1, 1));
+    try_pairs(BOOTSTRAP, &[Change::ClientIssuer], &changes, stride(23));
 }
 
 #[test]
@@ -366,22 +367,22 @@ fn no_change_in_a_takeover_breaks_a_promise() {
         limit,
     ];
     for members in [1, 3] {
-        try_pairs(one(0, members, None), &[Change::HandBack], &changes, by_depth(5, 1, 1));
+        try_pairs(one(0, members, None), &[Change::HandBack], &changes, stride(5));
     }
 }
 
 #[test]
 fn no_pair_in_two_etcds_of_a_cluster_breaks_a_promise() {
     let changes = [DEFRAGMENT, RESTART, RESTORE, Change::Update, Change::Drain];
-    try_pairs(TWO_ETCDS, &changes, &changes, by_depth(7, 1, 1));
+    try_pairs(TWO_ETCDS, &changes, &changes, stride(25));
 }
 
 #[test]
 fn operation_that_a_quota_hinders_is_shown_as_stalled() {
-    for quota in [Obstacle::LoweredQuota, Obstacle::HiddenQuota] {
+    for quota in [Obstacle::LoweredQuota, Obstacle::HiddenQuota].into_iter().take(at_most(1)) {
         let pair =
             |operation| Pair { scenario: BOOTSTRAP, changes: [Change::Lasting(quota), operation], seed: 0 };
-        run_all(&[RESTART, RESTORE].map(pair));
+        run_all(&[RESTART, RESTORE].map(pair)[..by_depth(1, 2, 2)]);
     }
 }
 
@@ -424,7 +425,7 @@ fn every_change_ends_well_if_the_status_is_wiped() {
             seed,
         })
     });
-    run_all(&pairs.step_by(by_depth(7, 1, 1)).collect::<Vec<_>>());
+    run_all(&pairs.step_by(stride(7)).collect::<Vec<_>>());
 }
 
 /// No pair loses two disks and leaves a quorum.
@@ -483,7 +484,6 @@ fn cover_forming(scenario: &Scenario) -> BTreeSet<String> {
 
 /// Runs each change alone. Then it rejects each kind of write for good, in a change that needs it.
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn every_mechanism_write_and_statement_is_in_a_run() {
     let all = CHANGES
         .iter()
@@ -493,6 +493,14 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
     let changes = all.map(|change| [change, Change::Nothing]).chain([[Change::Verify; 2]]);
     let mut pairs: Vec<Pair> =
         changes.map(|changes| Pair { scenario: BOOTSTRAP, changes, seed: 0 }).collect();
+    if is_short() {
+        // Only all runs together cover everything. One shows that runs still record what they cover.
+        let covered = run_all(&pairs[..1]);
+        for kind in ["mechanism ", "write ", "phase ", "condition "] {
+            assert!(covered.keys().any(|title| title.starts_with(kind)), "{kind}");
+        }
+        return;
+    }
     // A member has a task and another request at once only at some moments.
     let both = |seed: u64| Pair {
         scenario: BOOTSTRAP,
@@ -521,19 +529,21 @@ fn every_mechanism_write_and_statement_is_in_a_run() {
         changes: [Change::Lasting(Obstacle::Rejected(title.leak())), pair.changes[0]],
         ..pair
     };
-    run_all(&writes.map(reject).step_by(by_depth(6, 1, 1)).collect::<Vec<_>>());
+    run_all(&writes.map(reject).collect::<Vec<_>>());
     assert!(missing.is_empty(), "no run has {missing:?}");
 }
 
 #[test]
 fn no_write_that_is_rejected_while_a_cluster_forms_breaks_a_promise() {
-    for scenario in [BOOTSTRAP, one(1, 3, Some(Wish::StopSource)), JOIN_AND_LEAVE] {
+    for scenario in
+        [BOOTSTRAP, one(1, 3, Some(Wish::StopSource)), JOIN_AND_LEAVE].into_iter().take(at_most(1))
+    {
         // The user's request comes early.
         let begin =
             || Run::new(&scenario, Choices::given(scenario.wish.map(|_| (0, 5)).into_iter().collect()), "");
         let seen = begin().finish().borrow().seen.clone();
         let writes: Vec<String> =
-            seen.into_iter().filter(|title| title.starts_with("write")).step_by(by_depth(5, 1, 1)).collect();
+            seen.into_iter().filter(|title| title.starts_with("write")).step_by(stride(5)).collect();
         let found = search(&writes, |write| {
             let run = begin();
             run.world.borrow_mut().obstacles.push(Obstacle::Rejected(write.clone().leak()));

@@ -6,7 +6,7 @@ use super::searches::one;
 use super::surroundings::{begin, conclude};
 use super::world::{Volume, World};
 use crate::controller::observe::Claim;
-use crate::controller::tests::by_depth;
+use crate::long::at_most;
 
 impl World {
     /// Takes a snapshot of a member's volume, after another write.
@@ -69,7 +69,7 @@ fn snapshots_in_any_order_give_one_cluster() {
         &[0, 1, 2, 3, 4],
         &[4, 0, 2, 1, 3],
     ];
-    for order in orders.into_iter().take(by_depth(2, usize::MAX, usize::MAX)) {
+    for order in orders.into_iter().take(at_most(2)) {
         restore_in_order(order, "").unwrap_or_else(|found| panic!("{found}"));
     }
 }

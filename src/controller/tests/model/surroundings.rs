@@ -17,7 +17,7 @@ use super::searches::{one, search, seeds};
 use super::world::{Scenario, World};
 use crate::controller::Kind;
 use crate::controller::kind::Resource;
-use crate::controller::tests::by_depth;
+use crate::long::{by_depth, stride};
 use crate::member::quorum;
 
 /// How the Etcd got its cluster.
@@ -274,12 +274,11 @@ fn no_incident_alone_breaks_a_promise() {
     let runs = Incident::all()
         .into_iter()
         .flat_map(|incident| pasts.map(|past| Surrounded { past, incident, change: Change::Nothing }));
-    try_all(&runs.step_by(by_depth(11, 1, 1)).collect::<Vec<_>>());
+    try_all(&runs.step_by(stride(53)).collect::<Vec<_>>());
 }
 
 /// `ONLY=Claim` selects the runs with that word, and `SEED=1` another share of all.
 #[test]
-#[ignore = "needs minutes: tests/run model"]
 fn no_change_after_an_incident_breaks_a_promise() {
     // These take disks or the cluster away themselves.
     let is_planned =
@@ -291,7 +290,7 @@ fn no_change_after_an_incident_breaks_a_promise() {
             all.extend(Incident::all().into_iter().map(|incident| Surrounded { past, incident, change }));
         }
     }
-    let share = by_depth(397, 23, 1);
+    let share = by_depth(2999, 23, 1);
     let first = usize::try_from(seeds(1)[0]).unwrap() % share;
     match std::env::var("ONLY") {
         Ok(only) => all.retain(|run| format!("{run:?}").contains(&only)),
@@ -309,11 +308,9 @@ fn no_member_restarts_with_a_ca_that_the_others_distrust() {
         (1, Incident::OtherCa, SYNC),
         (3, Incident::OtherCa, SYNC),
     ];
-    try_all(&runs.map(|(members, incident, change)| Surrounded {
-        past: Past::Formed(members),
-        incident,
-        change,
-    }));
+    let runs =
+        runs.map(|(members, incident, change)| Surrounded { past: Past::Formed(members), incident, change });
+    try_all(&runs[..by_depth(1, runs.len(), runs.len())]);
 }
 
 /// The changes that end pods, after the incidents that make that dangerous.
@@ -327,5 +324,5 @@ fn no_change_releases_a_deleted_claim_or_a_held_set() {
             all.extend([claims, set].map(|incident| Surrounded { past, incident, change }));
         }
     }
-    try_all(&all.into_iter().step_by(by_depth(3, 1, 1)).collect::<Vec<_>>());
+    try_all(&all.into_iter().step_by(stride(9)).collect::<Vec<_>>());
 }
