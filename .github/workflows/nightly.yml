@@ -11,8 +11,9 @@ jobs:
     uses: ./.github/workflows/tiers.yml
     with:
       seed: ${{ format('{0}', github.run_number) }}
-      tiers: '["--long etcd", "--long smoke", "--long scenarios", "--long release", "--long kubernetes", "macos fuzz"]'
-  # The long model needs optimisation to finish within a night.
+      # etcd-druid's repository lacks the backup that the skipped test reads.
+      tiers: '["--long etcd", "--long smoke", "--long scenarios", "--long release", "--long kubernetes", "macos fuzz", "trials", "apps", "druid -- --skip etcdbrctl"]'
+  # With --long, basic has every search of the model, which needs optimisation to finish within a night.
   basic:
     runs-on: ubuntu-24.04
     timeout-minutes: 360

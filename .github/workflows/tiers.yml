@@ -41,6 +41,18 @@ jobs:
     - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
     - if: contains(matrix.tiers, 'fuzz')
       run: rustup toolchain install nightly --profile minimal
+    - name: Download etcd-druid's CRDs and examples
+      if: contains(matrix.tiers, 'druid')
+      working-directory: ${{ runner.temp }}
+      run: |
+        git clone --filter=blob:none https://github.com/gardener/etcd-druid
+        git -C etcd-druid checkout 5b90b4a7
+        mkdir -p druid/examples
+        cp etcd-druid/examples/etcd/druid_v1alpha1_etcd{,_azurite,_fakegcs,_localstack}.yaml druid/examples
+        for name in etcds etcds_without_cel; do
+          cp "etcd-druid/api/core/v1alpha1/crds/druid.gardener.cloud_$name.yaml" "druid/crd-$name.yaml"
+        done
+        echo "ETCD_WARDEN_DRUID_DATA=$PWD/druid" >>"$GITHUB_ENV"
     - uses: actions/setup-go@v6
       with:
         go-version: "1.26"

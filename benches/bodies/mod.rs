@@ -3,7 +3,11 @@
 use serde_json::{Value, json};
 
 #[path = "../../tests/support/reviews.rs"]
-#[allow(dead_code, clippy::duplicate_mod, reason = "benchmarks use a part of them, and not all have `support`")]
+#[allow(
+    dead_code,
+    clippy::duplicate_mod,
+    reason = "benchmarks use a part of them, and not all have `support`"
+)]
 mod reviews;
 
 /// Adds managed fields, as the API server keeps them, until the object has about `bytes` bytes.

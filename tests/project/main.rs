@@ -11,3 +11,4 @@ mod manifests;
 mod released;
 #[path = "../support/mod.rs"]
 mod support;
+mod tiers;

@@ -2,32 +2,9 @@
 # Selects, runs and counts Rust tests for tests/run. A test that needs more than Rust names its tier:
 #   #[ignore = "needs etcd: tests/run backup"]
 # $results/TIER collects the output of a tier's tests.
-# shellcheck disable=SC2154 # tests/run sets results, tier and words
+# shellcheck disable=SC2154 # tests/run sets results, tier and words, and a tier may set chosen_tests
 
 count_passed() { awk '/^test result: / { sum += $4 } END { print sum + 0 }' "$1"; }
-
-describe_ignored() { # describe_ignored END_OF_REASON
-  local count
-  if count=$(grep -c "ignored, .*$1\$" "$results/basic" 2>/dev/null); then echo " ($count tests)"; fi
-}
-
-# Fails unless every test that Cargo lists has passed in basic, or names a tier that runs its program.
-check_tiers_add_up() {
-  local program name reason listed counted
-  counted=$(count_passed "$results/basic")
-  while read -r program name reason; do
-    if [[ $reason = 'needs Linux' && $(uname) != Linux ]] ||
-      [[ " $(column_of "${reason#needs *: tests/run }" programs) " == *" $program "* ]]; then
-      counted=$((counted + 1))
-    else
-      echo "no tier runs $name of the program $program: write #[ignore = \"needs …: tests/run TIER\"]" >&2
-    fi
-  done < <(awk '/^ +(Running|Doc-tests) / { program = $NF; sub(/.*\//, "", program); sub(/-.*/, "", program) }
-    /^test .* \.\.\. ignored/ { name = $2; sub(/.* ignored,? ?/, ""); print program, name, $0 }' "$results/basic")
-  listed=$(cargo test --locked -- --list 2>/dev/null | grep -c ': test$')
-  echo "the tiers contain $counted of $listed tests"
-  ((counted == listed))
-}
 
 build_test_program() { # build_test_program NAME: prints its path
   cargo test --locked --no-run --test "$1" --message-format json-render-diagnostics |
@@ -36,6 +13,10 @@ build_test_program() { # build_test_program NAME: prints its path
 
 # The list omits the reasons. A run of only ignored tests prints them, and runs nothing.
 list_tests_of_tier() { # list_tests_of_tier PATH
+  if [ -n "${chosen_tests:-}" ]; then
+    printf '%s\n' "${chosen_tests[@]}" | grep -F "$(printf '%s\n' "${words[@]:-}")" || true
+    return
+  fi
   "$1" --list --ignored ${words[@]+"${words[@]}"} | sed -n 's/: test$//p' | xargs "$1" --exact no-such-test |
     sed -n "s|^test \(.*\) \.\.\. ignored, .*: tests/run $tier\$|\1|p"
 }

@@ -1,16 +1,18 @@
 # shellcheck shell=bash
 # The tiers of tests/run, in the order in which they run: one row, and one function tier_NAME.
-# shellcheck disable=SC2154 # tests/run sets arguments, results and words
+# shellcheck disable=SC2034,SC2154 # tests/run sets arguments, results and words, and rust-tests.sh reads chosen_tests
 
 # tier     | group    | needs, next to Rust   | test programs       | checks
 tier_table="\
-basic      |          |                       | every               | HTTPS server, fixtures, lint, audit log, controller, short model
+basic      |          | git curl openssl      | every               | all that cargo test runs, with a few cases of each search
 lints      |          |                       |                     | rustfmt, clippy, features of dependencies
-model      |          |                       | etcd_warden         | the long searches of the model, and more random changes
+cases      |          | git curl openssl      | every               | the tests of basic with all their cases, except the model
+model      |          |                       | unit tests          | the searches of the model, and more random changes
 scripts    |          | go npm                |                     | shellcheck, actionlint, eslint, the JSON Schema in kubeconform
 backup     | etcd     | Linux go npm          | backup              | backups of real etcd to S3, Azure and GCS emulators
 agent      | etcd     | Linux root go         | agent               | agents with real etcd, and faults
 artifacts  | release  | Linux root go         |                     | image and release files for amd64 and arm64
+essentials |          | Linux root go         | cluster             | a rejection, a join and a restore, on Kubernetes 1.30
 smoke      | clusters | Linux root go         | cluster_api cluster | each capability once, on real Kubernetes
 scenarios  | clusters | Linux root go         | cluster             | the other scenarios on real Kubernetes
 druid      |          | Linux root go data    | cluster backup      | etcd-druid's own CRD and examples
@@ -52,18 +54,20 @@ check_needs() { # check_needs TIER
   }
 }
 
-tier_basic() {
-  # Many tests wait for a server, so two at a time would leave two cores idle.
-  (($(getconf _NPROCESSORS_ONLN) >= 4)) || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-4}
-  cargo test --locked --no-fail-fast --color never -- ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/basic"
-  ((${#words[@]})) || check_tiers_add_up
+cargo_test() { # cargo_test OPTION…
+  # Many tests wait for a server, so one for each core would leave a small machine idle.
+  (($(getconf _NPROCESSORS_ONLN) >= 8)) || export RUST_TEST_THREADS=${RUST_TEST_THREADS:-8}
+  cargo test --locked --no-fail-fast --color never -- "$@" ${words[@]+--nocapture "${words[@]}"} 2>&1 | tee "$results/$tier"
 }
+
+tier_basic() { cargo_test; }
+tier_cases() { ETCD_WARDEN_DEEP=1 cargo_test --skip model:: --skip any_change_does; }
 
 tier_model() {
   # Unoptimised, the searches spend half their time in the standard library's generics. A few tests don't repay another build.
   local build=(--locked --color never --lib)
   ((${#words[@]})) || build+=(--config profile.dev.package.etcd-warden.opt-level=1)
-  ETCD_WARDEN_DEEP=1 cargo test "${build[@]}" -- --include-ignored "${words[@]:-model::}" \
+  ETCD_WARDEN_DEEP=1 cargo test "${build[@]}" -- "${words[@]:-model::}" \
     "${words[0]:-any_change_does}" 2>&1 | tee "$results/model"
   (($(count_passed "$results/model") + ${#words[@]} > 0))
 }
@@ -74,6 +78,8 @@ tier_lints() {
   local of_program of_tests
   cargo fmt --check
   cargo clippy --locked --all-targets -- -D warnings
+  # Those with `test = false`.
+  cargo clippy --locked --test '*' -- -D warnings
   of_program=$(list_features no-dev)
   of_tests=$(list_features normal,build,dev)
   if grep -vxF "$of_tests" <<<"$of_program"; then
@@ -85,8 +91,8 @@ tier_lints() {
 tier_scripts() {
   provide shellcheck shellcheck 0.11.0 require_program shellcheck shellcheck
   provide actionlint actionlint 1.7.12 go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
-  shellcheck --external-sources .ci/run tests/{run,image,install,macos,release,semver,fuzz} tests/scripts/* tests/{alerts,browser}/run \
-    tests/scripts/json-schema tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/build,chart/package}
+  shellcheck --external-sources .ci/run tests/run tests/scripts/* tests/{alerts,browser}/run \
+    tests/browser/{packages,picture} tests/cluster/{earlier-images,trials/run} manifests/{release,image/build,chart/package}
   tests/scripts/json-schema
   go -C tests/cluster/client vet .
   go -C tests/cluster/trials vet .
@@ -97,7 +103,7 @@ tier_scripts() {
 
 # Scenarios use the optimised image if this run needs it anyway.
 prepare_beds() { # prepare_beds PART…
-  tests/cluster/bed build node kubernetes-1.36 "$@"
+  tests/cluster/bed build node "kubernetes-${ETCD_WARDEN_BED_KUBERNETES:-1.36}" "$@"
   [ -z "${ETCD_WARDEN_IMAGE:-}" ] || return 0
   if is_selected artifacts || { is_selected rollouts && [[ ${#words[@]} = 0 || $tier = rollouts ]]; }; then
     [ -e "$results/.image" ] || manifests/image/build
@@ -131,6 +137,19 @@ tier_artifacts() {
   tests/scripts/release
   tests/scripts/image
   touch "$results/.image"
+}
+
+# Tests of other tiers. conda-forge has this Kubernetes, so a new machine needn't compile it.
+tier_essentials() {
+  export ETCD_WARDEN_BED_KUBERNETES=1.30
+  chosen_tests=(
+    scenarios::backups::cluster_is_recovered_from_its_backup_and_goes_back_in_time
+    scenarios::joining::three_join_three_that_nobody_manages_and_leave_them_as_they_were_over_3_6
+    scenarios::ways_to_write::every_way_to_write_meets_the_rules_of_the_installed_server
+  )
+  [ -z "${ETCD_WARDEN_DRUID_DATA:-}" ] ||
+    chosen_tests+=(druid::druids_examples_are_accepted_unchanged druid::differences_from_druids_definition_are_documented)
+  run_tests 2 prepare_beds
 }
 
 tier_backup() { run_tests 4 tests/cluster/bed build etcd s3 gcs azure; }

@@ -7,7 +7,7 @@ home=${ETCD_WARDEN_BED_HOME:-${XDG_CACHE_HOME:-$HOME/.cache}/etcd-warden/bed}
 # What runs: a folder a bed. Numbers, links and routes belong to the whole machine, and so does this.
 state=/run/etcd-warden-bed
 # The default version.
-node_minor=1.36
+node_minor=${ETCD_WARDEN_BED_KUBERNETES:-1.36}
 
 die() {
   echo "bed: $*" >&2

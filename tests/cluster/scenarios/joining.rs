@@ -53,6 +53,7 @@ fn three_join_three_and_leave_them_as_they_were(image: &str) {
     assert_eq!(c2.get(0, "color"), "blue");
     let snapshot = &c2.object()["status"]["bootstrapWithExistingCluster"];
     assert_eq!(snapshot["members"], source.bootstrap()["members"]);
+    assert!(snapshot["joinedAt"].is_string(), "{snapshot}");
 
     c2.delete();
     c2.until_gone();

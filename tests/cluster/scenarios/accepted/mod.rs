@@ -19,8 +19,8 @@ use crate::harness::api::{Answer, Api, ETCDS};
 use crate::harness::{Bed, Dice, Installed, Warden, is_long};
 use crate::seed::seed;
 use crate::support::process::spawn_controller;
-use runner::Runner;
 use crate::support::spec_values::{self, FILE, Sample, kubernetes_type, samples, spec_with};
+use runner::Runner;
 
 fn manifest(spec: &Value) -> Value {
     json!({"apiVersion": "druid.gardener.cloud/v1alpha1", "kind": "Etcd", "metadata": {"name": "main"}, "spec": spec})
