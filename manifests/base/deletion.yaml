@@ -102,7 +102,8 @@ spec:
       oldObject.metadata.?annotations[?key].orValue('') == 'true')
     message: >-
       this would delete every Etcd, protected ones too. If all of them may go: kubectl annotate crd
-      etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true
+      etcds.druid.gardener.cloud etcd-warden.dev/allow-deletion=true. Then uninstall etcd-warden too: without this CRD, its
+      policies reject deleting any PVC or Secret
     reason: Forbidden
 ---
 apiVersion: admissionregistration.k8s.io/v1
