@@ -107,9 +107,9 @@ async fn probe_is_answered_despite_many_connections() {
     }
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 async fn a_flood_of_rejections_costs_no_review() {
-    let _clock = StoppedClock::new();
+    // Reviews compete only on several threads, where the clock can't stop. So they get the longest deadline.
     let server = start(|config| config.limits.max_concurrent = 1);
     let over = Arc::new(AtomicBool::new(false));
     let flood: Vec<_> = (0..64)
@@ -124,8 +124,8 @@ async fn a_flood_of_rejections_costs_no_review() {
         })
         .collect();
     let mut client = api_server(&server).await;
-    for _ in 0..by_depth(10, 300, 300) {
-        assert_eq!(client.post("/validate", &accepted()).await.unwrap().status, 200);
+    for _ in 0..by_depth(30, 300, 300) {
+        assert_eq!(client.post("/validate?timeout=30s", &accepted()).await.unwrap().status, 200);
     }
     over.store(true, Ordering::SeqCst);
     for task in flood {
