@@ -16,6 +16,9 @@ target_of() { echo "$(cpu_of "$1")-unknown-linux-gnu"; }
 # Where manifests/image/build leaves the static program.
 directory_of() { echo "target/$(target_of "$1")/dist"; }
 
+# Where it leaves the files of the image.
+contents_of() { echo "$(directory_of "$1")/contents"; }
+
 read_architectures() { # read_architectures LIST: into the array architectures
   local architecture
   read -ra architectures <<<"${1//,/ }"
