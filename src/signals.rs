@@ -1,6 +1,7 @@
 //! Handles SIGTERM and SIGINT: the first signal starts a graceful shutdown, the second ends the process at once.
 
-use std::io;
+use std::future::pending;
+use std::io::{self, IsTerminal};
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -9,11 +10,28 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 pub(crate) struct Signals {
     terminate: Signal,
     interrupt: Signal,
+    hangup: Option<Hangup>,
+}
+
+/// SIGHUP, which a terminal sends when it closes, and many scripts after they have rotated a log.
+struct Hangup {
+    signal: Signal,
+    has_terminal: bool,
 }
 
 impl Signals {
     pub(crate) fn listen() -> io::Result<Self> {
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+            hangup: None,
+        })
+    }
+
+    /// Listens likewise, and lets the process survive SIGHUP. That signal only counts if the terminal has closed.
+    pub(crate) fn listen_as_daemon() -> io::Result<Self> {
+        let hangup = Hangup { signal: signal(SignalKind::hangup())?, has_terminal: prints_to_terminal() };
+        Ok(Self { hangup: Some(hangup), ..Self::listen()? })
     }
 
     /// Calls `stop` at the first signal. Returns the number of the second.
@@ -28,7 +46,25 @@ impl Signals {
         let kind = tokio::select! {
             _ = self.terminate.recv() => SignalKind::terminate(),
             _ = self.interrupt.recv() => SignalKind::interrupt(),
+            () = until_terminal_closes(self.hangup.as_mut()) => SignalKind::hangup(),
         };
         u8::try_from(kind.as_raw_value()).unwrap_or(u8::MAX)
     }
+}
+
+async fn until_terminal_closes(hangup: Option<&mut Hangup>) {
+    let Some(hangup) = hangup else { return pending().await };
+    while hangup.signal.recv().await.is_some() {
+        if hangup.has_terminal && !prints_to_terminal() {
+            // Both the kernel and the shell send the signal, and the second one must not abort the shutdown.
+            hangup.has_terminal = false;
+            return;
+        }
+        tracing::info!("SIGHUP ignored: rotated audit logs and renewed certificates need no signal");
+    }
+    pending().await
+}
+
+fn prints_to_terminal() -> bool {
+    io::stdout().is_terminal() || io::stderr().is_terminal()
 }

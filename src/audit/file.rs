@@ -8,6 +8,7 @@ use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use super::Medium;
+use super::lock::{Lock, lock_path};
 
 /// The owner may write. The group, for example that of a log collector, may read.
 const MODE: u32 = 0o640;
@@ -84,18 +85,11 @@ fn open(path: &Path, rotation: Rotation) -> Result<Box<dyn Medium>, OpenError> {
     Ok(Box::new(LogFile { path: path.to_owned(), rotation, file, _lock: lock }))
 }
 
-/// Locks a separate file, because rotation renames the log itself.
-fn lock(path: &Path) -> Result<File, OpenError> {
-    let lock_path = with_suffix(path, ".lock");
-    let unusable = |cause| OpenError::Unusable { path: lock_path.clone(), cause };
-    let mut options = OpenOptions::new();
-    let file =
-        options.write(true).create(true).truncate(false).mode(MODE).open(&lock_path).map_err(unusable)?;
-    match file.try_lock() {
-        Ok(()) => Ok(file),
-        Err(TryLockError::WouldBlock) => Err(OpenError::InUse { path: path.to_owned(), lock: lock_path }),
-        Err(TryLockError::Error(cause)) => Err(unusable(cause)),
-    }
+fn lock(path: &Path) -> Result<Lock, OpenError> {
+    Lock::take(path).map_err(|error| match error {
+        TryLockError::WouldBlock => OpenError::InUse { path: path.to_owned(), lock: lock_path(path) },
+        TryLockError::Error(cause) => OpenError::Unusable { path: lock_path(path), cause },
+    })
 }
 
 fn append_to(path: &Path) -> io::Result<File> {
@@ -138,7 +132,7 @@ struct LogFile {
     path: PathBuf,
     rotation: Rotation,
     file: File,
-    _lock: File,
+    _lock: Lock,
 }
 
 impl LogFile {
@@ -298,6 +292,26 @@ mod tests {
         let error = open(&path, ROTATION).map(|_| ()).unwrap_err();
         assert!(matches!(&error, OpenError::InUse { .. }), "{error}");
         assert!(error.to_string().contains(path.to_str().unwrap()));
+    }
+
+    #[test]
+    fn link_to_a_locked_file_is_locked_too() {
+        let (directory, path) = in_directory();
+        let link = directory.path().join("link.log");
+        std::os::unix::fs::symlink(&path, &link).unwrap();
+        let _first = open(&link, ROTATION).unwrap();
+        assert!(matches!(open(&path, ROTATION), Err(OpenError::InUse { .. })));
+    }
+
+    #[test]
+    #[cfg_attr(not(target_os = "linux"), ignore = "needs Linux")]
+    fn lock_outlasts_the_deletion_of_its_files() {
+        let (directory, path) = in_directory();
+        let _first = open(&path, ROTATION).unwrap();
+        fs::remove_file(&path).unwrap();
+        fs::remove_file(lock_path(&path)).unwrap();
+        assert!(matches!(open(&path, ROTATION), Err(OpenError::InUse { .. })));
+        assert!(open(&directory.path().join("other.log"), ROTATION).is_ok());
     }
 
     #[test]

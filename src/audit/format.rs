@@ -10,6 +10,9 @@ use crate::text::escaped;
 /// Room for a record with a few violations and warnings, apart from its manifest, in bytes.
 const USUAL_BYTES: usize = 3072;
 
+/// Stands for the user of a review without `userInfo`.
+pub(super) const UNKNOWN_USER: &str = "an unknown user";
+
 /// How records are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
@@ -53,7 +56,7 @@ fn text(record: &FullRecord, coloured: bool) -> String {
         escaped(&record.operation),
         escaped(&record.object.namespace),
         escaped(&record.object.name),
-        escaped(&record.user.name),
+        escaped(if record.user.name.is_empty() { UNKNOWN_USER } else { &record.user.name }),
     );
     // The violation of a rule with the level `warn` is among the warnings.
     let rejects =

@@ -21,6 +21,7 @@ mod counters;
 mod file;
 mod format;
 mod lines;
+mod lock;
 pub mod query;
 mod queue;
 mod record;

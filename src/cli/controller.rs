@@ -40,7 +40,7 @@ pub(super) fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn control(args: Args) -> Result<(), Failure> {
-    let signals = Signals::listen().map_err(failed)?;
+    let signals = Signals::listen_as_daemon().map_err(failed)?;
     let background = BackgroundTasks::controlling(&args.cluster, &args.controller).await.map_err(failed)?;
     let mut server = ProbeServer::bind(args.probes_listen, &background.attached).map_err(failed)?;
     let shutdown = server.shutdown();

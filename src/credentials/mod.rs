@@ -2,6 +2,7 @@
 //!
 //! A removed value keeps its form where rules read that: a variable still has a value, and a URL still has a user.
 
+mod malformed;
 mod older;
 mod place;
 mod urls;
@@ -14,6 +15,7 @@ use serde_json::Value;
 
 use crate::text::phrase::{bare, quote};
 use crate::tree::Tree;
+use malformed::find_suspect_end;
 pub(crate) use older::SecretWords;
 use place::Place;
 pub(crate) use urls::without_credentials;
@@ -75,9 +77,14 @@ impl Credentials {
             text.to_mut().replace_range(start.., mark);
         }
         let secrets = urls::find_in_value(text);
-        if secrets.is_empty() {
-            return;
+        let mut clean =
+            if secrets.is_empty() { Cow::from(&**text) } else { urls::replaced(text, &secrets, mark).into() };
+        if let Some(start) = find_suspect_end(&clean, place == Place::Url) {
+            let suspect = clean.to_mut().split_off(start);
+            self.secrets.push(("", suspect.replace(mark, "")));
+            clean.to_mut().push_str(mark);
         }
+        let Cow::Owned(clean) = clean else { return };
         // Older logs have kept links without a scheme, whose queries consist of ordinary words.
         if text.contains("://") || text.contains('@') {
             for secret in secrets.iter().filter_map(|range| text.get(range.clone())) {
@@ -86,7 +93,6 @@ impl Credentials {
                 self.secrets.push(("", password.to_owned()));
             }
         }
-        let clean = urls::replaced(text, &secrets, mark);
         for show in [quote, |text: &str| bare(text)] {
             self.urls.entry(show(text).quoted_text()).or_insert_with(|| show(&clean).quoted_text());
         }

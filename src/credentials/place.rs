@@ -27,6 +27,8 @@ pub(super) enum Place {
     Annotation,
     /// One whose key speaks of a credential.
     SecretAnnotation,
+    /// A URL or an address, or a list of them.
+    Url,
     /// Anywhere else.
     Other,
 }
@@ -38,6 +40,7 @@ impl Place {
             (Self::Other, "env") => Self::Variables,
             (Self::Other, "annotations") => Self::Annotations,
             (Self::Other, "volumeAttributes" | "options") => Self::Driver,
+            (Self::Other, name) if names_url(name) => Self::Url,
             (Self::Variables, _) => Self::Variable,
             (Self::Variable, "name") => Self::Name,
             (Self::Variable, "valueFrom") => Self::Source,
@@ -64,7 +67,7 @@ impl Place {
             | Self::Driver
             | Self::Annotations
             | Self::SecretAnnotation => true,
-            Self::Name | Self::Reference | Self::Annotation | Self::Other => false,
+            Self::Name | Self::Reference | Self::Annotation | Self::Url | Self::Other => false,
         }
     }
 
@@ -92,12 +95,20 @@ impl Place {
             | Self::Literal => "env",
             Self::Driver => "volumes",
             Self::Annotations | Self::Annotation | Self::SecretAnnotation => "annotation",
-            Self::Other => "",
+            Self::Url | Self::Other => "",
         }
     }
 }
 
-fn names_credential(key: &str) -> bool {
+fn names_url(name: &str) -> bool {
+    let ends_with = |end: &&str| {
+        let start = name.len().saturating_sub(end.len());
+        name.get(start..).is_some_and(|own| own.eq_ignore_ascii_case(end))
+    };
+    ["url", "urls", "endpoint", "endpoints", "endpointOverride", "addresses"].iter().any(ends_with)
+}
+
+pub(super) fn names_credential(key: &str) -> bool {
     let key = key.to_ascii_lowercase();
     ["password", "token", "secret", "credential"].iter().any(|word| key.contains(word))
 }

@@ -30,7 +30,9 @@ pub(super) fn without_credentials(line: &[u8]) -> Option<Vec<u8>> {
     };
     for violation in items(&mut record, "violations") {
         let field = violation.get("field").and_then(Value::as_str).unwrap_or_default().to_owned();
-        clean(&field, violation.get_mut("message"));
+        for part in ["message", "problem", "fix"] {
+            clean(&field, violation.get_mut(part));
+        }
     }
     for warning in items(&mut record, "warnings") {
         clean("", Some(warning));

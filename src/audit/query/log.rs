@@ -13,6 +13,7 @@ use super::item::{Recorded, Skipped};
 use super::lines::{Lines, Step};
 use super::reflow::{self, Reflow};
 use super::series::{self, Id, Opened};
+use crate::text::in_shell;
 
 /// Size of the read buffer: large enough for few system calls, but still small.
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -38,7 +39,7 @@ pub enum LogError {
     #[error("{path} is a folder: name the audit log in it, {example} for instance", path = .0.display(), example = .0.join("audit.log").display())]
     Folder(PathBuf),
     /// The file is compressed, and must be decompressed first.
-    #[error("{} is compressed: read it with `{program} {} | etcd-warden audit ... -`", named(.file), if .file == STDIN { "FILE" } else { .file })]
+    #[error("{} is compressed: read it with `{program} {} | etcd-warden audit ... -`", named(.file), if .file == STDIN { "FILE".to_owned() } else { in_shell(.file) })]
     Compressed {
         /// The file, or `-`.
         file: String,

@@ -1,6 +1,7 @@
 //! Writes one entry of the list of records, for the report and for the live page. The reader can expand it.
 
 use crate::audit::Decision;
+use crate::audit::format::UNKNOWN_USER;
 use crate::audit::query::{Entry, Recorded};
 
 use super::evidence::{before, manifest};
@@ -81,7 +82,7 @@ fn request(html: &mut Html, entry: &Entry, options: &Options<'_>) {
     html.markup(" ").short_text(&entry.operation()).markup("</span> ");
     // The open entry has the whole name.
     let user = entry.user.name.strip_prefix("system:serviceaccount:").unwrap_or(&entry.user.name);
-    html.markup("<span>by ").short_text(user);
+    html.markup("<span>by ").short_text(if user.is_empty() { UNKNOWN_USER } else { user });
     if entry.dry_run {
         html.markup(", dry run");
     }

@@ -119,12 +119,15 @@ fn write_to(file: impl Write, report: &Report<'_>) -> io::Result<()> {
 
 fn print_result(args: &Args, summary: &Summary, newest: &Newest) -> Result<(), Failure> {
     let whole = summary.records - newest.left_out();
-    let in_it = match (summary.records, whole) {
+    let shown = match (summary.records, whole) {
         (_, 0) => "none".to_owned(),
-        (1, 1) => "and".to_owned(),
+        (1, 1) => "it".to_owned(),
         (all, whole) if all == whole => "all".to_owned(),
         (_, whole) => format!("the newest {whole}"),
     };
     let records = counted(summary.records, "record");
-    print_as_is(format!("{}: {records} counted, {in_it} in it whole\n", args.html.display()).as_bytes())
+    print_as_is(
+        format!("{}: the report counts {records}, and shows {shown} in full\n", args.html.display())
+            .as_bytes(),
+    )
 }

@@ -13,13 +13,13 @@ use crate::cli::output::{ColorArgs, written};
 use crate::cli::{Failure, usage};
 use crate::diagnostics::text::{Style, annotated};
 use crate::diagnostics::{Finding, Level, Source};
-use crate::manifest;
 use crate::text::{counted, escaped, in_shell, quoted};
+use crate::{manifest, telemetry};
 
 use super::list::{document, stage};
 use super::reader::Logs;
 
-/// Maximum number of records that are shown for one uid. A review has one, or two if a log was read twice.
+/// Maximum number of records that are shown for one uid. People who write reviews often use one uid for all.
 const SHOWN_MAX: usize = 10;
 
 /// The flags of `audit show`.
@@ -65,7 +65,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     let mut reader = args.logs.open(filter, false)?;
     let mut found = Newest::new(SHOWN_MAX, usize::MAX);
     let mut uids = Vec::new();
+    let mut exact = Newest::new(SHOWN_MAX, usize::MAX);
     while let Some(recorded) = reader.next_record()? {
+        if recorded.entry.uid == args.uid {
+            exact.add(recorded);
+            continue;
+        }
         if !uids.contains(&recorded.entry.uid) && uids.len() <= SHOWN_MAX {
             uids.push(recorded.entry.uid.clone());
         }
@@ -73,7 +78,12 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
     }
     reader.finish();
     reader.check_is_log()?;
-    check_unique(&args.uid, &uids)?;
+    // The uid 1 is also the beginning of 10.
+    if exact.kept().next().is_some() {
+        found = exact;
+    } else {
+        check_unique(&args.uid, &uids)?;
+    }
     let style = args.color.into();
     let mut out = io::stdout().lock();
     for recorded in found.kept() {
@@ -85,7 +95,13 @@ pub(super) fn run(args: &Args) -> Result<(), Failure> {
         };
         written(out.write_all(text.as_bytes()))?;
     }
-    written(out.flush())
+    written(out.flush())?;
+    if found.left_out() > 0 {
+        let records = counted(found.left_out(), "older record");
+        let list = format!("audit list --uid={} {}", in_shell(&args.uid), args.logs.in_shell());
+        telemetry::write(format!("warning: {records} with this uid left out: see `{list}`\n").as_bytes());
+    }
+    Ok(())
 }
 
 /// Checks that the given beginning of a uid matches exactly one review.

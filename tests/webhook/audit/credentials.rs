@@ -39,6 +39,13 @@ fn urls(secret: &str) -> Vec<Value> {
         json!(format!("https://etcd:{secret}@host.example:2379")),
         json!(format!("HTTP://etcd:{secret}@host.example/{}", "long/".repeat(40))),
         json!(format!("etcd:{secret}@host.example:2379")),
+        json!(format!("root:{secret}@https://host.example:2379")),
+        json!(format!("https://root:{secret}%40host.example:2379")),
+        json!(format!("root:{secret}%40host.example:2379")),
+        json!(format!("https://root:{secret}")),
+        json!(format!("https://host.example:2379@root:{query}")),
+        json!(format!("https://host.example:2379 --user root:{secret}")),
+        json!(format!("etcdctl --password {secret} --endpoints https://host.example:2379")),
         json!(format!("see https://{query}@host.example and https://host.example/?sig={query}")),
     ]
 }

@@ -73,9 +73,29 @@ fn singular_is_used_for_one() {
     let replayed = log.audit(&[&["replay"][..], &one].concat()).out;
     assert!(replayed.starts_with("1 record validated again: "), "{replayed}");
     let output = log.audit(&[&["report", "--html", "page.html"][..], &one].concat()).out;
-    assert_eq!(output, "page.html: 1 record counted, and in it whole\n");
+    assert_eq!(output, "page.html: the report counts 1 record, and shows it in full\n");
     let left_out = SAMPLE.replacen("\"violations\":", "\"violationsLeftOut\":1,\"violations\":", 1);
     fs::write(log.path("audit.log"), left_out).unwrap();
     let shown = log.audit(&["show", "0e6a", "audit.log"]).out;
     assert!(shown.ends_with("and 1 violation more, which the record leaves out\n"), "{shown}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn typed_reviews_share_uids_and_have_no_user() {
+    let review = include_str!("../../../fixtures/short/rejected-member-name.json");
+    let mut reviews = vec![("/validate", review.as_bytes().to_vec()); 12];
+    reviews.push(("/validate", review.replace("\"1\"", "\"10\"").into_bytes()));
+    let logged = Logged::new(&[], &reviews).await;
+    let shown = logged.audit(&["show", "1", "audit.log"]);
+    assert_eq!(shown.out.matches("Review:      1\n").count(), 10, "{}", shown.err);
+    assert!(shown.err.contains("2 older records with this uid"), "{}", shown.err);
+    assert!(logged.audit(&["report", "--html", "-", "audit.log"]).out.contains("by an unknown user"));
+}
+
+#[test]
+fn advised_command_quotes_the_compressed_file() {
+    let logged = Logged::of("");
+    fs::write(logged.path("my log;echo X.gz"), b"\x1f\x8b\x08").unwrap();
+    let said = logged.audit(&["list", "my log;echo X.gz"]);
+    assert!(said.err.contains("`zcat 'my log;echo X.gz' |"), "{}", said.err);
 }

@@ -231,7 +231,7 @@ async fn report_is_one_page_with_escaped_text() {
     let run = log.audit(&["report", "--html", "report.html", "--limit", "5", "audit.log"]);
     assert_eq!(
         (run.status, run.out.as_str()),
-        (0, "report.html: 21 records counted, the newest 5 in it whole\n")
+        (0, "report.html: the report counts 21 records, and shows the newest 5 in full\n")
     );
     let page = fs::read_to_string(log.path("report.html")).unwrap();
     assert!(page.contains("&lt;script&gt;alert(1)&lt;/script&gt;") && !page.contains("<script>alert"));

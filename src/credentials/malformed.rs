@@ -1,0 +1,157 @@
+//! Finds what may be a credential in a malformed URL. Its syntax says nothing, so a value is only kept up to the first part
+//! that isn't plainly harmless.
+
+use super::place::names_credential;
+use super::{REMOVED, REMOVED_OLD};
+
+/// What stands around a URL in a sentence or in a list.
+const PUNCTUATION: [char; 11] = ['"', '\'', '`', '(', ')', '<', '>', '[', ']', '.', '!'];
+
+/// Returns where the suspect part of a value begins. The credentials of its well-formed URLs must be removed already.
+/// `is_url_field` is whether its field takes only a URL.
+pub(super) fn find_suspect_end(text: &str, is_url_field: bool) -> Option<usize> {
+    if !is_url_field && !may_have_url(text) || is_plain_url(text) {
+        return None;
+    }
+    let is_prose = !is_url_field && !text.split_whitespace().next()?.contains("://");
+    let mut start = 0;
+    let mut is_first = true;
+    for piece in text.split_inclusive(is_separator) {
+        let word = piece.trim_end_matches(is_separator);
+        let is_stray = !is_first && !is_prose && !word.contains("://");
+        if !is_empty_or_mark(word) && (is_stray || is_suspect(word, is_url_field)) {
+            return Some(start + if is_stray { 0 } else { harmless_bytes(word) });
+        }
+        is_first &= word.is_empty();
+        start += piece.len();
+    }
+    None
+}
+
+fn may_have_url(text: &str) -> bool {
+    text.contains(':')
+        && [":/", "//", "%40", " -u", "--user", "--pass"].iter().any(|sign| text.contains(sign))
+}
+
+/// Whether a text has only a scheme, a host and a port, like nearly every URL of an Etcd.
+fn is_plain_url(text: &str) -> bool {
+    let Some(rest) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://")) else {
+        return false;
+    };
+    let port = rest.trim_start_matches(is_of_host);
+    port.is_empty() || port.strip_prefix(':').is_some_and(is_port)
+}
+
+fn is_of_host(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '.' | '-')
+}
+
+fn is_separator(character: char) -> bool {
+    character.is_whitespace() || matches!(character, ',' | ';' | '|')
+}
+
+fn is_empty_or_mark(word: &str) -> bool {
+    ["", REMOVED, REMOVED_OLD].contains(&word)
+}
+
+fn is_suspect(word: &str, is_url_field: bool) -> bool {
+    let word = word.replace(REMOVED_OLD, REMOVED);
+    let user = format!("{REMOVED}@");
+    if word.split_once(&user).is_some_and(|(_, rest)| !has_domain_or_port(rest)) {
+        return true;
+    }
+    let word = word.replace(&user, "").replace(REMOVED, "");
+    let Some((scheme, rest)) = word.split_once("://") else {
+        let is_flag = ["-u", "--user", "-p", "--pass"].iter().any(|flag| word.starts_with(flag));
+        let is_labelled = names_credential(&word) && (word.contains('=') || word.ends_with(':'));
+        return is_flag || is_labelled || has_odd_colon(&word) || (is_url_field && has_odd_sign(&word));
+    };
+    // The path of a link can have any character.
+    let checked =
+        if is_url_field { rest } else { rest.split('/').find(|part| !part.is_empty()).unwrap_or_default() };
+    scheme.contains([':', '@', '%']) || has_odd_colon(checked) || has_odd_sign(checked)
+}
+
+/// Whether what follows a user is surely a host, and not the end of a password such as `p@ssword`.
+fn has_domain_or_port(rest: &str) -> bool {
+    rest.split(['/', '?', '#']).next().is_some_and(|host| host.contains(['.', ':']))
+}
+
+/// Whether a text has an `@` in some spelling, or a parameter.
+fn has_odd_sign(text: &str) -> bool {
+    text.contains(['@', '＠', '：', '%', '=', '&', '\\'])
+}
+
+/// Whether a colon precedes something else than a port, or a part of an IPv6 address.
+fn has_odd_colon(text: &str) -> bool {
+    let is_ipv6 = text.matches(':').count() > 2 || text.contains("::");
+    text.split(':').skip(1).any(|after| {
+        let part = after.split(['/', '?', '#']).next().unwrap_or_default().trim_matches(PUNCTUATION);
+        let is_group = part.len() <= 4 && part.bytes().all(|byte| byte.is_ascii_hexdigit());
+        !(is_port(part) || is_ipv6 && (is_group || part.parse::<std::net::Ipv4Addr>().is_ok()))
+    })
+}
+
+fn is_port(text: &str) -> bool {
+    text.len() <= "65535".len() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Returns how much of a suspect word can stay: its scheme, and a host with a domain that only has a wrong port.
+fn harmless_bytes(word: &str) -> usize {
+    let Some((scheme, rest)) = word.split_once("://") else { return 0 };
+    if !scheme.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+        return 0;
+    }
+    let suspect = match rest.split_once(':') {
+        Some((host, port)) if host.contains('.') && host.chars().all(is_of_host) && !has_odd_sign(port) => {
+            port
+        }
+        _ => rest,
+    };
+    word.len() - suspect.len()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ordinary_mistakes_and_links_stay() {
+        for url in [
+            "a.example.com:2379",
+            " HTTP://a_b:99999/path ",
+            "http:/a:2379",
+            "https://a:2379, https://b:2379",
+            "old-0=http://a:2380",
+            "http://2001:db8::1:2380",
+            "https://[::ffff:10.0.0.1]:2380",
+            "https://(removed)@secret-store:1/?(removed-old)",
+        ] {
+            assert_eq!(find_suspect_end(url, true), None, "{url}");
+        }
+        for text in [
+            "https://wiki.example.com/Help:Etcd%20backups",
+            "runbook: see https://wiki.example.com, or ask jane@example.com at 10:30",
+            "Get \"https://a:2379\": dial tcp 10.0.0.1:2379: connect: connection refused",
+            "registry.example:5000/etcd:v3.6.4",
+        ] {
+            assert_eq!(find_suspect_end(text, false), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn value_stays_up_to_its_first_suspect_part() {
+        for (kept, suspect) in [
+            ("", "root:hunter2@https://a.example.com:2379"),
+            ("https://", "root:hunter2"),
+            ("https://", "root%3Ahunter2%2540a.example.com"),
+            ("https://a.example.com:", "2379:root:hunter2"),
+            ("https://a.example.com:2379 ", "root hunter2"),
+            ("https://a.example.com:2379;", "password=hunter2"),
+            ("etcdctl --endpoints a:2379 ", "--user root --password hunter2"),
+        ] {
+            assert_eq!(find_suspect_end(&format!("{kept}{suspect}"), false), Some(kept.len()), "{suspect}");
+            assert_eq!(find_suspect_end(&format!("{kept}{REMOVED}"), false), None, "{kept}");
+        }
+    }
+}
